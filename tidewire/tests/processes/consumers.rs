@@ -96,6 +96,7 @@ fn a_counter_written_with_the_items_equals_their_number_after_kills() {
             .spawn()
             .expect("the binary starts");
         let mut input = feeding.stdin.take().expect("piped");
+        let sent = producer + 1..;
         for _ in 0..8 {
             producer += 1;
             // It may be gone.
@@ -110,7 +111,9 @@ fn a_counter_written_with_the_items_equals_their_number_after_kills() {
             _ => feeding.kill().expect("a child of ours"),
         }
         let answered = feeding.wait_with_output().expect("a child of ours").stdout;
-        produced.extend(String::from_utf8(answered).expect("text").lines().map(str::to_owned));
+        let answered = String::from_utf8(answered).expect("text");
+        let number = |position: &str| position.rsplit('_').next()?.parse::<usize>().ok();
+        produced.extend(answered.lines().map(|position| number(position).expect("a position")).zip(sent));
         if kill % 3 == 0 {
             server.start();
         }
@@ -133,13 +136,12 @@ fn a_counter_written_with_the_items_equals_their_number_after_kills() {
         let (_, count) = server.tidewire(&["get", "t", "count"]);
         (count.trim().parse() == Ok(items)).then_some(count)
     });
-    // Each answered position is that of its item still.
-    let mut numbers: Vec<u64> =
-        produced.iter().filter_map(|at| at.rsplit('_').next()?.parse().ok()).collect();
-    let all = numbers.len();
-    numbers.dedup();
-    assert_eq!(numbers.len(), all, "no number was answered twice");
-    assert!(numbers.is_sorted() && numbers.last().is_some_and(|last| *last <= items as u64));
+    let read = server.tidewire(&["streams", "read", "mail/eu"]).1;
+    let read: Vec<u64> = read.lines().map(|item| item.parse().expect("what was sent")).collect();
+    for (number, item) in &produced {
+        assert_eq!(read.get(number - 1), Some(item), "the answered number {number} holds its item");
+    }
+    assert!(produced.is_sorted(), "numbers rise in the order of their answers");
     pause(200);
     assert_eq!(server.tidewire(&["get", "t", "count"]).1, counted, "nothing is counted twice");
     last.kill().expect("a child of ours");
