@@ -143,6 +143,10 @@ impl BlockBuilder {
         self.buffer[block_at..self.start].copy_from_slice(header);
         let crc = checksum(incarnation.get(), &[&self.buffer[block_at..]]);
         self.buffer.extend_from_slice(&crc.to_le_bytes());
+        // Recent groups stay in memory, bounded by their length: the short last block of one must not hold the room of a full one.
+        if self.buffer.len() < self.buffer.capacity() / 2 {
+            self.buffer.shrink_to_fit();
+        }
         Block::parse(Bytes::from(self.buffer).slice(block_at..)).expect("a block that was just sealed parses")
     }
 }

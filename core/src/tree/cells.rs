@@ -6,8 +6,9 @@
 
 /// The number of the owner, in front of a piece.
 const OWNER: usize = 4;
-/// Bytes of a page.
-const PAGE: usize = if cfg!(test) { 1 << 10 } else { 1 << 18 };
+/// Most bytes of a page: just below a power of two. Allocators add a few bytes and round up to their next size, which would waste
+/// up to a quarter; with huge pages that is resident too.
+pub(super) const PAGE: usize = if cfg!(test) { 1 << 10 } else { (256 << 10) - 64 };
 /// Up to so many bytes a cell has at most three more than its piece.
 const FINE: usize = 128;
 const FINE_ROWS: usize = FINE / 4;
@@ -27,8 +28,8 @@ pub(super) struct Cells {
 #[derive(Debug)]
 struct Row {
     bytes: usize,
-    /// Cells of a page, as a power of two.
-    shift: u32,
+    /// Cells of a page.
+    cells: u32,
     /// All but the last are full; none is empty.
     pages: Vec<Vec<u8>>,
 }
@@ -121,16 +122,20 @@ impl Cells {
 impl Row {
     fn new(row: usize) -> Self {
         let bytes = bytes_of(row);
-        Self { bytes, shift: (PAGE / bytes.max(1)).max(1).ilog2(), pages: Vec::new() }
+        let cells = u32::try_from(PAGE / bytes.max(1)).expect("a page is small");
+        Self { bytes, cells: cells.max(1), pages: Vec::new() }
     }
 
     fn len(&self) -> usize {
-        self.pages.last().map_or(0, |last| ((self.pages.len() - 1) << self.shift) + last.len() / self.bytes)
+        let full = (self.pages.len().max(1) - 1) * self.cells as usize;
+        self.pages.last().map_or(0, |last| full + last.len() / self.bytes)
     }
 
     /// The page of a cell, and where it begins there.
     fn place(&self, at: usize) -> (usize, usize) {
-        (at >> self.shift, (at & ((1 << self.shift) - 1)) * self.bytes)
+        // Half as long as a division in 64 bits.
+        let at = u32::try_from(at).expect("no more cells than owners");
+        ((at / self.cells) as usize, (at % self.cells) as usize * self.bytes)
     }
 
     fn get(&self, at: usize) -> &[u8] {
@@ -144,7 +149,7 @@ impl Row {
     }
 
     fn put(&mut self, owner: u32, parts: [&[u8]; 3]) -> usize {
-        let (at, full) = (self.len(), self.bytes << self.shift);
+        let (at, full) = (self.len(), self.bytes * self.cells as usize);
         if self.pages.last().is_none_or(|last| last.len() == full) {
             // Most trees are small: the first page grows with them.
             let room = if self.pages.is_empty() { 0 } else { full };

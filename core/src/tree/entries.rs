@@ -4,15 +4,14 @@
 //! number of that slot in front of them. Everything lies in chunks and pages that never move: a state that copied all of it into a
 //! larger buffer to grow would block every reader and writer meanwhile, and need memory for both buffers.
 
-use super::cells::Cells;
+use super::cells::{Cells, PAGE};
 use super::entry::{Data, Entry, GONE, NewEntry, PACKED, deadline_bytes};
 use super::packed::{PackedRow, PackedRows};
 use crate::id::{Hlc, Lsn, OriginTag, Version};
 use crate::limits::MAX_RECORD_BYTES_CEILING;
 
-/// Slots of a chunk, as a power of two: 448 KiB.
-const SHIFT: u32 = if cfg!(test) { 4 } else { 14 };
-const CHUNK: usize = 1 << SHIFT;
+/// Slots of a chunk.
+const CHUNK: usize = if cfg!(test) { 16 } else { PAGE / size_of::<Slot>() };
 /// The flags of a slot stand above the length of its value.
 const FLAGS: u32 = 28;
 
@@ -93,11 +92,11 @@ impl Entries {
     }
 
     fn slot(&self, slot: usize) -> Slot {
-        self.chunks[slot >> SHIFT][slot & (CHUNK - 1)]
+        self.chunks[slot / CHUNK][slot % CHUNK]
     }
 
     fn slot_mut(&mut self, slot: usize) -> &mut Slot {
-        &mut self.chunks[slot >> SHIFT][slot & (CHUNK - 1)]
+        &mut self.chunks[slot / CHUNK][slot % CHUNK]
     }
 
     pub(super) fn get(&self, slot: usize) -> Entry<'_> {

@@ -79,14 +79,16 @@ impl KeyIndex {
             return false;
         }
         let part = self.fresh.len() - self.fresh.len().min(STEP_SORTED);
-        let mut run = self.fresh.split_off(part);
+        // The last part takes the buffer along, which has room for all keys that were new at one time.
+        let mut run = if part == 0 { std::mem::take(&mut self.fresh) } else { self.fresh.split_off(part) };
         sort_by_key(&mut run, &key);
         self.push_run(run);
         true
     }
 
     /// A sweep looks at it unless it is behind a run that it has not come to.
-    fn push_run(&mut self, run: Vec<u32>) {
+    fn push_run(&mut self, mut run: Vec<u32>) {
+        run.shrink_to_fit();
         self.runs.push(run);
         let last = self.runs.len() - 1;
         if let Some(sweep) = self.sweep.as_mut().filter(|sweep| sweep.run >= last) {

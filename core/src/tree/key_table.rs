@@ -6,6 +6,24 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Tables that the keys are spread over: each grows on its own, so that no write waits until all of them have moved,
 /// and several can be filled at once.
 const SHARDS: usize = 16;
+/// The share of each shard, in parts of 256. Each has a little more than the one before, the last twice as much as the first: a
+/// table doubles when it is full, and as they do that one after the other, there is never a time at which most of them are half
+/// empty.
+const SHARES: [u8; SHARDS] = [11, 12, 12, 13, 13, 14, 15, 15, 16, 17, 17, 18, 19, 20, 21, 23];
+/// The shard of a tag by its lowest eight bits.
+static SHARD_OF: [u8; 256] = {
+    let (mut shards, mut shard, mut left, mut at) = ([0; 256], 0, SHARES[0], 0);
+    while at < shards.len() {
+        if left == 0 {
+            shard += 1;
+            left = SHARES[shard];
+        }
+        shards[at] = shard as u8;
+        left -= 1;
+        at += 1;
+    }
+    shards
+};
 
 /// Half of the hash of a key. A table keeps it beside each place, so that it grows, and passes over other keys,
 /// without looking at any entry.
@@ -20,12 +38,14 @@ impl KeyTag {
     }
 
     fn shard(self) -> usize {
-        self.0 as usize % SHARDS
+        usize::from(SHARD_OF[self.0 as usize % SHARD_OF.len()])
     }
 
-    /// Spread over 64 bits again: tables take places from the lower bits and tell keys apart by the upper ones.
+    /// Spread over 64 bits again: tables take places from the lower bits and tell keys apart by the upper ones. The lower ones
+    /// of a product depend on those that the tags of a shard have in common.
     fn hash(self) -> u64 {
-        u64::from(self.0 / SHARDS as u32).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        let spread = u64::from(self.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        spread ^ (spread >> 32)
     }
 }
 
@@ -89,7 +109,7 @@ impl KeyTablePart {
         let mut shards: Vec<Shard> = (part..SHARDS)
             .step_by(parts)
             // A little more than their share, so that hardly one has to grow.
-            .map(|_| Shard::with_capacity(tags.len() / SHARDS + tags.len() / 256))
+            .map(|shard| Shard::with_capacity(tags.len() * (usize::from(SHARES[shard]) + 1) / 256))
             .collect();
         for (slot, tag) in (0_u32..).zip(tags) {
             let shard = tag.shard();
@@ -152,7 +172,7 @@ mod tests {
         table.insert(tag, 2);
         assert_eq!(table.find(tag, |slot| slot == 2), Some(2));
         assert_eq!(table.find(tag, |slot| slot == 3), None);
-        assert_eq!(table.find(KeyTag(23), |_| true), None, "another tag in the same shard");
+        assert_eq!(table.find(KeyTag(7 + 256), |_| true), None, "another tag in the same shard");
         table.remove(tag, 1);
         assert_eq!((table.find(tag, |slot| slot == 1), table.find(tag, |slot| slot == 2)), (None, Some(2)));
         (0..SHARDS).for_each(|shard| _ = table.shrink(shard));
