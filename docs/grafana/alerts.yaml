@@ -59,3 +59,10 @@ groups:
         annotations:
           summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} holds {{ $value | humanize1024 }}B and grows"
           description: tidewire status names who holds it.
+      - alert: TidewireCollectorFails
+        expr: increase(tidewire_gc_passes_total{outcome="failed"}[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} cannot be collected"
+          description: tidewire gc says why.

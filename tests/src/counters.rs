@@ -8,11 +8,17 @@ use crate::world::World;
 impl Site {
     /// The sum of a counter over all its series.
     pub fn counter(&self, name: &str) -> u64 {
+        self.sum(name, "") as u64
+    }
+
+    /// The sum of a metric over the series whose labels contain a text.
+    pub fn sum(&self, name: &str, label: &str) -> f64 {
         let text = self.cluster().expect("it runs").metrics().render();
-        let series = text.lines().filter(|line| line.starts_with(&format!("{name}{{")));
+        let series =
+            text.lines().filter(|line| line.starts_with(&format!("{name}{{")) && line.contains(label));
         let values: Vec<f64> = series.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
         assert!(!values.is_empty(), "{name} has no series:\n{text}");
-        values.iter().sum::<f64>() as u64
+        values.iter().sum()
     }
 
     /// How many records the applier counted as applied, by origin.

@@ -58,6 +58,50 @@ fn f11_no_collector_takes_what_a_peer_or_a_restart_still_needs() {
     assert!(trimmed > 0 && collected > 0, "{collected} passes, {trimmed} logs trimmed");
 }
 
+#[test]
+fn metrics_say_how_passes_end_what_stops_them_and_when_the_next_one_comes() {
+    virtual_time(async {
+        let mut world = World::new(1, 2);
+        world.start_all().await;
+        world.isolate(0);
+        let passes = |site: &Site| {
+            ["unchanged", "trimmed", "failed"]
+                .map(|outcome| site.sum("tidewire_gc_passes_total", outcome) as u64)
+        };
+        let (cluster, tree) =
+            (world.sites[0].cluster().expect("it runs").clone(), world.sites[0].tree().expect("it runs"));
+        for key in 0..200 {
+            tree.put(format!("key {key}"), vec![7; 100]).await.expect("written");
+        }
+        cluster.gc("t", true).await.expect("a dry run");
+        assert_eq!(passes(&world.sites[0]), [0, 0, 0]);
+        cluster.gc("t", false).await.expect("a pass");
+        assert_eq!(passes(&world.sites[0]), [1, 0, 0]);
+        let stops =
+            ["consumer", ""].map(|reason| world.sites[0].sum("tidewire_gc_stops_total", reason) as u64);
+        assert_eq!(stops, [1, 1], "the peer has nothing yet");
+        world.heal().await;
+        world.demand_convergence(Duration::from_secs(120)).await;
+        sleep(Duration::from_secs(5)).await;
+        let site = &world.sites[0];
+        site.faults.fill();
+        cluster.gc("t", false).await.expect_err("the trim point cannot be stored");
+        site.faults.heal();
+        cluster.gc("t", false).await.expect("a pass");
+        assert_eq!(passes(site), [1, 1, 1]);
+        let floor = Limits::tiny().gc_floor.as_secs();
+        assert!((floor..2 * floor).contains(&site.counter("tidewire_gc_interval_seconds")));
+
+        let seconds = |name: &str| site.sum(&format!("tidewire_{name}_seconds_sum"), "");
+        let steps = seconds("commit_wait") + seconds("flush") + seconds("commit_apply");
+        assert!(steps > 0.0 && (steps - seconds("commit")).abs() < 1e-6, "the steps of commits add up");
+        assert_eq!(
+            site.counter("tidewire_commit_apply_seconds_count"),
+            site.counter("tidewire_committed_groups_total")
+        );
+    });
+}
+
 /// A store whose next look at the consumers of a log is held up by a second.
 #[derive(Clone, Default)]
 struct Slow {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio::time::sleep;
 
 use super::bounds::LogBounds;
+use super::counting::show_zeros;
 use super::pass::{PassOptions, collect};
 use super::pressure::Pressure;
 use super::report::GcReport;
@@ -46,7 +47,9 @@ impl Keeper {
         let mut schedule = Schedule::new(&self.limits);
         let mut wait = schedule.first(&self.random);
         let mut bounds = self.bounds.follow();
+        show_zeros(&self.tree);
         loop {
+            self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
             tokio::select! {
                 biased;
                 () = sleep(wait) => {}

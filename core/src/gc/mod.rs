@@ -7,6 +7,7 @@
 //! one.
 
 mod bounds;
+mod counting;
 mod keeper;
 mod pass;
 mod pressure;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::counting::count_pass;
 use super::report::GcReport;
 use super::retention::{Holder, Retention};
 use crate::cursors::{Consumer, Registry};
@@ -29,6 +30,14 @@ pub struct PassOptions {
 /// When positions cannot be stored or read: then nothing is trimmed. When the log cannot be trimmed. When a snapshot cannot
 /// be written: what the present ones allow is trimmed all the same, for it may be room that is missing.
 pub async fn collect(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<GcReport, Error> {
+    let report = pass(tree, registry, options).await;
+    if !options.dry_run {
+        count_pass(tree, report.as_ref().ok());
+    }
+    report
+}
+
+async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<GcReport, Error> {
     let PassOptions { dry_run, may_snapshot, wal_retention } = options;
     if !dry_run {
         registry.flush().await?;

@@ -5,6 +5,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::consumers::ConsumerMetrics;
+use super::gc_metrics::GcMetrics;
 use super::reaping::Graves;
 use super::streams::StreamMetrics;
 use crate::id::TreeName;
@@ -22,6 +23,7 @@ pub struct TreeMetrics {
     reaped: Family<Labels, Counter>,
     dropped: Family<Labels, Counter>,
     pub(super) passed_over: Family<Labels, Counter>,
+    gc: GcMetrics,
     pub(super) streams: StreamMetrics,
     pub(super) consumers: ConsumerMetrics,
 }
@@ -34,6 +36,7 @@ pub(super) struct TreeGauges {
     pub(super) trimmed: Counter,
     /// Keys that were there and are not held any more.
     pub(super) dropped: Counter,
+    pub(super) gc: GcMetrics,
     tombstones: Gauge,
     ranges: Gauge,
     /// Tombstones, expired entries, deleted ranges.
@@ -52,6 +55,7 @@ impl TreeGauges {
             physical: metrics.physical.get_or_create(&labels).clone(),
             trimmed: metrics.trimmed.get_or_create(&labels).clone(),
             dropped: metrics.dropped.get_or_create(&labels).clone(),
+            gc: metrics.gc.clone(),
             tombstones: metrics.tombstones.get_or_create(&labels).clone(),
             ranges: metrics.ranges.get_or_create(&labels).clone(),
             reaped: ["tombstone", "expired", "range"].map(reaped),
@@ -74,6 +78,7 @@ impl TreeMetrics {
     /// Registers the families.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
+            gc: GcMetrics::new(metrics),
             streams: StreamMetrics::new(metrics),
             consumers: ConsumerMetrics::new(metrics),
             conflicts: metrics.counters(
@@ -106,7 +111,7 @@ impl TreeMetrics {
 
     /// Shows no sizes any more of a tree that was deleted. Its counters stay.
     pub fn forget(&self, tree: &TreeName) {
-        let sizes = [&self.retained, &self.physical, &self.tombstones, &self.ranges];
+        let sizes = [&self.retained, &self.physical, &self.tombstones, &self.ranges, &self.gc.interval];
         for gauges in sizes.into_iter().chain(self.streams.gauges()).chain(self.consumers.gauges()) {
             gauges.remove(&vec![("tree", tree.to_string())]);
         }

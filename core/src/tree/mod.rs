@@ -24,6 +24,7 @@ mod entries;
 mod entry;
 mod feeding;
 mod filtered;
+mod gc_metrics;
 mod holding;
 mod identity;
 mod image;

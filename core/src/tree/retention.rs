@@ -3,11 +3,17 @@
 use std::time::Duration;
 
 use super::core::Tree;
+use super::gc_metrics::GcMetrics;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn};
 use crate::wal::Bounds;
 
 impl Tree {
+    /// Where the collector counts its passes.
+    pub(crate) fn gc_metrics(&self) -> &GcMetrics {
+        &self.0.gauges.gc
+    }
+
     /// The bounds that its log would have after a trim.
     #[doc(hidden)]
     pub fn bounds_after_trim(&self, before: Lsn) -> Bounds {

@@ -20,7 +20,9 @@ pub struct WalMetrics {
     latched: Family<Labels, Gauge>,
     groups: Family<Labels, Counter>,
     commit: Family<Labels, Histogram, fn() -> Histogram>,
+    wait: Family<Labels, Histogram, fn() -> Histogram>,
     flush: Family<Labels, Histogram, fn() -> Histogram>,
+    apply: Family<Labels, Histogram, fn() -> Histogram>,
 }
 
 /// The series of one log.
@@ -36,7 +38,9 @@ pub(super) struct LogMetrics {
     pub(super) latched: Gauge,
     pub(super) groups: Counter,
     pub(super) commit: Histogram,
+    pub(super) wait: Histogram,
     pub(super) flush: Histogram,
+    pub(super) apply: Histogram,
 }
 
 impl WalMetrics {
@@ -60,7 +64,15 @@ impl WalMetrics {
             groups: metrics.counters("tidewire_committed_groups", "Groups made durable, each with one sync"),
             commit: metrics
                 .seconds("tidewire_commit_seconds", "From a write's place in the log to its answer"),
+            wait: metrics.seconds(
+                "tidewire_commit_wait_seconds",
+                "From the first record of a group until it is written",
+            ),
             flush: metrics.seconds("tidewire_flush_seconds", "Write and sync of one group"),
+            apply: metrics.seconds(
+                "tidewire_commit_apply_seconds",
+                "From the sync of a group until it is applied to the state",
+            ),
         }
     }
 
@@ -81,7 +93,9 @@ impl WalMetrics {
             late: self.late.get_or_create(&labels).clone(),
             groups: self.groups.get_or_create(&labels).clone(),
             commit: self.commit.get_or_create(&labels).clone(),
+            wait: self.wait.get_or_create(&labels).clone(),
             flush: self.flush.get_or_create(&labels).clone(),
+            apply: self.apply.get_or_create(&labels).clone(),
         }
     }
 }

@@ -138,8 +138,11 @@ impl Committer {
     fn apply(&self, landed: &Landed) {
         let (shared, group) = (&self.shared, &landed.group);
         shared.groups.apply(group);
+        let (whole, waited) = (landed.opened.elapsed(), landed.since - landed.opened);
+        shared.metrics.commit.observe(whole.as_secs_f64());
+        shared.metrics.wait.observe(waited.as_secs_f64());
         shared.metrics.flush.observe(landed.took.as_secs_f64());
-        shared.metrics.commit.observe(landed.opened.elapsed().as_secs_f64());
+        shared.metrics.apply.observe(whole.saturating_sub(waited + landed.took).as_secs_f64());
         shared.metrics.groups.inc();
         let local = group.blocks().iter().filter(|framed| framed.block.origin() == shared.origin);
         shared.metrics.committed.inc_by(local.map(|framed| framed.records()).sum());
