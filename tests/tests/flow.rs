@@ -219,3 +219,35 @@ fn f51_the_metrics_that_others_rely_on_are_there_from_the_start() {
         }
     });
 }
+
+#[test]
+fn f51_lag_counts_from_the_oldest_missing_write_after_a_restart_too() {
+    // In the first segment of the log, and in a later one.
+    for earlier in [1, 200] {
+        virtual_time(async {
+            let pause = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
+            let mut world = World::new(1, 2);
+            world.start_all().await;
+            let tree = world.sites[0].tree().expect("it runs");
+            for key in 0..earlier {
+                tree.put(format!("key {key}"), vec![7; 100]).await.expect("written");
+            }
+            pause(300).await;
+            world.sites[1].stop().await;
+            for seconds in [40, 20] {
+                tree.put("missing", "v").await.expect("written");
+                pause(seconds).await;
+            }
+            drop(tree);
+            world.sites[0].stop().await;
+            world.start(0).await;
+            let lag = || {
+                let links = world.sites[0].cluster().expect("it runs").status().peers;
+                links.iter().filter(|link| link.lag.entries > 0).map(|link| link.lag.seconds).sum::<f64>()
+            };
+            assert!((20.0..70.0).contains(&lag()), "the estimate: {} s", lag());
+            pause(1).await;
+            assert!((60.0..70.0).contains(&lag()), "{} s", lag());
+        });
+    }
+}

@@ -13,6 +13,7 @@ use super::contract::target::Progress;
 use super::observer::Observers;
 use super::state::State;
 use super::verify::{FindReplica, Pace};
+use super::write_times::WriteTimes;
 use crate::causal::VersionVector;
 use crate::id::Lsn;
 use crate::latest::Latest;
@@ -39,6 +40,7 @@ pub(super) struct AppliedState {
     state: RwLock<State>,
     shown: Mutex<Arc<Shown>>,
     pub(super) log: Log,
+    pub(super) write_times: WriteTimes,
     /// The end of the applied log, and how often the frontier moved: wakes feeds and waiting reads.
     pub(super) moved: Latest<(Lsn, u64)>,
     pub(super) observers: Arc<Observers>,
@@ -98,6 +100,7 @@ impl AppliedState {
             shown: Mutex::new(Arc::new(state.shown())),
             state: RwLock::new(state),
             log,
+            write_times: WriteTimes::default(),
             observers: Arc::default(),
             digesting: Mutex::default(),
             comparing: Pace::default(),

@@ -57,6 +57,7 @@ mod streams;
 mod superseded;
 mod token;
 mod verify;
+mod write_times;
 
 #[cfg(test)]
 mod changes_tests;

@@ -188,9 +188,7 @@ impl LogView for Tree {
     }
 
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
-        let groups = self.0.applied.log.recent(lsn, 1);
-        let recent = groups.and_then(|groups| Some(groups.first()?.blocks().first()?.block.first_hlc()));
-        recent.or_else(|| self.0.storage.last_before(lsn)).map(Hlc::millis)
+        Some(self.written_at(lsn).map_or_else(|| self.0.clock.wall_millis(), Hlc::millis))
     }
 
     fn standing(&self) -> Standing {

@@ -76,8 +76,8 @@ pub trait LogView: Send + Sync + 'static {
     /// How many bytes of the log lie between a position and the end.
     fn bytes_after(&self, lsn: Lsn) -> u64;
 
-    /// When the first record at or after a position was written, in milliseconds since 1970, as far as that is known without
-    /// reading the log's files; it may be older by the time that one of them was in use.
+    /// When the first record at or after a position was written, in milliseconds since 1970. Never waits for the disk: the
+    /// first answer for a position may be that of a later record.
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
         let _ = lsn;
         None

@@ -237,8 +237,8 @@ impl WalStorage for FileStorage {
         Self::first_at_or_above(self, hlc)
     }
 
-    fn last_before(&self, lsn: Lsn) -> Option<Hlc> {
-        Self::last_before(self, lsn)
+    fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
+        Self::hlc_near(self, lsn)
     }
 
     fn partition(&self, key: PartitionKey) -> PartitionExtent {

@@ -26,11 +26,13 @@ impl FileStorage {
         )
     }
 
-    /// The last HLC of the segment before the one with a position.
-    pub fn last_before(&self, lsn: Lsn) -> Option<Hlc> {
+    /// The HLC of the first mark at or after a position, or else the last one of its segment.
+    pub fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
         let segments = self.segments.read();
-        let at = segments.list.partition_point(|segment| segment.header.first_lsn <= lsn);
-        Some(segments.list.get(at.checked_sub(2)?)?.contents.last_hlc)
+        let at = segments.list.partition_point(|segment| segment.next_lsn() <= lsn);
+        let contents = &segments.list[at..].iter().find(|segment| segment.bytes() > 0)?.contents;
+        let mark = contents.marks.get(contents.marks.partition_point(|mark| mark.lsn < lsn));
+        Some(mark.map_or(contents.last_hlc, |mark| mark.hlc))
     }
 
     pub(super) fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {

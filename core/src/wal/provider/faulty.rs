@@ -168,8 +168,8 @@ impl WalStorage for FaultyStorage {
         self.inner.first_at_or_above(hlc)
     }
 
-    fn last_before(&self, lsn: Lsn) -> Option<Hlc> {
-        self.inner.last_before(lsn)
+    fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
+        self.inner.hlc_near(lsn)
     }
 
     fn partition(&self, key: PartitionKey) -> PartitionExtent {

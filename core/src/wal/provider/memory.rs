@@ -201,9 +201,9 @@ impl WalStorage for MemStorage {
         young.map_or(held.next, |group| group.first_lsn())
     }
 
-    fn last_before(&self, lsn: Lsn) -> Option<Hlc> {
+    fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
         let held = self.held.lock();
-        Some(last_hlc(held.groups.get(held.below(lsn).checked_sub(1)?)?))
+        Some(last_hlc(held.groups.get(held.below(lsn))?))
     }
 
     fn partition(&self, key: PartitionKey) -> PartitionExtent {

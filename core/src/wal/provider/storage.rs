@@ -145,9 +145,9 @@ pub trait WalStorage: Send + Sync + 'static {
         self.bounds().first
     }
 
-    /// The highest HLC of what was written some time before a position, to the accuracy of the index: tells how old a consumer's
-    /// position is. Without I/O. None: not known.
-    fn last_before(&self, lsn: Lsn) -> Option<Hlc> {
+    /// The HLC of a record at a position or soon after it, to the accuracy of the index: tells how old a consumer's position is at
+    /// least. Without I/O. None: not known.
+    fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
         let _ = lsn;
         None
     }

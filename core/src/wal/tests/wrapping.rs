@@ -81,8 +81,8 @@ impl WalStorage for Called {
         Lsn::ZERO
     }
 
-    fn last_before(&self, _: Lsn) -> Option<Hlc> {
-        self.note("last_before");
+    fn hlc_near(&self, _: Lsn) -> Option<Hlc> {
+        self.note("hlc_near");
         None
     }
 
@@ -158,7 +158,7 @@ async fn a_provider_with_faults_passes_on_every_call_of_the_contract() {
     log.bounds();
     log.bounds_after_trim(lsn);
     log.first_at_or_above(Hlc::ZERO);
-    log.last_before(lsn);
+    log.hlc_near(lsn);
     log.partition(key);
     assert!(log.files().expect("answered").is_none());
     log.bytes_after(lsn);

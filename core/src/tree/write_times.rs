@@ -1,0 +1,60 @@
+//! [`WriteTimes`]: when the records were written at which consumers stand, so that their lag counts from there.
+//!
+//! A status never waits for the disk. Of a position that is not in memory it gets the estimate of the log's index, and the group
+//! is read in the background for the next time.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+
+use super::core::Tree;
+use crate::id::{Hlc, Lsn};
+use crate::record::Group;
+
+/// Positions that are remembered.
+const KEPT: usize = 1_024;
+
+/// The positions that were asked for, the oldest question first; without a time while the group is being read.
+pub(super) type WriteTimes = Mutex<VecDeque<(Lsn, Option<Hlc>)>>;
+
+fn first_hlc(groups: &[Arc<Group>]) -> Option<Hlc> {
+    Some(groups.first()?.blocks().first()?.block.first_hlc())
+}
+
+impl Tree {
+    /// The HLC of the first group that reaches beyond a position, or for now that of a later one.
+    pub(super) fn written_at(&self, lsn: Lsn) -> Option<Hlc> {
+        let (applied, bounds) = (&self.0.applied, self.bounds());
+        let lsn = Some(lsn.max(bounds.first)).filter(|lsn| *lsn < bounds.next)?;
+        if let Some(groups) = applied.log.recent(lsn, 1) {
+            return first_hlc(&groups);
+        }
+        let known = applied.write_times.lock().iter().find(|(at, _)| *at == lsn).map(|(_, hlc)| *hlc);
+        if known.is_none() {
+            self.read_write_time(lsn);
+        }
+        known.flatten().or_else(|| self.0.storage.hlc_near(lsn))
+    }
+
+    fn read_write_time(&self, lsn: Lsn) {
+        if Handle::try_current().is_err() {
+            return;
+        }
+        let mut times = self.0.applied.write_times.lock();
+        if times.len() == KEPT {
+            times.pop_front();
+        }
+        times.push_back((lsn, None));
+        drop(times);
+        let (applied, stop) = (self.0.applied.clone(), self.0.tasks.stop_token());
+        self.0.tasks.spawn("read the time of a write", async move {
+            // The estimate stays if the log cannot be read; its consumer reports why.
+            let Some(Ok(groups)) = stop.run_until_cancelled(applied.log.read(lsn, 1)).await else { return };
+            if let Some((_, hlc)) = applied.write_times.lock().iter_mut().find(|(at, _)| *at == lsn) {
+                *hlc = first_hlc(&groups);
+            }
+        });
+    }
+}
