@@ -16,21 +16,46 @@ const FORMS: &[(&[u8], &str)] = &[
     (b"[", "the file is one JSON array; write each entry on a line of its own: jq -c '.[]' FILE"),
 ];
 
+/// Turns a row or an envelope, with its schema or without, into a line.
+const UNWRAP: &str = r#"jq -c '(.payload // .) | select(. and (.resolved | not)) | {op: (if (.__op // .op) == "d" then "delete" else "set" end)} + (.after // .before // . | {key, key_base64, value, value_base64})' FILE"#;
+
 /// What a file is whose first line is no entry, as far as its first bytes show.
-pub(super) fn form_of(first_line: &[u8]) -> Option<&'static str> {
+pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
     let line = first_line.trim_ascii_start();
     if line.trim_ascii_end() == b"{" {
-        return Some("the file has entries of several lines; write each on a line of its own: jq -c . FILE");
+        return Some(
+            "the file has entries of several lines; write each on a line of its own: jq -c . FILE".to_owned(),
+        );
     }
     let known = FORMS.iter().find(|(start, _)| first_line.starts_with(start) || line.starts_with(start));
-    let separated = !line.starts_with(b"{") && line.iter().any(|byte| b",;\t".contains(byte));
-    let csv = "the file looks like CSV; with the columns key and value: python3 -c 'import csv,json,sys; [print(json.dumps(row)) for row in csv.DictReader(sys.stdin)]' < FILE | tidewire load TREE -";
-    let other = if line.contains(&0) {
-        Some("the file is no text; load takes JSON lines, packed with gzip or zstd or not")
-    } else {
-        separated.then_some(csv)
-    };
-    known.map(|(_, said)| *said).or(other)
+    if let Some((_, said)) = known {
+        return Some((*said).to_owned());
+    }
+    if line.contains(&0) {
+        return Some(
+            "the file is no text; load takes JSON lines, packed with gzip or zstd or not".to_owned(),
+        );
+    }
+    if line.starts_with(b"{") {
+        let format = format_of(line)?;
+        return Some(format!(
+            "the file has the format {format}; without columns, and without expiry: {UNWRAP} | tidewire load TREE -"
+        ));
+    }
+    let delimiter = line.iter().find(|byte| b",;\t".contains(byte))?.escape_ascii();
+    Some(format!(
+        "the file looks like CSV; with the columns key and value: python3 -c 'import csv,json; csv.field_size_limit(2**30); [print(json.dumps(row)) for row in csv.DictReader(open(0, encoding=\"utf-8-sig\", newline=\"\"), delimiter=\"{delimiter}\")]' < FILE | tidewire load TREE -"
+    ))
+}
+
+/// The format of a line that `watch` or a sink wrote for other systems.
+fn format_of(line: &[u8]) -> Option<&'static str> {
+    let json: serde_json::Value = serde_json::from_slice(line).ok()?;
+    let change = json.get("payload").unwrap_or(&json);
+    change
+        .get("__op")
+        .map(|_| "flat")
+        .or_else(|| change.get("before").and(change.get("source")).map(|_| "debezium"))
 }
 
 #[cfg(test)]
@@ -44,6 +69,10 @@ mod tests {
             (b"\xff\xfe{\0\"\0", "UTF-16"),
             (b" [{\"key\":\"k\"}]", "array"),
             (b"key,value\r\n", "CSV"),
+            (b"key\tvalue\n", r#"delimiter="\t""#),
+            (b"key;value\n", r#"delimiter=";""#),
+            (br#"{"key":"k","value":"v","__deleted":"false","__op":"u"}"#, "format flat"),
+            (br#"{"schema":{},"payload":{"before":null,"after":{},"source":{}}}"#, "format debezium"),
             (b"{\r\n", "several lines"),
             (b"a.jsonl\0 0644,", "no text"),
         ] {
