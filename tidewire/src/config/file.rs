@@ -10,6 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::schema::{self, SECTIONS, Section};
+use super::unclear::Unclear;
 use super::{ClusterConfig, ConfigError, Problem, Types};
 
 /// Where the value of a key came from.
@@ -69,8 +70,9 @@ pub(super) fn parse_with(
     types: &Types,
 ) -> Result<Loaded, ConfigError> {
     let (config, mut problems, reader) = read(text, environment, types)?;
-    let config = config.validate_with(types).map_err(|error| reader.with_lines(&error));
-    problems.extend(config.as_ref().err().into_iter().flat_map(|error| error.problems().iter().cloned()));
+    let config = config.validate_with(types);
+    let broken_rules = config.as_ref().err().into_iter().flat_map(ConfigError::problems);
+    problems.extend(broken_rules.filter_map(|problem| reader.located(problem)));
     ConfigError::unless_empty(problems)?;
     Ok(Loaded { config: config?, origins: reader.origins })
 }
@@ -86,7 +88,7 @@ pub(super) fn read<'a>(
         types,
         problems: Vec::new(),
         unfit: Vec::new(),
-        is_unclear: false,
+        unclear: Unclear::default(),
         origins: BTreeMap::new(),
     };
     let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
@@ -94,15 +96,13 @@ pub(super) fn read<'a>(
     reader.check_root(tree.get_ref(), &values);
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
-    let mut problems = std::mem::take(&mut reader.problems);
-    if reader.is_unclear {
-        // What follows from a name or a section that is missing is no mistake of its own.
-        ConfigError::unless_empty(std::mem::take(&mut problems))?;
-    }
+    let problems = std::mem::take(&mut reader.problems);
     reader.unfit.iter().for_each(|(path, key)| leave_out(&mut values, path, key));
-    let config: ClusterConfig =
-        values.try_into().map_err(|error: toml::de::Error| Problem::new("", error.message()))?;
-    Ok((config, problems, reader))
+    reader.unclear.leave_out(&mut values);
+    match values.try_into() {
+        Ok(config) => Ok((config, problems, reader)),
+        Err(error) => ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into())),
+    }
 }
 
 /// Takes a key out of a section, which is named as `limits` or `trees[0]`.
@@ -127,8 +127,7 @@ pub(super) struct Reader<'a> {
     problems: Vec<Problem>,
     /// Sections with a key that is unknown or has a wrong value.
     unfit: Vec<(String, String)>,
-    /// Something is missing that other sections may refer to.
-    is_unclear: bool,
+    unclear: Unclear,
     origins: BTreeMap<String, Origin>,
 }
 
@@ -159,7 +158,7 @@ impl Reader<'_> {
                     DeValue::String(_) | DeValue::Integer(_) | DeValue::Boolean(_)
                 );
                 self.report(line, name, unknown_section(name, is_section));
-                self.is_unclear = true;
+                self.unclear.add(name, section_meant(name, is_section));
                 continue;
             };
             match (section.repeated, value.get_ref(), &values[name]) {
@@ -173,7 +172,7 @@ impl Reader<'_> {
                 }
                 _ => {
                     self.report(line, name, format!("is a section: write it as {}", section.head()));
-                    self.is_unclear = true;
+                    self.unclear.add(name, Some(section));
                 }
             }
         }
@@ -194,8 +193,8 @@ impl Reader<'_> {
                 self.check_keys(section, &path, table, plain)
             }
             _ => {
-                self.report(line, path, format!("is a section: write it as {}", section.head()));
-                self.is_unclear = true;
+                self.report(line, &path, format!("is a section: write it as {}", section.head()));
+                self.unclear.add(&path, Some(section));
             }
         }
     }
@@ -215,7 +214,9 @@ impl Reader<'_> {
                 Some(key) => {
                     if let Err(message) = key.kind.check(&plain[name]) {
                         self.report(line, &at, message);
-                        self.is_unclear |= key.required;
+                        if key.required {
+                            self.unclear.add(path, Some(section));
+                        }
                         self.unfit.push((path.to_owned(), name.to_owned()));
                     }
                     self.origins.insert(at, Origin::Line(line));
@@ -286,7 +287,7 @@ impl Reader<'_> {
                             .trim_start_matches([':', ';', '.', ' ']);
                         let message = format!("is missing; {} needs it: {meaning}", section.head());
                         self.problems.push(Problem { line, key: format!("{path}.{}", key.name), message });
-                        self.is_unclear = true;
+                        self.unclear.add(&path, Some(section));
                     }
                 }
             }
@@ -300,17 +301,11 @@ impl Reader<'_> {
         }
     }
 
-    /// Adds the line of each key, or of the entry that holds it.
-    fn with_lines(&self, error: &ConfigError) -> ConfigError {
-        let located = error.problems().iter().map(|problem| {
-            let parent = problem.key.rsplit_once('.').map_or("", |(parent, _)| parent);
-            let line = self.line(&problem.key).or_else(|| self.line(parent));
-            Problem { line, ..problem.clone() }
-        });
-        match ConfigError::unless_empty(located.collect()) {
-            Err(error) => error,
-            Ok(()) => error.clone(),
-        }
+    /// A broken rule with the line of its key, or of the entry that holds it; None if it follows from another mistake.
+    fn located(&self, problem: &Problem) -> Option<Problem> {
+        let problem = self.unclear.in_file(problem)?;
+        let parent = problem.key.rsplit_once('.').map_or("", |(parent, _)| parent);
+        Some(Problem { line: self.line(&problem.key).or_else(|| self.line(parent)), ..problem })
     }
 }
 
@@ -324,6 +319,12 @@ fn singles() -> impl Iterator<Item = (&'static Section, &'static schema::Key)> {
 
 fn variable_name(section: &Section, key: &schema::Key) -> String {
     format!("TIDEWIRE__{}__{}", section.name, key.name).to_uppercase()
+}
+
+/// The section that has a key of this name, or else the one whose name is most like it.
+fn section_meant(name: &str, is_section: bool) -> Option<&'static Section> {
+    let holding = SECTIONS.iter().find(|section| !is_section && section.key(name).is_some());
+    holding.or_else(|| SECTIONS.iter().min_by_key(|section| strsim::damerau_levenshtein(name, section.name)))
 }
 
 fn unknown_section(name: &str, is_section: bool) -> String {

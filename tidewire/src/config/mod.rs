@@ -38,6 +38,8 @@ mod stream_settings;
 mod transport_settings;
 #[cfg(feature = "server")]
 mod tree_settings;
+#[cfg(feature = "server")]
+mod unclear;
 mod validate;
 #[cfg(feature = "server")]
 mod value_kind;

@@ -165,6 +165,17 @@ fn everything_that_is_wrong_is_found_in_one_go() {
 }
 
 #[test]
+fn a_misspelt_section_and_a_missing_key_hide_no_other_mistake() {
+    let text = "[cluster]\nid = \"A B\"\n[[tree]]\nname = \"t\"\n[[peers]]\nurl = \"http://127.0.0.1:1\"\n\
+                [[peers]]\nid = \"b\"\nurl = \"nowhere\"\ntrees = [\"t\"]";
+    let error = parse(text, std::iter::empty()).expect_err("wrong");
+    let mut found: Vec<_> = error.problems().iter().map(|problem| (problem.line, &*problem.key)).collect();
+    found.sort_unstable();
+    let wanted = [(2, "cluster.id"), (3, "tree"), (5, "peers[0].id"), (9, "peers[1].url")];
+    assert_eq!(found, wanted.map(|(line, key)| (Some(line), key)), "{error}");
+}
+
+#[test]
 fn a_wrong_file_explains_itself() {
     for case in WHOLE {
         check(case.0, case);

@@ -1,0 +1,57 @@
+//! [`Unclear`]: the parts of a configuration file that cannot be read. They are left out, so that the rules find the mistakes of
+//! the rest in the same run; what only follows from their absence is no mistake of its own.
+
+use std::collections::BTreeSet;
+
+use super::Problem;
+use super::schema::Section;
+
+/// Sections, and entries of repeated ones, that are misspelt or lack a required key.
+#[derive(Debug, Default)]
+pub(super) struct Unclear {
+    /// As `tls` or `trees[0]`.
+    paths: BTreeSet<String>,
+    /// The names of the sections that they are, or may have been meant to be.
+    sections: BTreeSet<&'static str>,
+}
+
+impl Unclear {
+    pub(super) fn add(&mut self, path: &str, meant: Option<&Section>) {
+        self.paths.insert(path.to_owned());
+        self.sections.extend(meant.map(|section| section.name));
+    }
+
+    pub(super) fn leave_out(&self, values: &mut toml::Table) {
+        values.retain(|name, _| !self.paths.contains(name));
+        for (name, value) in values.iter_mut() {
+            if let Some(entries) = value.as_array_mut() {
+                let mut paths = paths_of(name);
+                entries.retain(|_| paths.next().is_some_and(|path| !self.paths.contains(&path)));
+            }
+        }
+        // The only section without which there is no configuration.
+        values.entry("cluster").or_insert_with(|| toml::toml! { id = "unnamed" }.into());
+    }
+
+    /// A problem of the rest, with the key that it has in the file; None if it names a section that is not whole.
+    pub(super) fn in_file(&self, problem: &Problem) -> Option<Problem> {
+        let names = |section| {
+            [format!("[{section}]"), format!("{section}.")].iter().any(|name| problem.message.contains(name))
+        };
+        if self.sections.iter().any(names) {
+            return None;
+        }
+        let key = self.renumbered(&problem.key).unwrap_or_else(|| problem.key.clone());
+        Some(Problem { key, ..problem.clone() })
+    }
+
+    fn renumbered(&self, key: &str) -> Option<String> {
+        let (section, rest) = key.split_once('[')?;
+        let (index, rest) = rest.split_once(']')?;
+        Some(paths_of(section).filter(|path| !self.paths.contains(path)).nth(index.parse().ok()?)? + rest)
+    }
+}
+
+fn paths_of(section: &str) -> impl Iterator<Item = String> {
+    (0_usize..).map(move |index| format!("{section}[{index}]"))
+}
