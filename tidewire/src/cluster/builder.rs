@@ -63,6 +63,32 @@ impl ClusterBuilder {
         }
     }
 
+    /// Keeps everything in memory and listens nowhere: for the tests of a program that embeds a cluster. Feature `testing`.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), tidewire::Error> {
+    /// use tidewire::{Cluster, ClusterConfig};
+    ///
+    /// let cluster = Cluster::builder(ClusterConfig::new("test", "never-made")).in_memory().open().await?;
+    /// let orders = cluster.tree("orders").await?;
+    /// orders.put("order-17", "paid").await?;
+    /// assert!(orders.get("order-17").is_some() && !std::path::Path::new("never-made").exists());
+    /// # cluster.shutdown().await
+    /// # }
+    /// ```
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub fn in_memory(mut self) -> Self {
+        use crate::plugin::testing::{MemDisk, MemMeta, MemNetwork};
+        // Opening refuses an id that is none.
+        if let Ok(id) = ClusterId::new(&self.config.cluster.id) {
+            self.transport
+                .get_or_insert_with(|| Arc::new(MemNetwork::new(&Random::from_seed(0)).endpoint(&id)));
+        }
+        self.disk(Arc::new(MemDisk::new())).meta(Arc::new(MemMeta::default()))
+    }
+
     /// Where files are.
     #[must_use]
     pub fn disk(mut self, disk: Arc<dyn Disk>) -> Self {
