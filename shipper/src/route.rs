@@ -125,7 +125,7 @@ pub(crate) fn held_of(
         Some(held) if held.covered() == 0 => Ok(OriginMarks::new(incarnation, partitions)),
         Some(held) if held.incarnation() != incarnation => Err(format!(
             "the peer holds writes of incarnation {} of its log, here it is {incarnation}: the log of {name} was created \
-             anew under the old name; put the old one back, or give {name} a new name",
+             anew under the old name; put the old one back, delete the tree on every cluster, or give {name} a new name",
             held.incarnation()
         )),
         Some(held) => Ok(held.clone()),

@@ -166,7 +166,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
             RefusalKind::Incarnation,
             format!(
                 "the log of {tree} on {peer} is incarnation {}, {me} holds writes of {before}: the log was created anew; \
-                 put the old one back, or give {peer} a new name",
+                 put the old one back, delete the tree on every cluster, or give {peer} a new name",
                 caller.incarnation
             ),
         ),

@@ -225,25 +225,24 @@ impl RunnerState {
         let stalled = waited.filter(|waited| *waited >= self.stall_after);
         let named = waited.filter(|waited| *waited >= NAMED_AFTER);
         let silence = pump.as_ref().zip(named).map(|(pump, waited)| self.silence(pump.state, waited));
+        let error = pump.as_ref().and_then(|pump| Some(self.with_destination(pump.error.as_ref()?)));
         let (state, reason) = match (phase, &pump) {
             (Phase::Stopped, _) => (SinkState::Stopped, reason),
             (Phase::Paused, _) => (SinkState::Paused, reason),
             (Phase::Starting, _) | (Phase::Pumping, None) => (SinkState::Starting, reason),
             (Phase::Pumping, Some(pump)) => match (pump.state, stalled) {
-                (PumpState::BackingOff, _) => (SinkState::BackingOff, pump.error.clone()),
+                (PumpState::BackingOff, _) => (SinkState::BackingOff, error),
                 (PumpState::Halted, _) => (SinkState::Halted, pump.error.clone()),
                 (PumpState::Stopped, _) => (SinkState::Stopped, None),
                 (state, Some(waited)) => (SinkState::Stalled, Some(self.silence(state, waited))),
-                (PumpState::Resuming, None) => (SinkState::Starting, pump.error.clone().or(silence)),
+                (PumpState::Resuming, None) => (SinkState::Starting, error.or(silence)),
                 (PumpState::Running | PumpState::CaughtUp, None) if lacks.is_some() => {
                     (SinkState::Running, lacks.map(str::to_owned))
                 }
                 (PumpState::Running | PumpState::CaughtUp, None) if lag_entries == 0 => {
                     (SinkState::CaughtUp, None)
                 }
-                (PumpState::Running | PumpState::CaughtUp, None) => {
-                    (SinkState::Running, pump.error.clone().or(silence))
-                }
+                (PumpState::Running | PumpState::CaughtUp, None) => (SinkState::Running, error.or(silence)),
             },
         };
         let waits = matches!(state, SinkState::BackingOff | SinkState::Halted);
@@ -283,6 +282,12 @@ impl RunnerState {
         let what = if state == PumpState::Resuming { "connection" } else { "acknowledgement" };
         let (seconds, who) = (waited.as_secs(), self.destination.as_deref().unwrap_or("the destination"));
         format!("no {what} for {seconds} s; check {who}")
+    }
+
+    /// An error that is tried again, with the address that it is about.
+    fn with_destination(&self, error: &str) -> String {
+        let unnamed = self.destination.as_deref().filter(|destination| !error.contains(destination));
+        unnamed.map_or_else(|| error.to_owned(), |destination| format!("{error} ({destination})"))
     }
 
     fn age(&self, entries: u64, oldest_ms: Option<u64>) -> f64 {
