@@ -1,10 +1,11 @@
-// Four faults, each alone: the first screen names the cause.
+// Faults, each alone: the first screen names the cause.
 
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { Site, Wire, openBrowser, openPage, picture, until } from './servers.js';
+import { Site, Wire, listening, openBrowser, openPage, picture, until } from './servers.js';
 
 const ORDERS = '[[trees]]\nname = "orders"\n';
 const peer = (id, port) => `[[peers]]\nid = "${id}"\nurl = "http://127.0.0.1:${port}"\n`;
@@ -47,7 +48,18 @@ test('a link that was cut names the site behind it', async () => {
   await picture(page, 'cut');
 });
 
-test('a destination that is away names the sink', async () => {
+test('a broker that is away is named with its sink', async () => {
+  const near = await site('eu-west');
+  const broker = `127.0.0.1:${(await site('nobody')).http}`;
+  await near.start(`${ORDERS}[[sinks]]\nname = "to-kafka"\ntree = "orders"\ntype = "kafka"\nbrokers = "${broker}"\n`);
+  await near.put('orders', 'order-1', 'paid');
+  const { page } = await openPage(browser, near.url);
+  const card = await theCause(page);
+  await card.getByRole('heading', { name: 'The sink to-kafka does not deliver' }).waitFor();
+  await card.getByText(broker).waitFor();
+});
+
+test('a file that cannot be written names the sink', async () => {
   const near = await site('eu-west');
   const file = join(near.dir, 'file');
   writeFileSync(file, '');
@@ -60,15 +72,15 @@ test('a destination that is away names the sink', async () => {
   await picture(page, 'sink');
 });
 
-test('a peer that is gone and holds much of the log is named with what it holds', async () => {
+test('a peer that is gone and holds a gigabyte of the log is named with what it holds', async () => {
   const near = await site('eu-west');
   // Its port was free a moment ago, and stays so.
   await near.start(ORDERS + peer('us-east', (await site('us-east')).replication));
   const value = 'x'.repeat(1_000_000);
-  for (let number = 0; number < 18; number += 1) await near.put('orders', `order-${number}`, value);
+  for (let number = 0; number < 1_000; number += 1) await near.put('orders', `order-${number % 10}`, value);
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: /^us-east cannot be reached, and holds 1\d MiB of the log$/ }).waitFor();
+  await card.getByRole('heading', { name: /^us-east cannot be reached, and holds 95\d MiB of the log$/ }).waitFor();
   await card.getByRole('button', { name: 'Seal it out' }).click();
   await page.getByText(`tidewire peers seal us-east --url ${near.url}`).waitFor();
   await page.getByRole('dialog').getByRole('button', { name: 'Seal it out' }).click();
@@ -103,22 +115,27 @@ test('a record that is refused is named by its origin, and can be given up', asy
   await until('it is gone', async () => !(await near.status()).peers.some((link) => link.dead_letters));
 });
 
-test('a record that the destination of a sink refuses names the sink', async () => {
-  const near = await site('eu-west');
-  await near.start(`${ORDERS}[[sinks]]\nname = "to-kafka"\ntree = "orders"\ntype = "jsonl"\npath = "${near.dir}/orders.jsonl"\n`);
-  const { page } = await openPage(browser, 'about:blank');
-  // Only a broker refuses a single record, so the answers of one stand in for it.
-  const reason = 'MessageSizeTooLarge: the record eu-west/3/17 is over max.message.bytes of the topic';
-  await page.route('**/v1/status?recent=true', async (route) => {
-    const answer = await route.fetch();
-    const status = await answer.json();
-    Object.assign(status.sinks[0], { state: 'halted', reason, lag: { entries: 2, bytes: 99, seconds: 12 } });
-    status.health = { state: 'degraded', reasons: [`sink to-kafka (orders) is halted: ${reason}`] };
-    await route.fulfill({ response: answer, json: status });
-  });
-  await page.goto(near.url);
+test('a record that the destination of a sink refuses names the sink', async (context) => {
+  const receiver = createServer((request, answer) => request.resume().on('end', () => answer.writeHead(422).end()));
+  context.after(() => receiver.close().closeAllConnections());
+  const [near, port] = [await site('eu-west'), await listening(receiver)];
+  await near.start(`${ORDERS}[[sinks]]\nname = "to-shop"\ntree = "orders"\ntype = "http"\nurl = "http://127.0.0.1:${port}/"\n`);
+  await near.put('orders', 'order-1', 'paid');
+  const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'The sink to-kafka has stopped' }).waitFor();
-  await card.getByText(reason).waitFor();
-  await page.unrouteAll({ behavior: 'wait' });
+  await card.getByRole('heading', { name: 'The sink to-shop has stopped' }).waitFor();
+  assert.match(await card.innerText(), /422/);
+});
+
+test('named readers that went away are shown with what they hold', async () => {
+  const near = await site('eu-west');
+  await near.start(ORDERS);
+  for (const name of ['one', 'two']) await (await fetch(`${near.url}/v1/trees/orders/changes?as=${name}`)).body.cancel();
+  await near.put('orders', 'order-1', 'paid');
+  const { page } = await openPage(browser, `${near.url}/#/readers`);
+  for (const name of [/^one .*1 record/, /^two .*1 record/]) await page.getByRole('row', { name }).waitFor();
+  await picture(page, 'named');
+  await page.goto(`${near.url}/#/disk`);
+  for (const name of [/^reader one .* ago/, /^reader two .* ago/]) await page.getByRole('row', { name }).waitFor();
+  await page.getByText('too early to say').waitFor();
 });

@@ -177,6 +177,9 @@ test('a tree can be compared with that of another site', async () => {
   await page.getByText('Do other sites hold the same?').click();
   await page.getByRole('button', { name: 'Compare with us-east' }).click();
   await page.getByText('us-east holds the same: ').waitFor();
+  const { digest } = await (await fetch(`${site.url}/v1/trees/carts/digest`)).json();
+  assert.equal(await page.getByText(digest).count(), 2, 'the digest of each site');
+  await picture(page, 'compared');
   await page.getByText(`tidewire verify carts --peer us-east --url ${site.url}`).waitFor();
   await context.close();
 });

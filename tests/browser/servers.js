@@ -23,7 +23,7 @@ export async function until(what, holds) {
   throw new Error(`not in time: ${what}`);
 }
 
-const listening = (server) => new Promise((done, failed) => {
+export const listening = (server) => new Promise((done, failed) => {
   server.once('error', failed).listen(0, HOST, () => done(server.address().port));
 });
 

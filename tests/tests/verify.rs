@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire::config::TreeRight;
-use tidewire::{Difference, ErrorKind, KeyDifference};
+use tidewire::{Difference, ErrorKind, KeyDifference, Operation};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::transport::Transport;
@@ -94,6 +94,7 @@ fn a_write_that_a_cut_link_holds_up_is_named_as_such() {
         c.put("k", "2").await.expect("written");
         c.delete("gone").await.expect("written");
         sleep(600 * SECOND).await;
+        assert_eq!(a.verify("b").await.expect("compared").digests, (a.digest().digest, b.digest().digest));
         for (one, two) in [(&a, "b"), (&b, "a")] {
             let found = one.verify(two).await.expect("compared");
             let way = [("gone".to_owned(), None), ("k".to_owned(), None)];
@@ -138,6 +139,27 @@ fn a_lasting_difference_is_found() {
             workload.stop().await;
         });
     }
+}
+
+#[test]
+fn a_flipped_byte_is_found_among_a_million_keys_under_writes() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &Limits::default());
+        world.start_all().await;
+        let [a, b] = [0, 1].map(|at: usize| world.sites[at].tree().expect("it runs"));
+        for first in (0..1_000_000).step_by(10_000) {
+            let set = |number| Operation::Set(format!("still {number:06}").into(), "v".into());
+            let version = a.batch((first..first + 10_000).map(set).collect()).await.expect("written");
+            b.wait_for(&a.token(version), 60 * SECOND).await.expect("it arrives");
+        }
+        let workload = Workload::start_slow(&world.sites, 40, Mix::Plain, &world.random);
+        sleep(SECOND).await;
+        assert!(b.flip_value(b"still 765432"));
+        let found = a.verify("b").await.expect("compared");
+        assert_eq!(named(&found.differences), [("still 765432".to_owned(), Some(Difference::Corrupt))]);
+        assert!(found.keys > 1_000_000 && found.left_out == 0, "{} keys", found.keys);
+        workload.stop().await;
+    });
 }
 
 #[test]

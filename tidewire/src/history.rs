@@ -138,15 +138,18 @@ impl History {
         self.taken
     }
 
-    /// In how many seconds the disk is full if it goes on as in the last hour.
-    fn full_in_seconds(&self) -> Option<u64> {
+    /// Milliseconds for which the disk was watched, with its free bytes before and now; None while that is too short to predict.
+    fn trend(&self) -> Option<(u64, u64, u64)> {
         let known =
             || self.times_ms.iter().zip(&self.free_bytes).filter_map(|(at, free)| Some((*at, (*free)?)));
         let ((from, before), (to, now)) = (known().next()?, known().next_back()?);
-        let (time, used) = (to.checked_sub(from)?, before.checked_sub(now)?);
-        if time < PREDICTS_AFTER_MS || used == 0 {
-            return None;
-        }
+        Some((to.checked_sub(from).filter(|time| *time >= PREDICTS_AFTER_MS)?, before, now))
+    }
+
+    /// In how many seconds the disk is full if it goes on as in the last hour.
+    fn full_in_seconds(&self) -> Option<u64> {
+        let (time, before, now) = self.trend()?;
+        let used = before.checked_sub(now).filter(|used| *used > 0)?;
         let left_ms = u128::from(now) * u128::from(time) / u128::from(used);
         (left_ms <= REACH * u128::from(time)).then(|| u64::try_from(left_ms / 1_000).ok()).flatten()
     }
@@ -162,6 +165,7 @@ impl History {
             sinks: Vec::new(),
             all_trees: None,
             free_bytes: self.free_bytes.back().copied().flatten().filter(|_| sees.is_none()),
+            predicts: self.trend().is_some(),
             full_in_seconds: self.full_in_seconds().filter(|_| sees.is_none()),
             left_out: self.left_out,
         };
@@ -263,6 +267,8 @@ pub(crate) struct Report<'a> {
     sinks: Vec<SinkReport<'a>>,
     free_bytes: Option<u64>,
     full_in_seconds: Option<u64>,
+    /// Whether the disk was watched long enough to say that.
+    predicts: bool,
     /// Trees, sinks and links without a line.
     left_out: usize,
 }

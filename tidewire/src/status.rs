@@ -167,6 +167,30 @@ pub struct TreeStatus {
     /// Records of other clusters that wait for writes that are not here yet, by origin.
     #[serde(default)]
     pub waiting: Vec<WaitingStatus>,
+    /// Who reads its changes under a name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readers: Vec<ReaderStatus>,
+}
+
+/// A named reader of changes, with what it holds of the log.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub struct ReaderStatus {
+    /// Its name.
+    pub name: String,
+    /// The tree that it reads.
+    pub tree: String,
+    /// `reading`, `silent` or `fell_off`.
+    pub state: String,
+    /// For how long a silence the log is kept for it.
+    pub ttl_seconds: u64,
+    /// How long it has been silent.
+    pub silent_seconds: u64,
+    /// Records of the log that it has not acknowledged.
+    pub held_entries: u64,
+    /// Their bytes.
+    pub held_bytes: u64,
+    /// The age of the oldest one.
+    pub held_seconds: u64,
 }
 
 /// The tombstones, expired entries and deleted ranges of a tree: kept until no older write can arrive that would have

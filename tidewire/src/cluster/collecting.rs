@@ -1,12 +1,12 @@
 //! Garbage collection of a cluster's logs: which consumers each log has, and the passes over it.
 
-use tidewire_core::cursors::{Consumer, Registry, Window};
+use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{self, Claim, GcReport, Holder, PassOptions, Retention};
 use tidewire_core::tree::{LogView, Tree};
 
 use super::handle::Cluster;
-use crate::status::PinnedBy;
+use crate::status::{PinnedBy, ReaderStatus};
 
 impl Cluster {
     /// One pass over the log of a tree: trims entries that no consumer and no recovery needs, and reports the result
@@ -39,6 +39,36 @@ impl Cluster {
             ))
         });
         over.collect()
+    }
+
+    /// The named readers of a tree.
+    pub(super) fn reader_statuses(&self, tree: &Tree) -> Vec<ReaderStatus> {
+        let (name, bounds) = (&tree.identity().tree, tree.bounds());
+        let known = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
+        let held = of_consumers(tree, known).standings;
+        let statuses = tree.named_readers().into_iter().map(|reader| {
+            let consumer = consumer_of_reader(&reader.name);
+            let claim = held.iter().find(|standing| standing.consumer == consumer);
+            let from = claim.and_then(|standing| standing.claim.lowest(&bounds));
+            let written_ms = from.and_then(|from| tree.written_ms(from));
+            let state = match (reader.is_over, reader.open) {
+                (true, _) => "fell_off",
+                (false, 0) => "silent",
+                (false, _) => "reading",
+            };
+            ReaderStatus {
+                name: reader.name.to_string(),
+                tree: name.to_string(),
+                state: state.to_owned(),
+                ttl_seconds: reader.ttl.as_secs(),
+                silent_seconds: reader.silent.as_secs(),
+                held_entries: from.map_or(0, |from| bounds.next.since(from)),
+                held_bytes: from.map_or(0, |from| tree.bytes_after(from)),
+                held_seconds: written_ms
+                    .map_or(0, |ms| self.0.clock.wall_millis().saturating_sub(ms) / 1_000),
+            }
+        });
+        statuses.collect()
     }
 
     /// The consumer that keeps most of a tree's log from going.

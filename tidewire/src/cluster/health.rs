@@ -168,6 +168,7 @@ impl Cluster {
                 age_seconds: self.0.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
+            readers: self.reader_statuses(tree),
         }
     }
 

@@ -1,40 +1,14 @@
 //! Lists and removes named readers for operators.
 
 use serde_json::{Value, json};
-use tidewire_core::cursors::consumer_of_reader;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::gc::Retention;
-use tidewire_core::tree::LogView;
 
 use super::handle::Cluster;
 
 impl Cluster {
     /// Every reader, with what it holds of the log.
     pub(super) fn readers_as_json(&self) -> Value {
-        let mut readers = Vec::new();
-        for tree in self.trees() {
-            let (name, bounds) = (&tree.identity().tree, tree.bounds());
-            let known = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
-            let held = Retention::of_consumers(known, tree.identity().incarnation, &bounds).standings;
-            for reader in tree.named_readers() {
-                let consumer = consumer_of_reader(&reader.name);
-                let claim = held.iter().find(|standing| standing.consumer == consumer);
-                let from = claim.and_then(|standing| standing.claim.lowest(&bounds));
-                let state = match (reader.is_over, reader.open) {
-                    (true, _) => "fell_off",
-                    (false, 0) => "silent",
-                    (false, _) => "reading",
-                };
-                readers.push(json!({
-                    "name": reader.name.as_str(),
-                    "tree": name.as_str(),
-                    "state": state,
-                    "ttl_seconds": reader.ttl.as_secs(),
-                    "silent_seconds": reader.silent.as_secs(),
-                    "held_bytes": from.map_or(0, |from| tree.bytes_after(from)),
-                }));
-            }
-        }
+        let readers: Vec<_> = self.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
         json!({"readers": readers})
     }
 

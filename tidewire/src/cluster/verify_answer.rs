@@ -38,6 +38,7 @@ fn shown(tree: &Tree, peer: &str, found: &Verified) -> Value {
         "tree": tree.identity().tree.to_string(),
         "peer": peer,
         "keys": found.keys,
+        "digests": {"here": format!("{:032x}", found.digests.0), "there": format!("{:032x}", found.digests.1)},
         "differences": keys(&found.differences),
         "on_their_way": keys(&found.on_their_way),
         "left_out": found.left_out,

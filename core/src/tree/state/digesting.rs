@@ -79,8 +79,7 @@ impl State {
 
     /// Goes on with the digest, by no more than `most` entries. The digest of this moment, if those were the last.
     pub(in crate::tree) fn digest_some(&self, most: usize) -> Option<u128> {
-        let sums = self.sum_some(most)?;
-        Some(sums.iter().fold(0, |all: u128, range| all.wrapping_add(range.sum)))
+        self.sum_some(most).map(|sums| RangeSum::digest(&sums))
     }
 
     /// The same for the sums of all ranges.

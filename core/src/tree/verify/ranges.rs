@@ -52,6 +52,11 @@ pub struct RangeSum {
 }
 
 impl RangeSum {
+    /// The digest of all ranges together.
+    pub(in crate::tree) fn digest(sums: &[Self]) -> u128 {
+        sums.iter().fold(0, |all, range| all.wrapping_add(range.sum))
+    }
+
     pub(in crate::tree) fn add(&mut self, digest: u128) {
         self.sum = self.sum.wrapping_add(digest);
         self.count = self.count.wrapping_add(1);

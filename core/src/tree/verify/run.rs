@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::difference::{Difference, Shown, Side, Verdict, judge};
 use super::listing::{ListedKey, Listing, Reach};
-use super::ranges::KeyRanges;
+use super::ranges::{KeyRanges, RangeSum};
 use super::sums::{RangeSums, SumTerms};
 use crate::causal::VersionVector;
 use crate::dead_letters::DroppedWrites;
@@ -77,6 +77,8 @@ pub struct KeyDifference {
 pub struct Verified {
     /// How many live keys were compared.
     pub keys: u64,
+    /// The digests of the compared keys, here and there. They are of two moments, so writes on their way make them differ.
+    pub digests: (u128, u128),
     /// The keys that differ, in key order.
     pub differences: Vec<KeyDifference>,
     /// The keys whose newer write was on its way all the time, in key order.
@@ -145,6 +147,7 @@ impl Tree {
             open: unequal.map(|(range, _)| range).collect(),
             result: Verified {
                 keys: ours.sums.iter().map(|sum| u64::from(sum.count)).sum(),
+                digests: (RangeSum::digest(&ours.sums), RangeSum::digest(&theirs.sums)),
                 ..Verified::default()
             },
             skew_ms: u64::try_from(self.0.limits.max_clock_skew.as_millis()).unwrap_or(u64::MAX),

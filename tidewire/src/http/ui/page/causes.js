@@ -29,13 +29,17 @@ export function together(links) {
   return { ...worst, lag: { entries: sum('entries'), bytes: sum('bytes'), seconds: Math.max(...links.map((link) => link.lag.seconds)) } };
 }
 
+/** The named readers of a tree, in the form of links and sinks. */
+export const namedReaders = (tree) => (tree.readers ?? []).map((reader) =>
+  ({ ...reader, kind: 'reader', lag: { entries: reader.held_entries, bytes: reader.held_bytes, seconds: reader.held_seconds } }));
+
 /** Who holds a log, from the one who holds most: each with what it lacks, since when, and why. */
 export function holders(status, tree) {
   const held = status.peers.filter((link) => link.tree === tree.name && link.direction === 'send')
     .map((link) => ({ kind: 'peer', name: link.id, lag: link.lag, state: link.state, reason: link.reason }));
   const sinks = status.sinks.filter((sink) => sink.tree === tree.name)
     .map((sink) => ({ kind: 'sink', name: sink.name, lag: sink.lag, state: sink.state, reason: sink.reason }));
-  const all = [...held, ...sinks].map((holder) => ({ ...holder, bytes: holder.lag.bytes }));
+  const all = [...held, ...sinks, ...namedReaders(tree)].map((holder) => ({ ...holder, bytes: holder.lag.bytes }));
   const pinned = tree.log.pinned_by;
   if (pinned) {
     const known = all.find((holder) => `${holder.kind} ${holder.name}` === pinned.consumer);

@@ -18,16 +18,22 @@ export function draw({ status, history, again }) {
     status.trees.length > LOGS && el('p', null, 'These are the largest logs.')];
 }
 
+function forecast(history) {
+  if (!history || history.free_bytes === null) return 'not known';
+  if (!history.predicts) return 'too early to say';
+  const left = history.full_in_seconds;
+  return left === null ? 'not at the present rate' : `in ${span(left)}, at the rate of the last hour`;
+}
+
 function room(status, history) {
   const logs = status.trees.reduce((all, tree) => all + tree.log.physical_bytes, 0);
   const snapshots = status.trees.reduce((all, tree) => all + (tree.snapshot?.bytes ?? 0), 0);
-  const left = history?.full_in_seconds;
   const facts = [
     ['Logs', bytes(logs)],
     ['Grown in the last hour', bytes(growth(history))],
     ['Newest snapshots', bytes(snapshots)],
     ['Free', history?.free_bytes === null || !history ? 'not known' : bytes(history.free_bytes)],
-    ['Full', left === null || left === undefined ? 'not at the present rate' : `in ${span(left)}, at the rate of the last hour`],
+    ['Full', forecast(history)],
   ];
   return part('room', 'Room',
     el('dl', { class: 'figures' }, facts.map(([name, value]) => el('div', null, el('dt', null, name), el('dd', null, value)))),
@@ -50,6 +56,6 @@ function log(status, tree, again) {
     el('p', null, `${bytes(physical)} on disk, ${many(Number(next) - Number(first), 'record')}, from position ${first} to ${next}.`),
     held.length
       ? table('Readers that still need a part of it', ['Held by', 'Holds', 'Since', 'State', 'Orders'], rows, held.map((holder) => `${holder.kind} ${holder.name}`))
-      : el('p', null, 'No peer and no sink holds it: it keeps what the next start needs.'),
+      : el('p', null, 'No peer, sink or reader holds it: it keeps what the next start needs.'),
     el('div', { class: 'buttons' }, orderButton(collect(tree.name), again)));
 }

@@ -1,5 +1,6 @@
-// Who reads how far: links, sinks, consumers and streams, and the records that were set aside.
+// Who reads how far: links, sinks, named readers, consumers and streams, and the records that were set aside.
 
+import { namedReaders } from './causes.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
@@ -63,6 +64,7 @@ export function draw({ status, again, redraw }) {
     isAside && aside,
     part('links', 'Sites', status.peers.length ? linkTable(status, again) : el('p', null, 'No other site is configured.')),
     part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sink is configured.')),
+    part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
     part('consumers', 'Consumers', consumerTable(() => { readConsumers(status, redraw); again(); })),
     part('streams', 'Streams', streamTable(redraw), otherTrees(status, redraw)),
     !isAside && aside,
@@ -106,6 +108,15 @@ function sinkTable(status, again) {
   ]);
   return table('Destinations that the trees feed', ['Sink', 'Tree', 'State', 'Behind', 'Position', 'Attempts', 'Orders'], rows,
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));
+}
+
+function namedTable(readers) {
+  if (!readers.length) return el('p', null, 'No program reads changes under a name.');
+  const kept = ({ state, ttl_seconds: ttl, silent_seconds: silent }) =>
+    ({ reading: 'while it reads', silent: `for another ${span(Math.max(0, ttl - silent))}` }[state] ?? 'no longer');
+  const rows = readers.map((reader) => [reader.name, reader.tree, stateOf(reader), behind(reader.lag), kept(reader)]);
+  return table('Programs that read changes by name', ['Reader', 'Tree', 'State', 'Behind', 'The log is kept'], rows,
+    readers.map((reader) => `${reader.tree} ${reader.name}`));
 }
 
 /** The number of the item at a position; 0 before the first one. */

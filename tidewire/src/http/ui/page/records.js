@@ -173,7 +173,7 @@ function row(entry) {
     key,
     ...(view.live ? [change ? badge(...change) : String(entry.op)] : []),
     entry.op && entry.op !== 'set' ? '\u2014' : value(entry),
-    el('span', { title: entry.version }, moment(Number(ms))),
+    [moment(Number(ms)), el('p', { class: 'quiet' }, el('code', null, entry.version ?? ''))],
     el('span', { class: 'name' }, origin ?? ''),
     entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
   ];

@@ -88,8 +88,13 @@ function comparison(status, tree, redraw) {
   return el('details', { class: 'compare' },
     el('summary', null, 'Do other sites hold the same?'),
     el('div', { class: 'buttons' }, peers.map((peer) => el('button', { type: 'button', onclick: () => compare(peer) }, `Compare with ${peer}`))),
-    known && el('div', { role: 'status' }, known.said ?? differences(known)),
+    known && el('div', { role: 'status' }, known.said ?? [differences(known), digests(status.cluster, known)]),
     copied(command(['verify', tree.name, '--peer', known?.peer ?? peers[0]])));
+}
+
+function digests(site, { peer, found: { digests: { here, there } } }) {
+  return table('The digest at each site; writes on their way make them differ', ['Site', 'Digest'],
+    [[site, el('code', null, here)], [peer, el('code', null, there)]]);
 }
 
 function differences({ peer, found: { keys, differences: all, left_out: more } }) {
