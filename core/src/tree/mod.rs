@@ -51,6 +51,7 @@ mod replay;
 mod replica;
 mod retention;
 mod seed;
+mod seen;
 mod snapshot;
 mod state;
 mod streams;
