@@ -13,6 +13,7 @@ use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use super::registry::Life;
 use crate::error::{Error, ErrorDetail};
+use crate::id::Hlc;
 use crate::record::Mutation;
 use crate::tree::streams::{StreamItem, write};
 use crate::wal::Conditional;
@@ -113,7 +114,7 @@ impl Consumer {
             let has_vanished = !record.holder.is_empty();
             // The attempt is written down before the item is handed out: one that takes its holder along counts, too.
             checkpoint.attempts += 1;
-            record.lease(holder, self.tree.0.clock.shown_millis());
+            record.lease(holder, self.least_epoch());
             let (key, seen) = (keys::of_checkpoint(&self.name, &path), self.checkpoint(&path)?.1);
             let conditions = vec![(self.key(), Some(bytes)), (key.clone(), seen)];
             if self
@@ -183,6 +184,15 @@ impl Consumer {
             )));
         }
         Ok((record, bytes))
+    }
+
+    /// What the epoch of the next lease is at least, to be above those of a removed consumer of this name: the HLC, which rises with
+    /// the write of every lease and never steps back, squeezed below 2^53 for JSON. A counter above 1,000 reaches into the next
+    /// milliseconds, so removed epochs are remembered as well.
+    pub(super) fn least_epoch(&self) -> u64 {
+        let last = self.tree.0.clock.last();
+        let counter = last.get() - Hlc::from_millis(last.millis()).get();
+        (last.millis() * 1_000 + counter).max(self.tree.0.consumers.removed.load(Ordering::Acquire) + 1)
     }
 
     pub(super) fn lives(&self, record: &ConsumerRecord) {

@@ -1,6 +1,7 @@
 //! What an operator does with a consumer.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::claims::unless_changed;
 use super::effects::Outcome;
@@ -69,7 +70,7 @@ impl Consumer {
             return Err(Error::new(ErrorKind::NotFound, "there is no item to pass over"));
         };
         record.paused.clear();
-        record.lease("an operator", self.tree.0.clock.shown_millis());
+        record.lease("an operator", self.least_epoch());
         let epoch = record.epoch;
         if !self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await? {
             return Err(Error::new(ErrorKind::Conflict, "the consumer has moved on; look at it again"));
@@ -151,6 +152,7 @@ impl Consumer {
         let behind = [&keys::of_prefix(&self.name)[..], &[1]].concat();
         let mutations = vec![Mutation::delete(self.key()), Mutation::delete_range(from, behind)];
         let (write, _) = unless_changed(vec![(self.key(), Some(bytes))], mutations);
+        self.tree.0.consumers.removed.fetch_max(record.epoch, Ordering::AcqRel);
         self.tree.append_if(&write).await?;
         // A handler that has an item still shares the slot with the next consumer of this name.
         if Arc::strong_count(&self.slot) <= 2 {

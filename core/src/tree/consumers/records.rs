@@ -75,9 +75,9 @@ impl ConsumerRecord {
     }
 
     /// Gives the lease to a holder, or to nobody. Epochs only rise, also when a consumer of this name was removed.
-    pub(super) fn lease(&mut self, holder: &str, now_ms: u64) {
+    pub(super) fn lease(&mut self, holder: &str, least_epoch: u64) {
         if !holder.is_empty() && !std::mem::take(&mut self.is_woken) {
-            self.epoch = (self.epoch + 1).max(now_ms);
+            self.epoch = (self.epoch + 1).max(least_epoch);
         }
         holder.clone_into(&mut self.holder);
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -73,6 +73,8 @@ pub(in crate::tree) struct Consumers {
     /// Something changed that may have to be announced.
     pub(super) stirred: Latest<u64>,
     pub(super) is_announcing: AtomicBool,
+    /// The greatest lease epoch of the consumers that were removed since the tree was opened.
+    pub(super) removed: AtomicU64,
 }
 
 impl Consumers {
@@ -83,6 +85,7 @@ impl Consumers {
             is_used: AtomicBool::new(false),
             stirred: Latest::new(0),
             is_announcing: AtomicBool::new(false),
+            removed: AtomicU64::new(0),
         }
     }
 

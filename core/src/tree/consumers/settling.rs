@@ -81,7 +81,7 @@ impl Consumer {
             if next.is_some() {
                 change.seen.push((self.key(), Some(bytes)));
             } else {
-                record.lease("", now);
+                record.lease("", 0);
                 change.set(self.key(), Some(bytes), write(&record));
             }
             let effects = if *outcome == Outcome::Ack { effects.clone() } else { Batch::new() };

@@ -99,7 +99,7 @@ impl Consumer {
             return Ok(false);
         }
         let has_vanished = !record.holder.is_empty();
-        record.lease("nobody yet", now);
+        record.lease("nobody yet", self.least_epoch());
         record.holder.clear();
         record.is_woken = true;
         let event = format!(
