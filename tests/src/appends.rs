@@ -45,24 +45,25 @@ impl Appends {
         let paths: Vec<String> =
             sites.iter().map(|site| site.id().to_string()).chain([CONTESTED.into()]).collect();
         for site in sites {
-            for writer in 0..writers {
-                let name = format!("{}{writer}", site.id());
-                let paths = [site.id().to_string(), CONTESTED.to_owned()];
-                appends.writers.spawn(append(
-                    name,
-                    paths,
-                    site.slot(),
-                    random.fork(),
-                    appends.answered.clone(),
-                ));
-            }
             let read = Noted::default();
             for path in &paths {
                 appends.readers.spawn(follow(path.clone(), site.slot(), read.clone()));
             }
             appends.read.push(read);
         }
+        appends.write(sites, writers, random);
         appends
+    }
+
+    /// Starts more writers on each site.
+    pub fn write(&mut self, sites: &[Site], writers: u32, random: &Random) {
+        for site in sites {
+            for _ in 0..writers {
+                let name = format!("{}{:x}", site.id(), random.below(1 << 32));
+                let paths = [site.id().to_string(), CONTESTED.to_owned()];
+                self.writers.spawn(append(name, paths, site.slot(), random.fork(), self.answered.clone()));
+            }
+        }
     }
 
     /// Stops the writers where they stand. Returns the answered items of each stream.

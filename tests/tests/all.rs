@@ -1,6 +1,7 @@
 //! Claims about the whole: one module for each.
 
 mod acknowledged;
+mod appending;
 mod bootstrap;
 mod causality;
 mod clock;
@@ -12,6 +13,7 @@ mod dead_letters;
 mod destinations;
 mod effective;
 mod elsewhere;
+mod epochs;
 mod exactly_once;
 mod flow;
 mod frames;
@@ -22,6 +24,7 @@ mod holding;
 mod hours;
 mod interest;
 mod kills;
+mod leases;
 mod minutes;
 mod no_loops;
 mod on_demand;

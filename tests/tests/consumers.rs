@@ -1,10 +1,10 @@
-//! Consumers among cuts, kills, and holders that pause longer than their lease lasts.
+//! Consumers among cuts, kills, relays, seeds, and holders that pause longer than their lease lasts.
 
 use std::time::Duration;
 
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
 use tidewire_core::random::Random;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{Endured, World, enough_seeds, seeds, virtual_time};
 
 const STREAMS: [&str; 3] = ["of/a", "of/b", "of/c"];
 
@@ -50,14 +50,31 @@ fn count(tree: &Tree) -> u64 {
         .map_or(0, |found| std::str::from_utf8(&found.value).expect("text").parse().expect("a number"))
 }
 
+/// Every item has had its effects once. Returns how many there are.
+fn demand_each_once(world: &World) -> u64 {
+    let (seed, tree) = (world.seed, world.tree(0));
+    let mut items = 0;
+    for path in STREAMS {
+        let mut reader = tree.stream(path).read(StreamStart::Beginning).expect("readable");
+        while let Some(item) = reader.take().expect("readable") {
+            items += 1;
+            let done = tree.get(format!("done/{path}/{}", item.position.number));
+            assert_eq!(done.map(|done| done.value), Some(item.value), "seed {seed}: {path}");
+        }
+    }
+    for site in &world.sites {
+        let count = count(&site.tree().expect("it runs"));
+        assert_eq!(count, items, "seed {seed}: each item is counted once, on {}", site.id());
+    }
+    items
+}
+
 #[test]
 fn one_holder_moves_the_checkpoint_and_no_item_is_missed_or_done_twice() {
-    let mut all = 0;
+    let (mut all, mut endured) = (0, Endured::default());
     for seed in seeds(15) {
         virtual_time(async {
-            let mut world = World::new(seed, 3);
-            world.start_all().await;
-            tokio::time::sleep(Duration::from_secs(1)).await;
+            let mut world = World::of_three(seed).await;
             let home = world.sites[0].tree().expect("it runs");
             let source = Source::pattern("of/*");
             let options = ConsumerOptions { lease_millis: 1_000, ..ConsumerOptions::new(source) };
@@ -91,27 +108,21 @@ fn one_holder_moves_the_checkpoint_and_no_item_is_missed_or_done_twice() {
                 workers.abort_all();
             }
             world.heal().await;
+            let away = usize::try_from(world.random.below(3)).expect("small");
+            world.isolate(away);
             let tree = world.sites[0].tree().expect("it runs");
             workers.spawn(work(tree.clone(), "last".to_owned(), world.random.fork()));
-            world.demand_convergence(Duration::from_secs(120)).await;
+            let writer = (away + 1) % 3;
+            _ = world.tree(writer).stream(STREAMS[writer]).append("in a seed").await;
+            world.outlast_the_logs(writer).await;
+            world.recover().await;
             tokio::time::sleep(Duration::from_secs(30)).await;
             workers.shutdown().await;
             world.demand_convergence(Duration::from_secs(120)).await;
-            let mut items = 0;
-            for path in STREAMS {
-                let mut reader = tree.stream(path).read(StreamStart::Beginning).expect("readable");
-                while let Some(item) = reader.take().expect("readable") {
-                    items += 1;
-                    let done = tree.get(format!("done/{path}/{}", item.position.number));
-                    assert_eq!(done.map(|done| done.value), Some(item.value), "seed {seed}: {path}");
-                }
-            }
-            for site in &world.sites {
-                let count = count(&site.tree().expect("it runs"));
-                assert_eq!(count, items, "seed {seed}: each item is counted once, on {}", site.id());
-            }
-            all += items;
+            all += demand_each_once(&world);
+            endured.add(&world);
         });
     }
-    assert!(all > 300, "{all} items");
+    endured.demand_all();
+    assert!(all > 300 || !enough_seeds(15), "{all} items");
 }

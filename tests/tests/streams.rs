@@ -1,9 +1,9 @@
-//! Streams on several sites, among cuts, kills and copies that are put back.
+//! Streams on several sites, among cuts, kills, relays, seeds and copies that are put back.
 
 use std::time::Duration;
 
 use tidewire::{Fork, StreamStart};
-use tidewire_tests::{Appends, CONTESTED, Items, World, seeds, stream_items, virtual_time};
+use tidewire_tests::{Appends, CONTESTED, Endured, Items, World, seeds, stream_items, virtual_time};
 
 /// Every number from 1 on is there once.
 fn demand_dense(seed: u64, path: &str, items: &Items) {
@@ -15,19 +15,28 @@ fn demand_dense(seed: u64, path: &str, items: &Items) {
 #[test]
 fn sites_agree_about_streams_and_no_answered_item_disappears() {
     let (mut appended, mut left, mut epochs) = (0, 0, 0);
+    let mut endured = Endured::default();
     for seed in seeds(25) {
         virtual_time(async {
-            let mut world = World::new(seed, 3);
-            world.start_all().await;
+            let mut world = World::of_three(seed).await;
             let mut appends = Appends::start(&world.sites, 2, &world.random);
             for _ in 0..12 {
                 tokio::time::sleep(Duration::from_micros(world.random.below(200_000))).await;
                 world.fault().await;
             }
             world.heal().await;
-            tokio::time::sleep(Duration::from_millis(300)).await;
+            let away = usize::try_from(world.random.below(3)).expect("small");
+            world.isolate(away);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            appends.stop().await;
+            world.outlast_the_logs((away + 1) % 3).await;
+            world.heal().await;
+            // Seeds meet writers as well as readers.
+            appends.write(&world.sites, 1, &world.random);
+            tokio::time::sleep(Duration::from_millis(600)).await;
             let answered = appends.stop().await;
-            world.demand_convergence(Duration::from_secs(120)).await;
+            world.recover().await;
+            endured.add(&world);
             // Readers look again after a second.
             tokio::time::sleep(Duration::from_secs(3)).await;
             let read = appends.read().await;
@@ -56,6 +65,7 @@ fn sites_agree_about_streams_and_no_answered_item_disappears() {
             }
         });
     }
+    endured.demand_all();
     println!("{appended} items in {epochs} epochs, {left} left out");
     assert!(appended > 0 && epochs > 0, "{appended} items in {epochs} epochs");
 }
