@@ -45,7 +45,7 @@ async fn perhaps_killed(world: &mut World, chance: f64) -> Consumer {
 async fn leased(consumer: &Consumer) -> Lease {
     match consumer.claim_within("worker", 10 * LEASE).await.expect("claimed") {
         Claimed::Leased(lease) => lease,
-        other => panic!("{other:?}"),
+        other => unreachable!("there is an item to claim: {other:?}"),
     }
 }
 
