@@ -134,7 +134,7 @@ impl Default for Limits {
             read_bytes: 512 * 1024,
             segment_bytes_min: 1024 * 1024,
             segment_bytes_max: 64 * 1024 * 1024,
-            fill_slice_bytes: 1024 * 1024,
+            fill_slice_bytes: 256 * 1024,
             fill_below_bytes: 32 * 1024,
             fill_bytes_per_second: 512 * 1024 * 1024,
             range_delete_keys: 100_000,
