@@ -93,6 +93,8 @@ struct Now {
     last_ack: Option<Instant>,
     sessions: u64,
     behind_since_ms: Option<u64>,
+    /// When the peer was first seen behind at its present position: counts while the log knows no better.
+    noticed_ms: Option<u64>,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -121,6 +123,7 @@ impl StatusBoard {
             last_ack: None,
             sessions: 0,
             behind_since_ms: None,
+            noticed_ms: None,
         };
         Self { now: Mutex::new(now), log, wall, metrics }
     }
@@ -161,7 +164,7 @@ impl StatusBoard {
                 now.peer = Some(peer.clone());
             }
             now.acked = Some(cursor);
-            now.behind_since_ms = oldest.map(Hlc::millis);
+            (now.behind_since_ms, now.noticed_ms) = (oldest.map(Hlc::millis), None);
         }
         self.read();
     }
@@ -214,10 +217,10 @@ impl StatusBoard {
         let wall = self.wall.now_millis();
         let mut now = self.now.lock();
         if entries == 0 {
-            now.behind_since_ms = None;
+            (now.behind_since_ms, now.noticed_ms) = (None, None);
         } else {
             let oldest = now.behind_since_ms.or_else(|| self.log.written_ms(from));
-            let oldest = oldest.unwrap_or_else(|| *now.behind_since_ms.insert(wall));
+            let oldest = oldest.unwrap_or_else(|| *now.noticed_ms.get_or_insert(wall));
             lag.seconds = wall.saturating_sub(oldest) / 1_000;
         }
         let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);

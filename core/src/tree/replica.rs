@@ -188,7 +188,7 @@ impl LogView for Tree {
     }
 
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
-        Some(self.written_at(lsn).map_or_else(|| self.0.clock.wall_millis(), Hlc::millis))
+        self.written_at(lsn).map(Hlc::millis)
     }
 
     fn standing(&self) -> Standing {

@@ -15,6 +15,8 @@ use crate::record::Group;
 
 /// Positions that are remembered.
 const KEPT: usize = 1_024;
+/// Groups that are being read at one time.
+const READS: usize = 16;
 
 /// The positions that were asked for, the oldest question first; without a time while the group is being read.
 pub(super) type WriteTimes = Mutex<VecDeque<(Lsn, Option<Hlc>)>>;
@@ -39,22 +41,23 @@ impl Tree {
     }
 
     fn read_write_time(&self, lsn: Lsn) {
-        if Handle::try_current().is_err() {
+        let mut times = self.0.applied.write_times.lock();
+        if Handle::try_current().is_err() || times.iter().filter(|(_, hlc)| hlc.is_none()).count() >= READS {
             return;
         }
-        let mut times = self.0.applied.write_times.lock();
-        if times.len() == KEPT {
+        if times.len() >= KEPT {
             times.pop_front();
         }
         times.push_back((lsn, None));
         drop(times);
         let (applied, stop) = (self.0.applied.clone(), self.0.tasks.stop_token());
         self.0.tasks.spawn("read the time of a write", async move {
-            // The estimate stays if the log cannot be read; its consumer reports why.
-            let Some(Ok(groups)) = stop.run_until_cancelled(applied.log.read(lsn, 1)).await else { return };
-            if let Some((_, hlc)) = applied.write_times.lock().iter_mut().find(|(at, _)| *at == lsn) {
-                *hlc = first_hlc(&groups);
-            }
+            // If the log cannot be read, its consumer reports why, and the next question tries again.
+            let groups = stop.run_until_cancelled(applied.log.read(lsn, 1)).await.and_then(Result::ok);
+            let hlc = groups.and_then(|groups| first_hlc(&groups));
+            let mut times = applied.write_times.lock();
+            times.retain(|(at, _)| *at != lsn);
+            times.extend(hlc.is_some().then_some((lsn, hlc)));
         });
     }
 }
