@@ -1,7 +1,7 @@
 //! Reads a configuration file and the environment over it, and reports each error with its line.
 //!
 //! The text is checked against the schema first, key by key, so that a typing error is answered with the nearest key.
-//! Only a text that passes becomes a [`ClusterConfig`], which then goes through its own rules.
+//! What passes becomes a [`ClusterConfig`], which then goes through its own rules.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -158,7 +158,7 @@ impl Reader<'_> {
                     DeValue::String(_) | DeValue::Integer(_) | DeValue::Boolean(_)
                 );
                 self.report(line, name, unknown_section(name, is_section));
-                self.unclear.add(name, section_meant(name, is_section));
+                self.unclear.add(name, sections_meant(name, is_section));
                 continue;
             };
             match (section.repeated, value.get_ref(), &values[name]) {
@@ -321,10 +321,12 @@ fn variable_name(section: &Section, key: &schema::Key) -> String {
     format!("TIDEWIRE__{}__{}", section.name, key.name).to_uppercase()
 }
 
-/// The section that has a key of this name, or else the one whose name is most like it.
-fn section_meant(name: &str, is_section: bool) -> Option<&'static Section> {
-    let holding = SECTIONS.iter().find(|section| !is_section && section.key(name).is_some());
-    holding.or_else(|| SECTIONS.iter().min_by_key(|section| strsim::damerau_levenshtein(name, section.name)))
+/// The sections that have a key of this name, or a name like it.
+fn sections_meant(name: &str, is_section: bool) -> impl Iterator<Item = &'static Section> {
+    SECTIONS.iter().filter(move |section| {
+        let is_like = !schema::did_you_mean(name, std::iter::once(section.name)).is_empty();
+        is_like || !is_section && section.key(name).is_some()
+    })
 }
 
 fn unknown_section(name: &str, is_section: bool) -> String {

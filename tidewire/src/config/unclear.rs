@@ -16,9 +16,9 @@ pub(super) struct Unclear {
 }
 
 impl Unclear {
-    pub(super) fn add(&mut self, path: &str, meant: Option<&Section>) {
+    pub(super) fn add<'s>(&mut self, path: &str, meant: impl IntoIterator<Item = &'s Section>) {
         self.paths.insert(path.to_owned());
-        self.sections.extend(meant.map(|section| section.name));
+        self.sections.extend(meant.into_iter().map(|section| section.name));
     }
 
     pub(super) fn leave_out(&self, values: &mut toml::Table) {
@@ -36,7 +36,7 @@ impl Unclear {
     /// A problem of the rest, with the key that it has in the file; None if it names a section that is not whole.
     pub(super) fn in_file(&self, problem: &Problem) -> Option<Problem> {
         let names = |section| {
-            [format!("[{section}]"), format!("{section}.")].iter().any(|name| problem.message.contains(name))
+            [format!("[{section}]"), format!(" {section}.")].iter().any(|name| problem.message.contains(name))
         };
         if self.sections.iter().any(names) {
             return None;
