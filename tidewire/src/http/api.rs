@@ -112,9 +112,10 @@ impl Api {
             }
         };
         // A successful write without a body has nothing that a browser could keep or show.
-        let says_nothing = response.status().is_success() && response.body().is_end_stream();
+        let says_nothing =
+            !parts.method.is_safe() && response.status().is_success() && response.body().is_end_stream();
         let headers = response.headers_mut();
-        if parts.method.is_safe() || !says_nothing {
+        if !says_nothing {
             headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
             headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
         }

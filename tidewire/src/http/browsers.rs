@@ -60,10 +60,11 @@ impl UsualHost {
     /// Takes over the host of a request that has passed, if there is none yet. Only below `/v1`: other paths are open to pages
     /// and hosts that these are not.
     pub(super) fn remember(&self, parts: &Parts, special: &HeaderMap) {
-        if self.0.get().is_none() && parts.uri.path().starts_with("/v1/") {
-            if let Some(host) = Self::alone(parts, special) {
-                drop(self.0.set(host.clone()));
-            }
+        if self.0.get().is_none()
+            && parts.uri.path().starts_with("/v1/")
+            && let Some(host) = Self::alone(parts, special)
+        {
+            drop(self.0.set(host.clone()));
         }
     }
 
