@@ -100,7 +100,7 @@ impl Client {
         let mut number = case.first + self.number as u64;
         while began < end {
             let item = Item { streams: case.streams, number, value: items.value(number) };
-            self.system.append(self.number, item, &mut self.request)?;
+            self.system.request(self.number, item, &mut self.request)?;
             self.answered().await?;
             let now = Instant::now();
             if now <= start {
@@ -147,7 +147,7 @@ pub async fn create(system: System, port: u16, streams: u64) -> Outcome<()> {
         making.spawn(async move {
             let mut client = Client::connect(system, port, maker as usize).await?;
             for stream in (maker..all).step_by(MAKERS as usize) {
-                client.ask(system.create(client.number, streams, stream)).await?;
+                client.ask(system.create(client.number, streams, stream)?).await?;
             }
             Outcome::Ok(())
         });

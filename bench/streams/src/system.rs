@@ -17,6 +17,12 @@ use crate::service::{Launch, Service};
 pub enum System {
     /// Plain puts of Tidewire, each of a new key
     Puts,
+    /// SET of Redis, each of a new key
+    RedisSet,
+    /// Gets of Tidewire, of as many keys as there are streams
+    Gets,
+    /// GET of Redis, of as many keys
+    RedisGet,
     /// Appends to streams of Tidewire
     #[value(name = "tidewire")]
     Streams,
@@ -50,6 +56,9 @@ impl System {
     pub fn name(self) -> &'static str {
         match self {
             Self::Puts => "Tidewire, puts",
+            Self::RedisSet => "Redis SET",
+            Self::Gets => "Tidewire, gets",
+            Self::RedisGet => "Redis GET",
             Self::Streams => "Tidewire, streams",
             Self::Redis => "Redis Streams",
             Self::Jetstream => "JetStream",
@@ -65,13 +74,15 @@ impl System {
     /// What is missing to measure it, and how to get it.
     pub fn missing(self, kit: &Kit) -> Option<String> {
         let missing = match self {
-            Self::Puts | Self::Streams => {
+            Self::Puts | Self::Gets | Self::Streams => {
                 let path = kit.tidewire.display();
                 format!(
                     "{path} is not there: cargo build --release at the root of the repository, or --binary PATH"
                 )
             }
-            Self::Redis => "redis-server is not there: apt-get install redis-server".to_owned(),
+            Self::Redis | Self::RedisSet | Self::RedisGet => {
+                "redis-server is not there: apt-get install redis-server".to_owned()
+            }
             Self::Jetstream | Self::Subjects => "nats-server is not there: \
                 go install github.com/nats-io/nats-server/v2@latest, or --nats-server PATH"
                 .to_owned(),
@@ -82,8 +93,8 @@ impl System {
     fn program(self, kit: &Kit) -> Option<PathBuf> {
         let there = |path: &Path| path.is_file().then(|| path.to_owned());
         match self {
-            Self::Puts | Self::Streams => there(&kit.tidewire),
-            Self::Redis => on_path("redis-server"),
+            Self::Puts | Self::Gets | Self::Streams => there(&kit.tidewire),
+            Self::Redis | Self::RedisSet | Self::RedisGet => on_path("redis-server"),
             Self::Jetstream | Self::Subjects => match &kit.nats_server {
                 Some(path) => there(path),
                 None => on_path("nats-server"),
@@ -101,8 +112,8 @@ impl System {
         let dir = kit.dir.join("server");
         std::fs::create_dir_all(&dir)?;
         let (name, arguments) = match self {
-            Self::Puts | Self::Streams => ("tidewire", tidewire(&dir, ports)?),
-            Self::Redis => ("redis-server", redis(&dir, ports[0])),
+            Self::Puts | Self::Gets | Self::Streams => ("tidewire", tidewire(&dir, ports)?),
+            Self::Redis | Self::RedisSet | Self::RedisGet => ("redis-server", redis(&dir, ports[0])),
             Self::Jetstream | Self::Subjects => ("nats-server", nats(&dir, ports[0])?),
         };
         let launch = Launch { name, program: &program, arguments, user: None, directory: &dir };

@@ -3,9 +3,12 @@
 
 use std::io::Write;
 
+use crate::ITEM;
 use crate::failure::Outcome;
 use crate::system::System;
 use crate::workload::key;
+
+const LENGTH: &str = "content-length:";
 
 /// The start of what was received.
 #[derive(Debug, PartialEq, Eq)]
@@ -41,14 +44,14 @@ impl System {
     /// How many requests make so many streams; 0: they come with their first item.
     pub fn creations(self, streams: u64) -> u64 {
         match self {
-            Self::Streams | Self::Jetstream => streams,
+            Self::Streams | Self::Jetstream | Self::Gets | Self::RedisGet => streams,
             Self::Subjects => 1,
-            Self::Puts | Self::Redis => 0,
+            Self::Puts | Self::Redis | Self::RedisSet => 0,
         }
     }
 
-    /// The request that makes a stream.
-    pub fn create(self, client: usize, streams: u64, stream: u64) -> Vec<u8> {
+    /// The request that makes a stream, or a key that will be read.
+    pub fn create(self, client: usize, streams: u64, stream: u64) -> Outcome<Vec<u8>> {
         let name = format!("s{streams}-{stream}");
         let nats = |name: &str, subjects: &str| {
             let config =
@@ -63,13 +66,23 @@ impl System {
             ),
             Self::Jetstream => nats(&name, &name),
             Self::Subjects => nats(&format!("s{streams}"), &format!("s{streams}.*")),
-            Self::Puts | Self::Redis => String::new(),
+            Self::Gets | Self::RedisGet => {
+                let writer = if self == Self::Gets { Self::Puts } else { Self::RedisSet };
+                let mut request = Vec::new();
+                writer.request(
+                    client,
+                    Item { streams, number: stream, value: &"v".repeat(ITEM) },
+                    &mut request,
+                )?;
+                return Ok(request);
+            }
+            Self::Puts | Self::Redis | Self::RedisSet => String::new(),
         };
-        request.into_bytes()
+        Ok(request.into_bytes())
     }
 
-    /// Puts the request that appends an item into `out`, in place of what is there.
-    pub fn append(self, client: usize, item: Item<'_>, out: &mut Vec<u8>) -> Outcome<()> {
+    /// Puts the request that is measured into `out`, in place of what is there.
+    pub fn request(self, client: usize, item: Item<'_>, out: &mut Vec<u8>) -> Outcome<()> {
         out.clear();
         let Item { streams, number, value } = item;
         let (stream, bytes) = (number % streams, value.len());
@@ -84,6 +97,17 @@ impl System {
                 "PUT /v1/trees/items/keys/{} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {bytes}\r\n\r\n{value}",
                 key(number)
             )?,
+            Self::Gets => {
+                write!(out, "GET /v1/trees/items/keys/{} HTTP/1.1\r\nHost: localhost\r\n\r\n", key(stream))?
+            }
+            Self::RedisSet => {
+                let key = key(number);
+                write!(out, "*3\r\n$3\r\nSET\r\n${}\r\n{key}\r\n${bytes}\r\n{value}\r\n", key.len())?;
+            }
+            Self::RedisGet => {
+                let key = key(stream);
+                write!(out, "*2\r\n$3\r\nGET\r\n${}\r\n{key}\r\n", key.len())?;
+            }
             Self::Redis => {
                 let name = format!("s{streams}-{stream}");
                 let length = name.len();
@@ -105,16 +129,18 @@ impl System {
     /// What has been received begins with what? A refusal is an error.
     pub fn answer(self, received: &[u8]) -> Outcome<Answer> {
         match self {
-            Self::Streams | Self::Puts => http(received),
-            Self::Redis => redis(received),
+            Self::Streams | Self::Puts | Self::Gets => http(received),
+            Self::Redis | Self::RedisSet | Self::RedisGet => redis(received),
             Self::Jetstream | Self::Subjects => nats(received),
         }
     }
 }
 
-/// What lies before the first `end`, and how long both are.
+/// What lies before the first `end`, which begins with a carriage return, and how long both are.
 fn until<'a>(received: &'a [u8], end: &str) -> Option<(&'a str, usize)> {
-    let at = received.windows(end.len()).position(|bytes| bytes == end.as_bytes())?;
+    // The clients share the cores with the server: a search byte by byte would count against whose answers are long.
+    let mut candidates = memchr::memchr_iter(b'\r', received);
+    let at = candidates.find(|at| received[*at..].starts_with(end.as_bytes()))?;
     Some((std::str::from_utf8(&received[..at]).unwrap_or_default(), at + end.len()))
 }
 
@@ -129,8 +155,8 @@ fn whole_at(bytes: usize, received: &[u8]) -> Answer {
 fn http(received: &[u8]) -> Outcome<Answer> {
     let Some((head, head_bytes)) = until(received, "\r\n\r\n") else { return Ok(Answer::Part) };
     let status = head.split(' ').nth(1).unwrap_or_default();
-    let length = head.lines().filter_map(|line| line.split_once(':'));
-    let length = length.into_iter().find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
+    let mut named = head.lines().rev().filter_map(|line| line.split_at_checked(LENGTH.len()));
+    let length = named.find(|(name, _)| name.eq_ignore_ascii_case(LENGTH));
     let length = match length {
         Some((_, length)) => length.trim().parse::<usize>()?,
         None if status == "204" => 0,
@@ -149,6 +175,7 @@ fn redis(received: &[u8]) -> Outcome<Answer> {
     let Some((line, line_bytes)) = until(received, "\r\n") else { return Ok(Answer::Part) };
     match line.strip_prefix('$').map(str::parse::<usize>) {
         Some(Ok(length)) => Ok(whole_at(line_bytes + length + 2, received)),
+        None if line == "+OK" => Ok(Answer::Whole(line_bytes)),
         _ => refused(line),
     }
 }
@@ -191,6 +218,7 @@ mod tests {
         is_whole_at_its_end(System::Streams, "HTTP/1.1 204 No Content\r\nstream-next-offset: 1\r\n\r\n");
         is_whole_at_its_end(System::Puts, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n{\r\n}");
         is_whole_at_its_end(System::Redis, "$3\r\n1-0\r\n");
+        is_whole_at_its_end(System::RedisSet, "+OK\r\n");
         is_whole_at_its_end(System::Jetstream, "MSG _INBOX.1 1 12\r\n{\"seq\":1234}\r\n");
         is_whole_at_its_end(System::Subjects, "PONG\r\n");
     }
