@@ -165,7 +165,7 @@ impl History {
             sinks: Vec::new(),
             all_trees: None,
             free_bytes: self.free_bytes.back().copied().flatten().filter(|_| sees.is_none()),
-            predicts: self.trend().is_some(),
+            predicts: sees.is_none() && self.trend().is_some(),
             full_in_seconds: self.full_in_seconds().filter(|_| sees.is_none()),
             left_out: self.left_out,
         };

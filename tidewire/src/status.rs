@@ -185,7 +185,7 @@ pub struct ReaderStatus {
     pub ttl_seconds: u64,
     /// How long it has been silent.
     pub silent_seconds: u64,
-    /// Records of the log that it has not acknowledged.
+    /// Records that the log keeps for it; none once it fell off.
     pub held_entries: u64,
     /// Their bytes.
     pub held_bytes: u64,

@@ -11,6 +11,7 @@ use super::CommandFailure;
 use super::client::{Client, Connection, segment};
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people};
+use crate::status::ReaderStatus;
 
 /// The commands about named readers.
 #[derive(Debug, Subcommand)]
@@ -31,17 +32,6 @@ pub(crate) struct ReaderArgs {
     tree: Option<String>,
     #[command(flatten)]
     connection: Connection,
-}
-
-/// A reader as the server tells it.
-#[derive(Deserialize)]
-struct Reader {
-    name: String,
-    tree: String,
-    state: String,
-    ttl_seconds: u64,
-    silent_seconds: u64,
-    held_bytes: u64,
 }
 
 pub(crate) fn run(command: &ReadersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -65,7 +55,8 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
         writeln!(out, "{readers}")?;
         return Ok(());
     }
-    let readers = Vec::<Reader>::deserialize(&readers).map_err(|error| client.not_understood(&error))?;
+    let readers =
+        Vec::<ReaderStatus>::deserialize(&readers).map_err(|error| client.not_understood(&error))?;
     if readers.is_empty() {
         writeln!(out, "no readers: `tidewire watch TREE --as NAME` makes one")?;
         return Ok(());

@@ -43,10 +43,14 @@ impl Cluster {
 
     /// The named readers of a tree.
     pub(super) fn reader_statuses(&self, tree: &Tree) -> Vec<ReaderStatus> {
+        let readers = tree.named_readers();
+        if readers.is_empty() {
+            return Vec::new();
+        }
         let (name, bounds) = (&tree.identity().tree, tree.bounds());
         let known = self.0.links.cursors(name).map(|cursors| cursors.consumers()).unwrap_or_default();
         let held = of_consumers(tree, known).standings;
-        let statuses = tree.named_readers().into_iter().map(|reader| {
+        let statuses = readers.into_iter().map(|reader| {
             let consumer = consumer_of_reader(&reader.name);
             let claim = held.iter().find(|standing| standing.consumer == consumer);
             let from = claim.and_then(|standing| standing.claim.lowest(&bounds));

@@ -10,6 +10,8 @@ const MUCH = 16 * 1024 * 1024;
 const SOME = 1024 * 1024;
 /** A reader that works and is this far behind does not keep up. */
 const SLOW_SECONDS = 30;
+/** The reason of a sink whose destination has owed an answer for some seconds: no attempt has failed yet. */
+const SILENT = /^no acknowledgement for /;
 const DAY = 86_400;
 
 const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
@@ -116,7 +118,7 @@ function ofPeer(status, id, links) {
 function ofSink(status, sink) {
   const { entries, seconds } = sink.lag;
   const fails = ['backing_off', 'stalled', 'halted'].includes(sink.state)
-    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && sink.failures > 0);
+    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || SILENT.test(sink.reason ?? '')));
   const isSlow = !fails && sink.state !== 'paused' && entries > 0 && seconds >= SLOW_SECONDS;
   if (!fails && !isSlow && sink.state !== 'paused') return undefined;
   const title = {

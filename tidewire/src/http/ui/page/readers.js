@@ -114,7 +114,7 @@ function namedTable(readers) {
   if (!readers.length) return el('p', null, 'No program reads changes under a name.');
   const kept = ({ state, ttl_seconds: ttl, silent_seconds: silent }) =>
     ({ reading: 'while it reads', silent: `for another ${span(Math.max(0, ttl - silent))}` }[state] ?? 'no longer');
-  const rows = readers.map((reader) => [reader.name, reader.tree, stateOf(reader), behind(reader.lag), kept(reader)]);
+  const rows = readers.map((reader) => [reader.name, reader.tree, stateOf(reader), reader.state === 'fell_off' ? NONE : behind(reader.lag), kept(reader)]);
   return table('Programs that read changes by name', ['Reader', 'Tree', 'State', 'Behind', 'The log is kept'], rows,
     readers.map((reader) => `${reader.tree} ${reader.name}`));
 }

@@ -141,7 +141,7 @@ export function draw({ status }) {
     el('fieldset', null, el('legend', null, 'Values as'), FORMS.map((name) => el('label', null,
       el('input', { type: 'radio', name: 'form', value: name, checked: view.form === name, onchange: () => { view.form = name; redraw(); } }), name))));
   const words = view.live ? ['watch', view.tree] : ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])];
-  const heads = view.live ? ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
+  const heads = view.live ? ['Key', 'Change', 'Value', 'Version', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
   return part('records', view.live ? `Changes of ${view.tree}` : `Records of ${view.tree}`, form,
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
     view.rows.length > 0 && table(view.live ? 'The newest first' : 'In the order of keys', heads, view.rows.map(row), view.rows.map(keyOf)),
@@ -163,7 +163,7 @@ function nameOf(text, base64) {
 }
 
 function row(entry) {
-  const [, origin] = (entry.version ?? '').split('@');
+  const [hlc, origin] = (entry.version ?? '').split('@');
   const ms = entry.hlc_ms ?? millisOf(entry.version);
   const key = entry.op === 'delete_range'
     ? [nameOf(entry.key, entry.key_base64), ' up to ', nameOf(entry.end_key, entry.end_key_base64)]
@@ -173,7 +173,7 @@ function row(entry) {
     key,
     ...(view.live ? [change ? badge(...change) : String(entry.op)] : []),
     entry.op && entry.op !== 'set' ? '\u2014' : value(entry),
-    [moment(Number(ms)), el('p', { class: 'quiet' }, el('code', null, entry.version ?? ''))],
+    [moment(Number(ms)), el('p', { class: 'quiet' }, el('code', { class: 'name' }, hlc))],
     el('span', { class: 'name' }, origin ?? ''),
     entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
   ];
