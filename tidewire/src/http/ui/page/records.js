@@ -141,7 +141,7 @@ export function draw({ status }) {
     el('fieldset', null, el('legend', null, 'Values as'), FORMS.map((name) => el('label', null,
       el('input', { type: 'radio', name: 'form', value: name, checked: view.form === name, onchange: () => { view.form = name; redraw(); } }), name))));
   const words = view.live ? ['watch', view.tree] : ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])];
-  const heads = view.live ? ['Key', 'Change', 'Value', 'Version', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
+  const heads = view.live ? ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
   return part('records', view.live ? `Changes of ${view.tree}` : `Records of ${view.tree}`, form,
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
     view.rows.length > 0 && table(view.live ? 'The newest first' : 'In the order of keys', heads, view.rows.map(row), view.rows.map(keyOf)),
