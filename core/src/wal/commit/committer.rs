@@ -16,6 +16,10 @@ use super::writer::WriterShared;
 use crate::error::StorageError;
 use crate::wal::provider::completion::Completion;
 
+/// From so many writers of a group on, a task wakes them while the committer writes the next group: a wake from outside the
+/// runtime takes a lock and often a system call. Measured alone: 1.07 times the puts of 256 writers.
+const MANY_WRITERS: usize = 16;
+
 /// The committing end of a writer, for one shift.
 pub(super) struct Committer {
     shared: Arc<WriterShared>,
@@ -146,8 +150,13 @@ impl Committer {
         shared.metrics.groups.inc();
         let local = group.blocks().iter().filter(|framed| framed.block.origin() == shared.origin);
         shared.metrics.committed.inc_by(local.map(|framed| framed.records()).sum());
-        shared.state.lock().applied(landed);
-        landed.ticket.complete(Ok(()));
+        let writers = shared.state.lock().applied(landed);
+        let wake = landed.ticket.publish(Ok(()));
+        if self.lent || writers < MANY_WRITERS {
+            drop(wake);
+        } else {
+            shared.runner.wake_on_runtime(wake);
+        }
         shared.changed.notify_waiters();
     }
 
@@ -174,7 +183,7 @@ impl Committer {
     /// leaves the processor to them.
     fn wait_for_company(&self) {
         let started = Instant::now();
-        while self.shared.state.lock().expects_more() && started.elapsed() < self.shared.limits.linger {
+        while self.shared.expects_more(started) {
             #[cfg(test)]
             self.shared.lingers.store(true, std::sync::atomic::Ordering::Relaxed);
             std::thread::yield_now();

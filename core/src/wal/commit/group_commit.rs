@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
+use tokio::time::Instant;
 
 use super::committer::Committer;
 use super::state::WriterState;
@@ -21,6 +22,9 @@ use crate::error::Error;
 pub(super) const BRIEF: Duration = Duration::from_millis(1);
 /// A group that has been open for so long waits no more for its leader: the leader's future may not be polled.
 const PATIENCE: Duration = Duration::from_millis(1);
+/// About the least that a writer takes from its answer to its next write. Writers that cannot all come within the linger are not
+/// waited for: one half of them runs while the group of the other is synced. Measured alone: 1.2 times the puts of 256 writers.
+const JOINING: Duration = Duration::from_nanos(500);
 
 /// How many commits in a row a single writer leads without yielding, while no task follows the log. Yielding wakes
 /// another thread of the runtime in vain where nothing else can run; never yielding would starve the tasks of this
@@ -66,7 +70,8 @@ impl CommitRole {
         if self == Self::Leads {
             // Other writers that can run join the group first: one sync then serves all.
             tokio::task::yield_now().await;
-            while shared.expects_more() {
+            let since = Instant::now();
+            while shared.expects_more(since) {
                 tokio::task::yield_now().await;
             }
         }
@@ -122,10 +127,11 @@ impl WriterShared {
         CommitRole::Waits
     }
 
-    /// Whether a leader does better to let others run first.
-    fn expects_more(&self) -> bool {
-        let state = self.state.lock();
-        state.expects_more() && state.opened().elapsed() < self.limits.linger
+    /// Whether a leader or a committer that has waited since a moment does better to let more writers join.
+    pub(super) fn expects_more(&self, since: Instant) -> bool {
+        let (state, linger) = (self.state.lock(), self.limits.linger);
+        let can_all_come = state.company as u128 * JOINING.as_nanos() <= linger.as_nanos();
+        state.expects_more() && can_all_come && since.elapsed() < linger
     }
 
     /// Commits in the caller's thread, if the pending group still holds so many records or commits are brief; a committer

@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
+use super::ticket::WakeWriters;
 use crate::random::Random;
 use crate::tasks::{Tasks, Threads};
 
@@ -103,6 +104,14 @@ impl CommitRunner {
         }
     }
 
+    /// Has a task wake writers. A runtime without workers of its own may never run again, while the writers belong to another
+    /// one: then they are woken here.
+    pub(super) fn wake_on_runtime(&self, wake: WakeWriters) {
+        if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
+            self.tasks.spawn("wake writers", async move { drop(wake) });
+        }
+    }
+
     fn send_for_committer(&self) {
         let (tasks, crew, stop) = (self.tasks.clone(), self.crew.clone(), self.tasks.stop_token());
         self.tasks.spawn("commit", async move {
@@ -192,7 +201,11 @@ mod tests {
     use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
     use std::thread::ThreadId;
 
+    use futures::task::{ArcWake, waker};
+    use tokio::runtime::Builder;
+
     use super::*;
+    use crate::wal::commit::ticket::Ticket;
 
     /// Says which thread did it.
     struct Job(SyncSender<ThreadId>);
@@ -201,6 +214,12 @@ mod tests {
         fn drive(&self, linger: bool) {
             assert!(linger, "a committer with a thread of its own may wait on it");
             self.0.send(std::thread::current().id()).expect("the test waits");
+        }
+    }
+
+    impl ArcWake for Job {
+        fn wake_by_ref(job: &Arc<Self>) {
+            job.drive(true);
         }
     }
 
@@ -219,6 +238,25 @@ mod tests {
     fn waits(crew: &Crew, committers: usize) {
         while crew.waiting.lock().committers != committers {
             std::thread::yield_now();
+        }
+    }
+
+    #[test]
+    fn writers_are_woken_by_a_worker_and_by_the_committer_where_no_task_would_run() {
+        let threaded = || Builder::new_multi_thread().worker_threads(1).build().expect("a runtime");
+        let (working, ended) = (threaded(), threaded().handle().clone());
+        let undriven = Builder::new_current_thread().build().expect("a runtime");
+        for (runtime, here) in [(working.handle(), false), (&ended, true), (undriven.handle(), true)] {
+            let _within = runtime.enter();
+            let (runner, ticket) = (CommitRunner::new(Tasks::new(Threads::Spawn)), Arc::<Ticket>::default());
+            let ((writer, woken), mut answer) = (job(), Box::pin(ticket.wait()));
+            let waker = waker(writer);
+            let mut context = std::task::Context::from_waker(&waker);
+            assert!(answer.as_mut().poll(&mut context).is_pending());
+            runner.wake_on_runtime(ticket.publish(Ok(())));
+            let thread = woken.recv_timeout(STAY * 50).expect("woken");
+            assert_eq!(thread == std::thread::current().id(), here);
+            assert!(answer.as_mut().poll(&mut context).is_ready());
         }
     }
 

@@ -297,10 +297,12 @@ impl WriterState {
         }
     }
 
-    /// The oldest group was applied.
-    pub(super) fn applied(&mut self, landed: &Landed) {
+    /// The oldest group was applied. Returns how many writers wait for it.
+    pub(super) fn applied(&mut self, landed: &Landed) -> usize {
         self.is_brief = landed.since.elapsed() < BRIEF;
-        self.company = self.flights.applied() + self.pending.writers() + self.queue.len();
+        let writers = self.flights.applied();
+        self.company = writers + self.pending.writers() + self.queue.len();
+        writers
     }
 
     /// Marks the log as failed. The group at a place, those in flight behind it, and the pending one fail with one

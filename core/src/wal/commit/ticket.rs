@@ -19,15 +19,30 @@ pub(super) struct Ticket {
     decided: Mutex<Vec<Arc<Waiter>>>,
 }
 
-impl Ticket {
-    /// Publishes the outcome to all writers. The first one counts.
-    pub(super) fn complete(&self, result: Result<(), Error>) {
-        let _ = self.result.set(result);
-        self.done.notify_waiters();
-        let mut decided = std::mem::take(&mut *self.decided.lock());
+/// Wakes the writers of a group when it is dropped, so also with a task that never runs.
+#[must_use]
+pub(super) struct WakeWriters(Arc<Ticket>);
+
+impl Drop for WakeWriters {
+    fn drop(&mut self) {
+        self.0.done.notify_waiters();
+        let mut decided = std::mem::take(&mut *self.0.decided.lock());
         // Who was refused comes first: else the writer that has just changed a key would be the next to change it again.
         decided.sort_by_key(|waiter| waiter.is_placed());
         decided.iter().for_each(|waiter| waiter.wake());
+    }
+}
+
+impl Ticket {
+    /// Sets the outcome. The first one counts.
+    pub(super) fn publish(self: &Arc<Self>, result: Result<(), Error>) -> WakeWriters {
+        let _ = self.result.set(result);
+        WakeWriters(self.clone())
+    }
+
+    /// Sets the outcome, and wakes all writers.
+    pub(super) fn complete(self: &Arc<Self>, result: Result<(), Error>) {
+        drop(self.publish(result));
     }
 
     /// This writer is woken by the outcome too. Before it.

@@ -39,6 +39,15 @@ async fn a_committer_waits_no_longer_than_a_moment_from_the_first_who_came() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_committer_does_not_wait_for_more_writers_than_can_come_in_time() {
+    let limits = Limits { linger: Duration::from_micros(1), ..Limits::default() };
+    let log = Threaded::with(limits, 0).await.with_three_writers().await;
+    // Time stands still: a wait would never end.
+    log.comes_to(&[1, 2]).await;
+    log.ends().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_committer_waits_for_writers_and_not_for_as_many_records() {
     let log = Threaded::new().await;
     for (at, records) in [50, 1, 7, 2].into_iter().enumerate() {
