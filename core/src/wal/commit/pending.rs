@@ -68,8 +68,7 @@ impl Pending {
     /// An empty one to follow this one.
     pub(super) fn successor(&self) -> Self {
         let local: usize = self.builders.iter().map(BlockBuilder::bytes).sum();
-        // A little more than the last one had: a buffer that is outgrown by a byte is copied, and twice as large.
-        Self::new(self.origin, self.partitions, (local + local / 16).max(self.hint / 2))
+        Self::new(self.origin, self.partitions, local.max(self.hint / 2))
     }
 
     pub(super) fn is_empty(&self) -> bool {
