@@ -102,6 +102,46 @@ fn metrics_say_how_passes_end_what_stops_them_and_when_the_next_one_comes() {
     });
 }
 
+/// A cluster without peers, with the tree `t`.
+async fn alone(meta: Arc<dyn MetaStore>, limits: Limits, seed: u64) -> Cluster {
+    let network = MemNetwork::new(&Random::from_seed(seed));
+    let mut config = ClusterConfig::new("a", "/data/a");
+    config.trees = vec![TreeConfig::new("t")];
+    Cluster::builder(config)
+        .disk(Arc::new(MemDisk::new()))
+        .meta(meta)
+        .transport(Arc::new(network.endpoint(&ClusterId::new("a").expect("a name"))))
+        .random(Random::from_seed(seed))
+        .limits(limits)
+        .simulated(Duration::from_millis(1))
+        .open()
+        .await
+        .expect("opens")
+}
+
+#[test]
+fn a_burst_after_a_quiet_time_is_trimmed_as_its_snapshots_come() {
+    let usual = Limits::default().gc_floor;
+    // Not right after a start, and not where passes are to be rare.
+    for (gc_floor, quiet_seconds, is_trimmed) in
+        [(usual, 600, true), (usual, 0, false), (usual * 2, 600, false)]
+    {
+        virtual_time(async {
+            let cluster = alone(Arc::new(MemMeta::default()), Limits { gc_floor, ..Limits::tiny() }, 1).await;
+            let tree = cluster.tree("t").await.expect("open");
+            sleep(Duration::from_secs(quiet_seconds)).await;
+            for step in 0..1_000 {
+                tree.put(format!("key {}", step % 10), vec![7; 500]).await.expect("written");
+                sleep(Duration::from_millis(5)).await;
+            }
+            let (log, case) = (tree.bounds(), (gc_floor, quiet_seconds));
+            assert_eq!(log.trimmed_bytes > 0, is_trimmed, "{case:?}: {log:?}");
+            assert_eq!(log.retained_bytes < 100_000, is_trimmed, "{case:?}: {log:?}");
+            cluster.shutdown().await.expect("stops");
+        });
+    }
+}
+
 /// A store whose next look at the consumers of a log is held up by a second.
 #[derive(Clone, Default)]
 struct Slow {
@@ -135,19 +175,8 @@ fn f33_a_sink_that_is_added_within_a_pass_finds_what_it_begins_with() {
     // The pass looks at the consumers once or twice; the sink comes between each look and what follows from it.
     for millis in [500, 1_500] {
         virtual_time(async {
-            let (meta, network) = (Slow::default(), MemNetwork::new(&Random::from_seed(millis)));
-            let mut config = ClusterConfig::new("a", "/data/a");
-            config.trees = vec![TreeConfig::new("t")];
-            let cluster = Cluster::builder(config)
-                .disk(Arc::new(MemDisk::new()))
-                .meta(Arc::new(meta.clone()))
-                .transport(Arc::new(network.endpoint(&ClusterId::new("a").expect("a name"))))
-                .random(Random::from_seed(millis))
-                .limits(Limits::tiny())
-                .simulated(Duration::from_millis(1))
-                .open()
-                .await
-                .expect("opens");
+            let meta = Slow::default();
+            let cluster = alone(Arc::new(meta.clone()), Limits::tiny(), millis).await;
             let tree = cluster.tree("t").await.expect("open");
             for key in 0..200 {
                 tree.put(format!("key {key:03}"), vec![7; 100]).await.expect("written");

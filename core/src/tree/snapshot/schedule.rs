@@ -12,6 +12,11 @@ use crate::tree::core::TreeInner;
 const MOST_PATIENCE: u32 = 64;
 
 impl Tree {
+    /// Changes with each snapshot that the tree writes by itself.
+    pub(crate) fn scheduled_snapshots(&self) -> Follower<()> {
+        self.0.snapshots.scheduled.follow()
+    }
+
     /// Whether the log since the last snapshot is larger than the bound, and than that snapshot: then a replay costs
     /// more than a snapshot does.
     fn snapshot_is_due(&self) -> bool {
@@ -35,7 +40,10 @@ pub(in crate::tree) async fn keep_snapshots(
         let Some(tree) = tree.upgrade().map(Tree) else { return };
         if tree.snapshot_is_due() {
             patience = match tree.snapshot().await {
-                Ok(_) => 1,
+                Ok(_) => {
+                    tree.0.snapshots.scheduled.set(());
+                    1
+                }
                 Err(error) => {
                     tracing::warn!(tree = %tree.0.identity.tree, %error, "snapshot not written, tried again later");
                     MOST_PATIENCE.min(patience * 2)

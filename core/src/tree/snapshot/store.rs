@@ -14,6 +14,7 @@ use super::writer::SnapshotWriter;
 use crate::disk::Disk;
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
+use crate::latest::Latest;
 
 /// How many are kept.
 const KEPT: usize = 2;
@@ -68,6 +69,8 @@ pub(in crate::tree) struct Snapshots {
     kept: Mutex<KeptSnapshots>,
     /// Held while a snapshot is written.
     pub(in crate::tree) writing: tokio::sync::Mutex<()>,
+    /// Changes with each snapshot that was written because the log had grown.
+    pub(super) scheduled: Latest<()>,
 }
 
 impl Snapshots {
@@ -102,7 +105,7 @@ impl Snapshots {
         files.reverse();
         let found_any = listed.iter().any(|name| SnapshotName::of_file(name).is_some());
         let (kept, writing) = (Mutex::new(kept), tokio::sync::Mutex::default());
-        let snapshots = Self { disk, dir, found_any, kept, writing };
+        let snapshots = Self { disk, dir, found_any, kept, writing, scheduled: Latest::new(()) };
         snapshots.remove_all(listed.iter().filter(|name| SnapshotName::is_temporary(name)).cloned());
         Ok((snapshots, files))
     }
