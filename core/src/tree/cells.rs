@@ -10,10 +10,11 @@ const OWNER: usize = 4;
 /// up to a quarter; with huge pages that is resident too.
 pub(super) const PAGE: usize = if cfg!(test) { 1 << 10 } else { (256 << 10) - 64 };
 /// Up to so many bytes a cell has at most three more than its piece.
-const FINE: usize = 128;
+const FINE: usize = 256;
 const FINE_ROWS: usize = FINE / 4;
-/// Beyond that each doubling is divided into so many lengths.
-const STEPS: usize = 16;
+/// Beyond that each doubling is divided into so many lengths: a cell wastes less than 2 %, and each length in use a part of one
+/// page.
+const STEPS: usize = 64;
 /// Larger pieces have an allocation each.
 const LARGEST: usize = 2 * 1024;
 
@@ -193,7 +194,7 @@ mod tests {
     fn every_length_has_a_cell_that_is_hardly_longer() {
         for bytes in 1..=LARGEST {
             let cell = bytes_of(row_of(bytes).expect("it is small"));
-            assert!(cell >= bytes && cell - bytes <= 3.max(bytes / STEPS), "{cell} for {bytes}");
+            assert!(cell >= bytes && cell - bytes <= 3.max(bytes / 64), "{cell} for {bytes}");
         }
         assert_eq!(row_of(LARGEST + 1), None);
     }

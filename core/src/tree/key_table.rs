@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 const SHARDS: usize = 16;
 /// The share of each shard, in parts of 256. Each has a little more than the one before, the last twice as much as the first: a
 /// table doubles when it is full, and as they do that one after the other, there is never a time at which most of them are half
-/// empty.
+/// empty. A key takes 14 to 16 bytes here; with equal shares, 10 to 21.
 const SHARES: [u8; SHARDS] = [11, 12, 12, 13, 13, 14, 15, 15, 16, 17, 17, 18, 19, 20, 21, 23];
 /// The shard of a tag by its lowest eight bits.
 static SHARD_OF: [u8; 256] = {
@@ -161,6 +161,16 @@ mod tests {
                     joined.shards.iter().all(|shard| shard.iter().all(|place| place.tag.shard() < SHARDS))
                 );
             }
+        }
+    }
+
+    #[test]
+    fn a_key_takes_at_most_16_bytes_however_many_there_are() {
+        let mut table = KeyTable::default();
+        for (keys, tag) in (1_u32..).zip(tags(200_000)) {
+            table.insert(tag, keys);
+            let bytes: usize = table.shards.iter().map(HashTable::allocation_size).sum();
+            assert!(keys < 50_000 || bytes <= 16 * keys as usize, "{bytes} bytes for {keys} keys");
         }
     }
 
