@@ -46,6 +46,9 @@ struct Args {
     /// Whom to measure beside Tidewire and the bare loop; all peers by default, `bare` for none
     #[arg(long, value_enum, value_delimiter = ',')]
     peers: Vec<Engine>,
+    /// Bytes of a value in the scenario `closed`
+    #[arg(long, value_delimiter = ',', default_values_t = [256, 1_024])]
+    values: Vec<usize>,
     /// How many rounds count
     #[arg(long, default_value_t = 7)]
     pairs: usize,
@@ -82,6 +85,7 @@ fn main() -> Outcome<()> {
     let peers = if args.peers.is_empty() { Engine::PEERS.to_vec() } else { args.peers.clone() };
     let plan = Plan {
         dir: dir.path().to_owned(),
+        values: args.values.clone(),
         pairs: args.pairs,
         seconds: args.seconds,
         peers: peers.into_iter().filter(|engine| engine.is_peer()).collect(),

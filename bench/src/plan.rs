@@ -13,6 +13,8 @@ use crate::turn::{Figures, Turn, Work};
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub dir: PathBuf,
+    /// Bytes of a value in closed loops.
+    pub values: Vec<usize>,
     pub pairs: usize,
     /// Of one turn, at most: peers take half of it.
     pub seconds: f64,

@@ -12,6 +12,7 @@ use tidewire_core::record::{Group, ReadyGroup};
 use tidewire_core::tree::{ApplyTarget, Operation, Tree};
 
 use crate::failure::Outcome;
+use crate::figures::Quartiles;
 use crate::tide_site::new_site;
 use crate::workload::{Workload, key};
 
@@ -29,6 +30,8 @@ pub struct Limits {
     pub synced_mib_per_second: f64,
     /// Entries that a tree takes over from memory, durable: log, sync and state, but no wire.
     pub applied_per_second: f64,
+    /// The same with its quartiles.
+    pub applied: Quartiles,
 }
 
 /// A synced write, median, in milliseconds.
@@ -39,13 +42,19 @@ pub fn synced_write(dir: &Path) -> Outcome<f64> {
 }
 
 /// The limits for values of a size.
-pub async fn limits(dir: &Path, workload: &Workload, entries: u64) -> Outcome<Limits> {
+pub async fn limits(dir: &Path, workload: &Workload, entries: u64, rounds: usize) -> Outcome<Limits> {
     let large = synced(dir, 1024 * 1024, Duration::from_secs(1))?;
     let seconds: Duration = large.iter().sum();
+    let mut rates = Vec::new();
+    for _ in 0..rounds {
+        rates.push(applied(dir, workload, entries).await?);
+    }
+    let applied = Quartiles::of(rates);
     Ok(Limits {
         synced_write_ms: synced_write(dir)?,
         synced_mib_per_second: large.len() as f64 / seconds.as_secs_f64(),
-        applied_per_second: applied(dir, workload, entries).await?,
+        applied_per_second: applied.median,
+        applied,
     })
 }
 

@@ -1,4 +1,4 @@
-//! Writers in closed loops, 256 bytes and 1 KiB.
+//! Writers in closed loops.
 
 use crate::failure::Outcome;
 use crate::plan::{Plan, rates};
@@ -7,7 +7,7 @@ use crate::rounds::Rounds;
 use crate::turn::{Figures, Work};
 
 pub fn run(plan: &Plan, show: &mut dyn FnMut(Section)) -> Outcome<()> {
-    for value_bytes in [256, 1_024] {
+    for &value_bytes in &plan.values {
         for writers in [1, 8, 64, 256] {
             plan.clear("closed")?;
             let rounds = Rounds::run(plan.sides(true), plan.pairs, |side| {

@@ -1,6 +1,7 @@
 //! Appends to streams, beside others on this machine. See ../../README.md.
 
 mod activity;
+mod bare_http;
 mod client;
 #[path = "../../src/failure.rs"]
 mod failure;
@@ -35,6 +36,10 @@ use crate::report::Report;
 use crate::rounds::{Plan, cases};
 use crate::system::{Kit, System};
 use crate::workload::Workload;
+
+/// That of `tidewire`, for the bare HTTP server.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Bytes of an item.
 const ITEM: usize = 256;
@@ -76,6 +81,9 @@ struct Args {
     /// Writes the tables to this file too
     #[arg(long)]
     markdown: Option<PathBuf>,
+    /// Is the bare HTTP server, on this port; what the program starts for itself
+    #[arg(long, hide = true)]
+    serve: Option<u16>,
 }
 
 fn clients(text: &str) -> Result<usize, String> {
@@ -88,10 +96,17 @@ fn seconds(text: &str) -> Result<f64, String> {
     seconds.ok_or_else(|| "a number from 0.1 to 600".to_owned())
 }
 
+fn main() -> Outcome<()> {
+    let args = Args::parse();
+    match args.serve {
+        Some(port) => bare_http::serve(port),
+        None => run_until_stopped(args),
+    }
+}
+
 // One thread for the clients of everybody.
 #[tokio::main(flavor = "current_thread")]
-async fn main() -> Outcome<()> {
-    let args = Args::parse();
+async fn run_until_stopped(args: Args) -> Outcome<()> {
     let mut terminated = signal(SignalKind::terminate())?;
     // Whatever ends first: the server and its files go with what owns them.
     tokio::select! {

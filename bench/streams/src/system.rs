@@ -23,6 +23,8 @@ pub enum System {
     Gets,
     /// GET of Redis, of as many keys
     RedisGet,
+    /// Gets from an HTTP server that does nothing but answer
+    BareHttp,
     /// Appends to streams of Tidewire
     #[value(name = "tidewire")]
     Streams,
@@ -59,6 +61,7 @@ impl System {
             Self::RedisSet => "Redis SET",
             Self::Gets => "Tidewire, gets",
             Self::RedisGet => "Redis GET",
+            Self::BareHttp => "bare HTTP",
             Self::Streams => "Tidewire, streams",
             Self::Redis => "Redis Streams",
             Self::Jetstream => "JetStream",
@@ -74,6 +77,7 @@ impl System {
     /// What is missing to measure it, and how to get it.
     pub fn missing(self, kit: &Kit) -> Option<String> {
         let missing = match self {
+            Self::BareHttp => "this program does not know its own path".to_owned(),
             Self::Puts | Self::Gets | Self::Streams => {
                 let path = kit.tidewire.display();
                 format!(
@@ -94,6 +98,7 @@ impl System {
         let there = |path: &Path| path.is_file().then(|| path.to_owned());
         match self {
             Self::Puts | Self::Gets | Self::Streams => there(&kit.tidewire),
+            Self::BareHttp => std::env::current_exe().ok(),
             Self::Redis | Self::RedisSet | Self::RedisGet => on_path("redis-server"),
             Self::Jetstream | Self::Subjects => match &kit.nats_server {
                 Some(path) => there(path),
@@ -113,6 +118,7 @@ impl System {
         std::fs::create_dir_all(&dir)?;
         let (name, arguments) = match self {
             Self::Puts | Self::Gets | Self::Streams => ("tidewire", tidewire(&dir, ports)?),
+            Self::BareHttp => ("bare-http", vec![format!("--serve={}", ports[0])]),
             Self::Redis | Self::RedisSet | Self::RedisGet => ("redis-server", redis(&dir, ports[0])),
             Self::Jetstream | Self::Subjects => ("nats-server", nats(&dir, ports[0])?),
         };

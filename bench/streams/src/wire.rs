@@ -46,7 +46,7 @@ impl System {
         match self {
             Self::Streams | Self::Jetstream | Self::Gets | Self::RedisGet => streams,
             Self::Subjects => 1,
-            Self::Puts | Self::Redis | Self::RedisSet => 0,
+            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp => 0,
         }
     }
 
@@ -76,7 +76,7 @@ impl System {
                 )?;
                 return Ok(request);
             }
-            Self::Puts | Self::Redis | Self::RedisSet => String::new(),
+            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp => String::new(),
         };
         Ok(request.into_bytes())
     }
@@ -97,7 +97,7 @@ impl System {
                 "PUT /v1/trees/items/keys/{} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {bytes}\r\n\r\n{value}",
                 key(number)
             )?,
-            Self::Gets => {
+            Self::Gets | Self::BareHttp => {
                 write!(out, "GET /v1/trees/items/keys/{} HTTP/1.1\r\nHost: localhost\r\n\r\n", key(stream))?
             }
             Self::RedisSet => {
@@ -129,7 +129,7 @@ impl System {
     /// What has been received begins with what? A refusal is an error.
     pub fn answer(self, received: &[u8]) -> Outcome<Answer> {
         match self {
-            Self::Streams | Self::Puts | Self::Gets => http(received),
+            Self::Streams | Self::Puts | Self::Gets | Self::BareHttp => http(received),
             Self::Redis | Self::RedisSet | Self::RedisGet => redis(received),
             Self::Jetstream | Self::Subjects => nats(received),
         }

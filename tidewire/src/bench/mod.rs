@@ -14,6 +14,7 @@ mod wal;
 
 use std::fmt::Display;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
@@ -43,6 +44,9 @@ pub(crate) struct BenchArgs {
     /// For `replicate`: compare a backlog under TLS with one without it, in turns, and nothing else
     #[arg(long)]
     pub(crate) tls: bool,
+    /// For `wal`: write for so long before each row, so that the log reuses its files as it does in service
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3_600))]
+    pub(crate) warm_up: u64,
     /// Measure each comparison once, without the longer phases: for scripts that take turns between two builds
     #[arg(long)]
     pub(crate) quick: bool,
@@ -76,7 +80,8 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
     let runtime = runtime()?;
     match args.what {
         Measurement::Wal => {
-            let rows = runtime.block_on(wal::measure(dir.path(), args.quick))?;
+            let warm_up = Duration::from_secs(args.warm_up);
+            let rows = runtime.block_on(wal::measure(dir.path(), args.quick, warm_up))?;
             print(args.json, "wal", json!({"rows": rows}), wal::table(&rows))
         }
         Measurement::Replicate => {

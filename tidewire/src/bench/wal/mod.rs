@@ -77,7 +77,7 @@ impl Target {
 }
 
 /// Closed loop: each writer puts, waits for the answer, and puts again.
-pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<WalRow>, Error> {
+pub(super) async fn measure(dir: &Path, quick: bool, warm_up: Duration) -> Result<Vec<WalRow>, Error> {
     let tasks = Tasks::new(Threads::Spawn);
     let file = written_over(&dir.join("bare-loop")).map_err(|error| {
         Error::new(ErrorKind::Unavailable, "no file for the bare loop").with_source(error)
@@ -88,6 +88,10 @@ pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<WalRow>, Erro
     if let Some(tree) = site.tree().cloned() {
         let (tree, bare) = (Target::Tree(tree), Target::Bare(bare));
         for writers in WRITERS {
+            let began = Instant::now();
+            while began.elapsed() < warm_up {
+                run(&tree, writers).await?;
+            }
             rows.push(alternate(&tree, &bare, writers, if quick { 1 } else { PAIRS }).await?);
         }
     }
