@@ -1,6 +1,8 @@
 //! What this machine can do at most: syncs of its disk, and what one tree of Tidewire applies without any wire.
 
+use std::collections::VecDeque;
 use std::fs::File;
+use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,6 +15,7 @@ use tidewire_core::tree::{ApplyTarget, Operation, Tree};
 
 use crate::failure::Outcome;
 use crate::figures::Quartiles;
+use crate::kind::Kit;
 use crate::tide_site::new_site;
 use crate::workload::{Workload, key};
 
@@ -30,8 +33,12 @@ pub struct Limits {
     pub synced_mib_per_second: f64,
     /// Entries that a tree takes over from memory, durable: log, sync and state, but no wire.
     pub applied_per_second: f64,
-    /// The same with its quartiles.
+    /// The same with its quartiles. Each page is answered before the next one is handed over.
     pub applied: Quartiles,
+    /// With the next page handed over before that, as an applier does.
+    pub applied_overlapping: Quartiles,
+    /// Entries a second whose bytes a new file takes, with a sync for each page and nothing else done.
+    pub appended: Quartiles,
 }
 
 /// A synced write, median, in milliseconds.
@@ -42,19 +49,18 @@ pub fn synced_write(dir: &Path) -> Outcome<f64> {
 }
 
 /// The limits for values of a size.
-pub async fn limits(dir: &Path, workload: &Workload, entries: u64, rounds: usize) -> Outcome<Limits> {
+pub async fn limits(kit: &Kit, workload: &Workload, entries: u64, rounds: usize) -> Outcome<Limits> {
+    let dir = &kit.dir;
     let large = synced(dir, 1024 * 1024, Duration::from_secs(1))?;
     let seconds: Duration = large.iter().sum();
-    let mut rates = Vec::new();
-    for _ in 0..rounds {
-        rates.push(applied(dir, workload, entries).await?);
-    }
-    let applied = Quartiles::of(rates);
+    let [applied, applied_overlapping, appended] = applying(kit, workload, entries, rounds).await?;
     Ok(Limits {
         synced_write_ms: synced_write(dir)?,
         synced_mib_per_second: large.len() as f64 / seconds.as_secs_f64(),
         applied_per_second: applied.median,
         applied,
+        applied_overlapping,
+        appended,
     })
 }
 
@@ -79,12 +85,11 @@ fn synced(dir: &Path, bytes: usize, lasting: Duration) -> Outcome<Vec<Duration>>
     Ok(took)
 }
 
-async fn applied(dir: &Path, workload: &Workload, entries: u64) -> Outcome<f64> {
-    let dir = dir.join("applied");
-    let from = new_site(&dir.join("from")).await?;
-    let mut to = new_site(&dir.join("to")).await?;
-    to.cluster = ClusterId::new("target")?;
-    let (source, target) = (from.tree("entries", PARTITIONS).await?, to.tree("entries", PARTITIONS).await?);
+/// Entries a second, in turns: applied page by page, applied with overlap, and appended to a bare file.
+async fn applying(kit: &Kit, workload: &Workload, entries: u64, rounds: usize) -> Outcome<[Quartiles; 3]> {
+    let (from, to) = (kit.dir.join("applied-from"), kit.dir.join("applied-to"));
+    let site = new_site(&from).await?;
+    let source = site.tree("entries", PARTITIONS).await?;
     for first in (0..entries).step_by(BATCH as usize) {
         let until = entries.min(first + BATCH);
         let value = |entry| workload.value(entry).to_owned().into();
@@ -92,21 +97,64 @@ async fn applied(dir: &Path, workload: &Workload, entries: u64) -> Outcome<f64> 
         source.batch(sets).await?;
     }
     let pages = pages(&source).await?;
-    target.enroll(&from.cluster, source.identity().incarnation).await?;
-    let began = Instant::now();
+    let mut rates: [Vec<f64>; 3] = Default::default();
+    for side in (0..rounds).flat_map(|round| (round..round + 3).map(|turn| turn % 3)) {
+        std::fs::create_dir_all(&to)?;
+        if let Some(memory) = &kit.memory {
+            memory.touch().await?;
+        }
+        let took = match side {
+            0 => applied(&to, &source, &pages, 0).await?,
+            1 => applied(&to, &source, &pages, 1).await?,
+            _ => appended(&to, &pages)?,
+        };
+        rates[side].push(entries as f64 / took.as_secs_f64());
+        std::fs::remove_dir_all(&to)?;
+    }
+    source.kill().await;
+    std::fs::remove_dir_all(&from)?;
+    Ok(rates.map(Quartiles::of))
+}
+
+/// How long a new tree takes to apply pages, with so many handed over ahead of the one that is waited for.
+async fn applied(dir: &Path, source: &Tree, pages: &[Vec<ReadyGroup>], ahead: usize) -> Outcome<Duration> {
+    let mut site = new_site(dir).await?;
+    site.cluster = ClusterId::new("target")?;
+    let target = site.tree("entries", PARTITIONS).await?;
+    target.enroll(&source.identity().cluster, source.identity().incarnation).await?;
+    let (began, mut answers, mut chain) = (Instant::now(), VecDeque::new(), None);
     for page in pages {
-        target.apply(page).await?;
+        let taken = target.take_over(page.clone(), chain).await?;
+        chain = Some(taken.chain);
+        answers.push_back(taken.answer);
+        if answers.len() > ahead
+            && let Some(answer) = answers.pop_front()
+        {
+            answer.await?;
+        }
+    }
+    for answer in answers {
+        answer.await?;
     }
     let took = began.elapsed();
-    let arrived = target.size().entries;
+    let (arrived, entries) = (target.size().entries, source.size().entries);
+    target.kill().await;
+    site.tasks.abort_and_join().await;
     if arrived != entries {
         return Err(format!("{arrived} of {entries} entries were applied").into());
     }
-    for tree in [source, target] {
-        tree.kill().await;
+    Ok(took)
+}
+
+fn appended(dir: &Path, pages: &[Vec<ReadyGroup>]) -> Outcome<Duration> {
+    let (mut file, began) = (File::create(dir.join("appended"))?, Instant::now());
+    for page in pages {
+        for (block, _) in page.iter().flat_map(|group| &group.blocks) {
+            file.write_all(block.bytes())?;
+        }
+        file.sync_data()?;
     }
-    std::fs::remove_dir_all(&dir)?;
-    Ok(entries as f64 / took.as_secs_f64())
+    Ok(began.elapsed())
 }
 
 /// Everything in a tree's log, as what a receiver applies.

@@ -30,7 +30,7 @@ impl Plan {
     /// take how long, and looks for the peak. Every other round goes backwards.
     pub async fn run(&self, kit: &Kit, kinds: &[Kind], value_bytes: usize) -> Outcome<Section> {
         let workload = Workload::new(value_bytes, self.batch);
-        let limits = limits(&kit.dir, &workload, self.entries.min(300_000), self.pairs.max(1)).await?;
+        let limits = limits(kit, &workload, self.entries.min(300_000), self.pairs.max(1)).await?;
         let mut sides = Vec::new();
         for kind in kinds {
             sides.push(self.first(*kind, kit, &workload).await?);
