@@ -59,7 +59,7 @@ pub struct Limits {
     pub segment_bytes_min: u64,
     /// Largest segment file in bytes.
     pub segment_bytes_max: u64,
-    /// Bytes of the next segment's file that are filled with zeros at once, ahead of use; 0 fills nothing.
+    /// A segment's file grows by slices of so many bytes of zeros, ahead of use; 0 fills nothing.
     pub fill_slice_bytes: usize,
     /// Nothing is filled while the groups of a log are as long as this on average: it would cost more than it saves.
     pub fill_below_bytes: usize,
@@ -138,7 +138,7 @@ impl Default for Limits {
             segment_bytes_min: 1024 * 1024,
             segment_bytes_max: 64 * 1024 * 1024,
             fill_slice_bytes: 128 * 1024,
-            fill_below_bytes: 32 * 1024,
+            fill_below_bytes: 64 * 1024,
             fill_bytes_per_second: 512 * 1024 * 1024,
             range_delete_keys: 100_000,
             lease_ttl: Duration::from_secs(15),

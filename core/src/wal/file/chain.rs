@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::filling::Filling;
 use super::recovery::LogRecovery;
 use super::segment::{HEADER_BYTES, SegmentHeader, SegmentNumber};
 use super::spare::{FEW_SPARES, Spare};
@@ -52,7 +51,8 @@ impl LogRecovery<'_> {
         let mut spares = Spare::find(self.disk, self.dir, &names).map_err(|error| {
             StorageError::new(StorageErrorKind::Io, "a spare segment cannot be opened").with_source(error)
         })?;
-        let partial = names.iter().filter(|name| Filling::left_behind(name));
+        // Zeros for a segment to come, which earlier versions wrote into a file of their own.
+        let partial = names.iter().filter(|name| name.ends_with(".filling"));
         dead.extend(partial.map(|name| self.dir.join(name)));
         dead.extend(spares.drain(spares.len().min(FEW_SPARES)..).map(|spare| spare.path));
         Ok(SegmentChain { segments, highest: numbers.last().copied(), spares, dead })

@@ -1,8 +1,7 @@
 //! The log in files: segments that are written one after the other, and a manifest with the identity of the log.
 //!
 //! `<dir>/MANIFEST` holds incarnation, names, partitions and known origins; `<dir>/TRIM` says where a trimmed log begins;
-//! `<dir>/<sequence, 20 digits>.seg` hold the groups; `<dir>/*.spare` are files of trimmed segments, or files that were
-//! filled with zeros ahead, to become the next segments; `<dir>/*.filling` is one that is being filled.
+//! `<dir>/<sequence, 20 digits>.seg` hold the groups; `<dir>/*.spare` are files of trimmed segments, to become the next ones.
 //! A new segment names the one before it and how much of that is valid, so a tail that failed is cut durably without
 //! touching its file again.
 

@@ -114,7 +114,7 @@ impl Segments {
         let beside: u64 = spares.chain(self.dead.iter().map(|(_, bytes)| *bytes)).sum();
         let bounds = self.bounds_from(0);
         Bounds {
-            physical_bytes: bounds.physical_bytes + beside + self.filling.bytes(),
+            physical_bytes: bounds.physical_bytes + beside,
             trimmed_records: self.trimmed.0,
             trimmed_bytes: self.trimmed.1,
             ..bounds

@@ -9,7 +9,6 @@ use parking_lot::{Mutex, RwLock};
 
 use super::ahead::LogReader;
 use super::buffers::ReadBuffers;
-use super::filling::FillStep;
 use super::opening::Opening;
 use super::recovery::Visitor;
 use super::segments::Segments;
@@ -119,12 +118,6 @@ impl FileStorage {
         self.segments.read().list.last().is_some_and(|last| last.file_bytes > last.end())
     }
 
-    /// Whether a filler is at work.
-    #[cfg(test)]
-    pub(super) fn is_filling(&self) -> bool {
-        self.segments.read().filling.is_running()
-    }
-
     /// Where the last group ends in its file.
     #[cfg(test)]
     pub(super) fn active_end(&self) -> u64 {
@@ -173,11 +166,7 @@ impl FileStorage {
 impl WalStorage for FileStorage {
     fn append(&self, group: Arc<Group>, done: Completion) {
         let written = self.write(&group, &done);
-        let fill = matches!(written, Ok(FillStep::Due));
-        done.complete(written.map(|_| ()));
-        if fill {
-            self.fill_ahead();
-        }
+        done.complete(written);
     }
 
     async fn read(&self, from: Lsn, limit: usize) -> Result<Vec<Arc<Group>>, StorageError> {

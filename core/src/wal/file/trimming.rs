@@ -93,7 +93,6 @@ impl FileStorage {
             path: Spare::path_of(&self.dir, segment.header.number),
             file: segment.file,
             bytes: segment.file_bytes,
-            former: true,
         };
         let kept = usable && self.disk.rename(&path, &spare.path).is_ok();
         let mut segments = self.segments.write();

@@ -1,16 +1,17 @@
 //! The writing side of [`FileStorage`]: groups behind the end of the last segment, and new segments.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
 use super::append::write_group;
-use super::filling::FillStep;
 use super::footer::encode_footer;
 use super::index::SegmentIndex;
 use super::segment::{SegmentHeader, SegmentNumber};
 use super::spare::Spare;
 use super::storage::{FileStorage, failed};
+use super::zeros::write_zeros;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::Lsn;
@@ -25,6 +26,8 @@ struct Place {
     file: Arc<dyn DiskFile>,
     at: u64,
     seed: u64,
+    /// What is filled ahead first.
+    zeros: Option<Range<u64>>,
 }
 
 pub(super) fn given_up() -> StorageError {
@@ -39,8 +42,7 @@ impl FileStorage {
             let number = segments.next_number;
             // A file that cannot be finished keeps its number; it holds no group, and recovery passes over it.
             segments.next_number = SegmentNumber(number.0 + 1);
-            let wanted = self.segment_bytes(number);
-            let spare = segments.spares.pop().or_else(|| segments.filling.take(wanted));
+            let spare = segments.spares.pop();
             let last = segments.list.last();
             let header = SegmentHeader {
                 incarnation: self.manifest().incarnation,
@@ -48,7 +50,7 @@ impl FileStorage {
                 first_lsn: last.map_or(Lsn::ZERO, SegmentIndex::next_lsn),
                 first_group: segments.next_group,
                 before: last.map(|last| (last.header.number, last.end())),
-                recycled: spare.as_ref().is_some_and(|spare| spare.former),
+                recycled: spare.is_some(),
             };
             (header, spare, segments.epoch)
         };
@@ -128,23 +130,30 @@ impl FileStorage {
     }
 
     /// Puts a group behind the last one and makes it durable; it is readable when `done` says that it is still wanted.
-    pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<FillStep, StorageError> {
+    pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
+        let unwritten = |error| failed(format!("log of {} cannot be written", self.dir.display()), error);
+        let zeros = place.zeros.filter(|zeros| self.can_spare(zeros)).unwrap_or_default();
+        write_zeros(place.file.as_ref(), zeros.start, zeros.end)
+            .inspect_err(|_| done.fate().mark_absent())
+            .map_err(unwritten)?;
         write_group(place.file.as_ref(), group, place.at, place.seed).map_err(|error| {
             // A disk that is full takes a part of it: the file ends before the group does.
             let end = place.at + group.stored_bytes();
             if place.file.len().is_ok_and(|length| length < end) {
                 done.fate().mark_absent();
             }
-            failed(format!("log of {} cannot be written", self.dir.display()), error)
+            unwritten(error)
         })?;
         let mut segments = self.segments.write();
         if segments.epoch != place.epoch || !done.land() {
             return Err(given_up());
         }
         segments.next_group = group.sequence().next();
-        segments.list.last_mut().expect(FIRST).push(group);
-        Ok(self.wants_filling(&mut segments, group.stored_bytes()))
+        let last = segments.list.last_mut().expect(FIRST);
+        last.push(group);
+        last.file_bytes = last.file_bytes.max(zeros.end);
+        Ok(())
     }
 
     /// Where a group belongs, in a new segment if the last one is full.
@@ -164,12 +173,13 @@ impl FileStorage {
             self.add_segment()?;
             self.seal(full);
         }
-        let segments = self.segments.read();
+        let mut segments = self.segments.write();
         if segments.epoch != epoch {
             return Err(given_up());
         }
+        let zeros = self.fill_for(&mut segments, group.stored_bytes());
         let last = segments.list.last().expect(FIRST);
-        Ok(Place { epoch, file: last.file.clone(), at: last.end(), seed: last.header.seed() })
+        Ok(Place { epoch, file: last.file.clone(), at: last.end(), seed: last.header.seed(), zeros })
     }
 
     /// Goes on in a new segment. The last one is never written again, not even a footer: what failed may still land.

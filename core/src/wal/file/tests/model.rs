@@ -102,9 +102,7 @@ struct Run {
     rig: Rig,
     model: Arc<Mutex<Model>>,
     recycled: bool,
-    /// A crash came while a file was being filled.
-    cut_short: bool,
-    /// A segment began in a file that was filled ahead.
+    /// A segment was filled ahead.
     filled: bool,
 }
 
@@ -118,7 +116,7 @@ impl Run {
         let faulty = Arc::new(FaultyDisk::over_memory(disk.clone(), faults.clone()));
         let rig = Rig::open(wrap(faulty, &disk, model.clone())).expect("a new log opens");
         let random = Random::from_seed(seed);
-        Self { random, disk, faults, rig, model, recycled: false, cut_short: false, filled: false }
+        Self { random, disk, faults, rig, model, recycled: false, filled: false }
     }
 
     async fn step(&mut self) {
@@ -222,14 +220,8 @@ impl Run {
         }
     }
 
-    fn names(&self, ending: &str) -> usize {
-        let names = self.disk.list(Path::new(DIR)).expect("a disk in memory lists its names");
-        names.iter().filter(|name| name.ends_with(ending)).count()
-    }
-
     async fn crash(&mut self) {
         self.faults.heal();
-        self.cut_short |= self.names(".filling") > 0;
         self.disk =
             if self.random.chance(0.7) { self.disk.crash(self.random.id()) } else { self.disk.kill() };
         let from = self.any_position();
@@ -245,7 +237,7 @@ impl Run {
 async fn f28_the_log_agrees_with_a_small_model_through_trims_failures_and_crashes() {
     let claim = "f28_the_log_agrees_with_a_small_model_through_trims_failures_and_crashes";
     let mut seeds = Seeds::new(claim, Duration::from_secs(2), 0.3);
-    let (mut recycled, mut filled, mut cut_short) = (0, 0, 0);
+    let (mut recycled, mut filled) = (0, 0);
     while let Some(seed) = seeds.next() {
         let mut run = Run::new(seed, |disk, _, _| disk);
         for _ in 0..STEPS {
@@ -254,13 +246,10 @@ async fn f28_the_log_agrees_with_a_small_model_through_trims_failures_and_crashe
         run.crash().await;
         recycled += u64::from(run.recycled);
         filled += u64::from(run.filled);
-        cut_short += u64::from(run.cut_short);
         seeds.did(u64::from(STEPS));
     }
     let count = seeds.taken();
-    for (what, runs) in
-        [("recycled", recycled), ("filled ahead", filled), ("cut short by a crash", cut_short)]
-    {
+    for (what, runs) in [("recycled", recycled), ("filled ahead", filled)] {
         assert!(count < 20 || runs > count / 4, "files were {what} in {runs} of {count} runs only");
     }
 }

@@ -1,12 +1,13 @@
 //! A write that hangs in the disk, and a repair that goes on without it.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::rig::Rig;
-use crate::disk::{DiskFaults, DiskOperation, FaultyDisk, MemDisk};
+use super::rig::{DIR, Rig};
+use crate::disk::{Disk, DiskFaults, DiskOperation, FaultyDisk, MemDisk, OpenMode};
 use crate::error::StorageError;
 use crate::id::Lsn;
 use crate::wal::{Completion, WalStorage};
@@ -27,22 +28,34 @@ fn completion() -> (Completion, Answer) {
     (Completion::new(move |answer| *tell.lock() = Some(answer)), told)
 }
 
+/// How the next group gets its room.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Room {
+    NewFile,
+    Spare,
+    Zeros,
+}
+
 /// What the tests go through.
 #[derive(Clone, Copy, Debug)]
 struct Case {
-    /// Whether the file of the next segment lies ready.
-    ahead: bool,
+    room: Room,
     /// Whether the test gives up on the write, as a writer does after its deadline.
     given_up: bool,
     operation: DiskOperation,
     nth: u64,
 }
 
-/// A log whose next group begins a segment, and the groups it holds.
+/// A log whose next group needs room, and the groups it holds.
 fn full(case: Case, disk: &MemDisk, faults: &DiskFaults) -> (Rig, Vec<(Lsn, Lsn)>) {
     let disk = Arc::new(FaultyDisk::new(Arc::new(disk.clone()), faults.clone()));
-    let mut rig = if case.ahead { Rig::open(disk) } else { Rig::open_growing(disk) }.expect("opens");
-    let held = (0..6).map(|_| rig.append(1, 300).expect("appends")).collect();
+    let mut rig = Rig::open(disk.clone()).expect("opens");
+    let groups = if case.room == Room::Zeros { 3 } else { 6 };
+    let held = (0..groups).map(|_| rig.append(1, 300).expect("appends")).collect();
+    if case.room == Room::Spare {
+        disk.open(&Path::new(DIR).join("00000000000000000900.spare"), OpenMode::CreateNew).expect("created");
+        rig = Rig::open(disk).expect("opens");
+    }
     (rig, held)
 }
 
@@ -85,10 +98,11 @@ async fn readable(rig: &Rig) -> Vec<(Lsn, Lsn)> {
 #[tokio::test]
 async fn f25_a_write_that_a_repair_overtakes_leaves_no_trace_whatever_it_was_doing_then() {
     let mut met = BTreeMap::<_, u32>::new();
-    for (ahead, given_up) in [(false, false), (false, true), (true, false), (true, true)] {
+    let rooms = [Room::NewFile, Room::Spare, Room::Zeros];
+    for (room, given_up) in rooms.into_iter().flat_map(|room| [(room, false), (room, true)]) {
         for operation in OPERATIONS {
             for nth in 1..20 {
-                let case = Case { ahead, given_up, operation, nth };
+                let case = Case { room, given_up, operation, nth };
                 let (disk, faults) = (MemDisk::new(), DiskFaults::from_seed(1));
                 let (mut rig, mut held) = full(case, &disk, &faults);
                 if !overtaken(case, &mut rig, &faults, &mut held) {
@@ -112,5 +126,5 @@ async fn f25_a_write_that_a_repair_overtakes_leaves_no_trace_whatever_it_was_doi
         }
     }
     let all = OPERATIONS.iter().all(|operation| met.get(operation).is_some_and(|met| *met >= 2));
-    assert!(all && met[&DiskOperation::Write] >= 8, "calls of the disk that were overtaken: {met:?}");
+    assert!(all && met[&DiskOperation::Write] >= 12, "calls of the disk that were overtaken: {met:?}");
 }

@@ -34,7 +34,7 @@ pub(super) fn limits() -> Limits {
     Limits {
         segment_bytes_min: 1024,
         segment_bytes_max: 2048,
-        fill_slice_bytes: 700,
+        fill_slice_bytes: 256,
         fill_below_bytes: 700,
         ..Limits::tiny()
     }
@@ -60,18 +60,13 @@ impl Rig {
         Self::open_with(disk, from, limits(), Threads::Inline)
     }
 
-    /// A log that fills ahead on threads of its own.
-    pub(super) fn open_threaded(disk: Arc<dyn Disk>) -> Result<Self, StorageError> {
-        Self::open_with(disk, Lsn::ZERO, limits(), Threads::Spawn)
-    }
-
     /// A log that fills nothing ahead.
     pub(super) fn open_growing(disk: Arc<dyn Disk>) -> Result<Self, StorageError> {
         let limits = Limits { fill_slice_bytes: 0, ..limits() };
         Self::open_with(disk, Lsn::ZERO, limits, Threads::Inline)
     }
 
-    fn open_with(
+    pub(super) fn open_with(
         disk: Arc<dyn Disk>,
         from: Lsn,
         limits: Limits,
