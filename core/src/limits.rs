@@ -33,8 +33,6 @@ pub const MAX_GROUP_FRAMES: usize = 60_000;
 /// Most groups that a writer has in flight, where the log's provider takes more than one: each may hold as much as may
 /// be pending.
 pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
-/// The default of [`Limits::gc_floor`].
-pub(crate) const DEFAULT_GC_FLOOR: Duration = Duration::from_secs(30);
 
 /// The bounds that a configuration can change.
 #[derive(Clone, Debug)]
@@ -82,8 +80,7 @@ pub struct Limits {
     pub snapshot_bytes_per_second: u64,
     /// How long the log is left alone after a look whether a snapshot is due.
     pub snapshot_pause: Duration,
-    /// Shortest time between two timed passes of the collector over a log. Unless it is above the default, a pass also follows
-    /// each snapshot that the tree writes by itself.
+    /// Shortest time between two passes of the collector over a log by itself.
     pub gc_floor: Duration,
     /// Longest time.
     pub gc_ceiling: Duration,
@@ -148,7 +145,7 @@ impl Default for Limits {
             snapshot_chunk_bytes: 256 * 1024,
             snapshot_bytes_per_second: 24 * 1024 * 1024,
             snapshot_pause: Duration::from_secs(5),
-            gc_floor: DEFAULT_GC_FLOOR,
+            gc_floor: Duration::from_secs(30),
             gc_ceiling: Duration::from_hours(1),
             wal_retention: Duration::ZERO,
             stream_bytes: 1024 * 1024 * 1024,

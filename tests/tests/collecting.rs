@@ -120,23 +120,30 @@ async fn alone(meta: Arc<dyn MetaStore>, limits: Limits, seed: u64) -> Cluster {
 }
 
 #[test]
-fn a_burst_after_a_quiet_time_is_trimmed_as_its_snapshots_come() {
-    let usual = Limits::default().gc_floor;
-    // Not right after a start, and not where passes are to be rare.
-    for (gc_floor, quiet_seconds, is_trimmed) in
-        [(usual, 600, true), (usual, 0, false), (usual * 2, 600, false)]
+fn a_burst_after_a_quiet_time_is_trimmed_as_often_as_the_floor_allows_and_no_oftener() {
+    for (floor, quiet_seconds, expected) in
+        [(30, 600, &[0, 30, 60][..]), (30, 0, &[30, 60]), (50, 600, &[0, 50])]
     {
         virtual_time(async {
-            let cluster = alone(Arc::new(MemMeta::default()), Limits { gc_floor, ..Limits::tiny() }, 1).await;
+            let limits = Limits { gc_floor: Duration::from_secs(floor), ..Limits::tiny() };
+            let cluster = alone(Arc::new(MemMeta::default()), limits, 1).await;
             let tree = cluster.tree("t").await.expect("open");
-            sleep(Duration::from_secs(quiet_seconds)).await;
-            for step in 0..1_000 {
-                tree.put(format!("key {}", step % 10), vec![7; 500]).await.expect("written");
-                sleep(Duration::from_millis(5)).await;
+            // The log is needed from the older of two snapshots on.
+            for _ in 0..7 {
+                tree.put("key", vec![7; 1_000]).await.expect("written");
             }
-            let (log, case) = (tree.bounds(), (gc_floor, quiet_seconds));
-            assert_eq!(log.trimmed_bytes > 0, is_trimmed, "{case:?}: {log:?}");
-            assert_eq!(log.retained_bytes < 100_000, is_trimmed, "{case:?}: {log:?}");
+            tree.snapshot().await.expect("written");
+            sleep(Duration::from_secs(quiet_seconds)).await;
+            let (began, mut trims, mut trimmed) = (tokio::time::Instant::now(), Vec::new(), 0);
+            while began.elapsed() < Duration::from_secs(80) {
+                tree.put("key", vec![7; 4_000]).await.expect("written");
+                sleep(Duration::from_millis(100)).await;
+                if tree.bounds().trimmed_bytes > trimmed {
+                    trimmed = tree.bounds().trimmed_bytes;
+                    trims.push((began.elapsed().as_secs() + 1) / 5 * 5);
+                }
+            }
+            assert_eq!(trims, expected, "floor {floor} s, after {quiet_seconds} s");
             cluster.shutdown().await.expect("stops");
         });
     }

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use tokio::time::{Instant, sleep, sleep_until};
+use futures::future::join;
+use tokio::time::sleep;
 
 use super::bounds::LogBounds;
 use super::counting::show_zeros;
@@ -13,7 +14,7 @@ use super::retention::Holder;
 use super::schedule::{PassOutcome, Schedule};
 use crate::cursors::Registry;
 use crate::latest::Latest;
-use crate::limits::{DEFAULT_GC_FLOOR, Limits};
+use crate::limits::Limits;
 use crate::random::Random;
 use crate::tree::Tree;
 
@@ -48,26 +49,19 @@ impl Keeper {
         let mut wait = schedule.first(&self.random);
         let mut bounds = self.bounds.follow();
         let mut snapshots = self.tree.scheduled_snapshots();
-        // Consumers that are added right after a start still find the whole log.
-        let mut earliest = Instant::now() + self.limits.gc_floor;
         show_zeros(&self.tree);
         loop {
             self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
-            // A snapshot frees segments, and a busy log writes over their files faster than it grows new ones.
-            let freed = async {
-                snapshots.changed().await;
-                sleep_until(earliest).await;
-            };
+            // A snapshot frees segments: it ends the long wait of a log that was quiet.
+            let freed = join(snapshots.changed(), sleep(self.limits.gc_floor));
             tokio::select! {
                 biased;
                 () = sleep(wait) => {}
                 () = bounds.changed() => drop(bounds.get()),
-                () = freed, if self.limits.gc_floor <= DEFAULT_GC_FLOOR => {}
+                ((), ()) = freed => {}
             }
             snapshots.get();
             wait = schedule.after(self.pass().await);
-            // To a pass right behind this one the log would look idle, and lose its spare files.
-            earliest = Instant::now() + self.limits.snapshot_pause;
         }
     }
 
