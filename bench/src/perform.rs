@@ -1,14 +1,10 @@
 //! What the process of one turn does.
 
-use std::io::IoSlice;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Instant;
 
-use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::tasks::{Tasks, Threads};
 
-use crate::bare::{Bare, FILE_BYTES};
+use crate::bare::{Bare, written_over};
 use crate::beside;
 use crate::contender::Contender;
 use crate::engines::{Engine, Opening, Site, TideLog, new_site, open_peer};
@@ -49,17 +45,6 @@ async fn perform_bare(turn: &Turn) -> Outcome<Figures> {
     }
     let bare = Bare::start(&Tasks::new(Threads::Spawn), written_over(&turn.dir.join("bare"))?);
     write(&bare, turn.work).await
-}
-
-/// A file that is full: writing over it is cheaper than making it grow.
-fn written_over(path: &Path) -> Outcome<Arc<dyn DiskFile>> {
-    if RealDisk.exists(path)? {
-        return Ok(RealDisk.open(path, OpenMode::Write)?);
-    }
-    let file = RealDisk.open(path, OpenMode::CreateNew)?;
-    file.write_all_at(&mut [IoSlice::new(&vec![0; FILE_BYTES])], 0)?;
-    file.sync_data()?;
-    Ok(file)
 }
 
 async fn perform_log(turn: &Turn) -> Outcome<Figures> {

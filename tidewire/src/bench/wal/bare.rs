@@ -3,17 +3,20 @@
 //! wake.
 
 use std::io::{self, IoSlice};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use tidewire_core::disk::DiskFile;
+use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::tasks::Tasks;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// The file is written over from its beginning when so many bytes are written.
 pub(crate) const FILE_BYTES: usize = 64 << 20;
+/// Linux may cache a file in pieces as large as its first writes, and syncs a part of a large piece more slowly.
+const SLICE_BYTES: usize = 128 << 10;
 const LINGER: Duration = Duration::from_micros(50);
 
 #[derive(Default)]
@@ -28,7 +31,7 @@ struct Shared(Mutex<Pending>, Condvar);
 pub(crate) struct Bare(Arc<Shared>);
 
 impl Bare {
-    /// Starts the thread, on a file of [`FILE_BYTES`] that were written before. It ends when its last writer has gone.
+    /// Starts the thread, on a file that is [`written_over`]. It ends when its last writer has gone.
     pub(crate) fn start(tasks: &Tasks, file: Arc<dyn DiskFile>) -> Self {
         let (bare, work) = (Self(Arc::default()), tasks.clone());
         let shared = bare.0.clone();
@@ -55,6 +58,19 @@ impl Bare {
         }
         batch.0.get().copied().unwrap_or(Err(io::ErrorKind::BrokenPipe)).map_err(io::Error::from)
     }
+}
+
+/// The file of a bare loop, full of zeros if it is new: writing over it is cheaper than making it grow.
+pub(crate) fn written_over(path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+    if RealDisk.exists(path)? {
+        return RealDisk.open(path, OpenMode::Write);
+    }
+    let (file, zeros) = (RealDisk.open(path, OpenMode::CreateNew)?, vec![0; SLICE_BYTES]);
+    for at in (0..FILE_BYTES as u64).step_by(SLICE_BYTES) {
+        file.write_all_at(&mut [IoSlice::new(&zeros)], at)?;
+    }
+    file.sync_data()?;
+    Ok(file)
 }
 
 fn commit(shared: &Arc<Shared>, file: &dyn DiskFile) {

@@ -3,22 +3,18 @@
 
 mod bare;
 
-use std::io::{self, IoSlice};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Serialize;
-use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::Tree;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-pub(super) use self::bare::Bare;
-use self::bare::FILE_BYTES;
+pub(super) use self::bare::{Bare, written_over};
 use crate::cli::Table;
 use crate::local::{Latencies, LocalSite, Quartiles, millis};
 
@@ -98,14 +94,6 @@ pub(super) async fn measure(dir: &Path, quick: bool, warm_up: Duration) -> Resul
     site.shutdown().await?;
     tasks.join().await;
     Ok(rows)
-}
-
-/// A file that is full of zeros: writing over it is cheaper than making it grow.
-pub(super) fn written_over(path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-    let file = RealDisk.open(path, OpenMode::CreateNew)?;
-    file.write_all_at(&mut [IoSlice::new(&vec![0; FILE_BYTES])], 0)?;
-    file.sync_data()?;
-    Ok(file)
 }
 
 /// Either comes first in turn. A round before warms up both and is not counted.
