@@ -23,7 +23,8 @@ pub(super) const BRIEF: Duration = Duration::from_millis(1);
 /// A group that has been open for so long waits no more for its leader: the leader's future may not be polled.
 const PATIENCE: Duration = Duration::from_millis(1);
 /// About the least that a writer takes from its answer to its next write. Writers that cannot all come within the linger are not
-/// waited for: one half of them runs while the group of the other is synced. Measured alone: 1.2 times the puts of 256 writers.
+/// waited for: one half of them runs while the group of the other is synced. Measured alone: 1.12 to 1.22 times the puts of
+/// 256 writers.
 const JOINING: Duration = Duration::from_nanos(500);
 
 /// How many commits in a row a single writer leads without yielding, while no task follows the log. Yielding wakes

@@ -1,10 +1,16 @@
-//! Claims about the short wait of a committer for more writers.
+//! Claims about the short wait of a committer for more writers, and about who wakes them.
 
+use std::sync::{Arc, OnceLock};
+use std::task::Context;
+use std::thread::{ThreadId, current};
 use std::time::Duration;
+
+use futures::task::{ArcWake, waker};
 
 use super::threaded::{LINGER, Threaded};
 use crate::limits::Limits;
-use crate::wal::WalCall;
+use crate::record::Mutation;
+use crate::wal::{WalCall, WalFault};
 
 #[tokio::test(start_paused = true)]
 async fn a_committer_waits_until_all_have_come_who_write() {
@@ -79,4 +85,38 @@ async fn a_committer_rests_when_nothing_is_pending_however_many_wrote_before() {
     }
     log.ends().await;
     assert!(quiet > 20, "it waited for company with nothing to commit");
+}
+
+/// Notes the thread that wakes it first.
+#[derive(Default)]
+struct WokenBy(OnceLock<ThreadId>);
+
+impl ArcWake for WokenBy {
+    fn wake_by_ref(this: &Arc<Self>) {
+        this.0.get_or_init(|| current().id());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_committer_wakes_a_few_writers_itself_and_leaves_many_to_the_runtime() {
+    for (writers, is_left) in [(3, false), (40, true)] {
+        let (log, patience) = (Threaded::new().await, Duration::from_secs(10));
+        let (worker, writer) = (Arc::<WokenBy>::default(), Arc::<WokenBy>::default());
+        let (in_a_task, waker) = (waker(worker.clone()), waker(writer.clone()));
+        log.tasks.spawn("names the worker", async move { in_a_task.wake() });
+        // All join one group behind one that hangs.
+        log.faults.order(WalCall::Append, 1, WalFault::Hang);
+        log.put("first", 1);
+        assert!(log.until(patience, |log| log.faults.hanging() == 1).await);
+        let batch = [Mutation::set("k", "v")];
+        let mut writes: Vec<_> = (0..writers).map(|_| Box::pin(log.writer.append(&batch))).collect();
+        assert!(
+            writes.iter_mut().all(|write| write.as_mut().poll(&mut Context::from_waker(&waker)).is_pending())
+        );
+        log.storage.release();
+        assert!(log.until(patience, |_| writer.0.get().and(worker.0.get()).is_some()).await);
+        assert_eq!((log.groups(), writer.0.get() == worker.0.get()), (vec![1, writers], is_left));
+        drop(writes);
+        log.ends().await;
+    }
 }
