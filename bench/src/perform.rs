@@ -1,5 +1,6 @@
 //! What the process of one turn does.
 
+use std::path::Path;
 use std::time::Instant;
 
 use tidewire_core::tasks::{Tasks, Threads};

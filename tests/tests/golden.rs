@@ -208,6 +208,7 @@ fn demand_layout() {
     let files = files_below(&golden());
     let count = |ending: &str| files.iter().filter(|path| path.to_string_lossy().ends_with(ending)).count();
     assert!(count(".seg") >= 2 && count(".snap") == 2, "{files:?}");
+    assert_eq!(count(".filling"), 1, "{files:?}");
     let sealed = |path: &&PathBuf| {
         let bytes = std::fs::read(golden().join(path)).expect("there");
         path.to_string_lossy().ends_with(".seg") && bytes.windows(4).any(|word| word == b"TWE1")

@@ -1,8 +1,9 @@
 //! Filling ahead: a commit that has to grow its file grows it by whole slices of zeros. The next commits write over blocks that
-//! the disk knows, and their syncs take about half as long.
+//! the disk knows, and their syncs take about half as long. Measured alone, on a log that only grows: 1.26 times the puts of
+//! 256 writers.
 //!
-//! The zeros are a part of that commit: they share its sync, and if they fail or hang, so does the commit. No group is written
-//! into that file afterwards, so zeros that land late hit nothing that was acknowledged.
+//! The zeros are a part of that commit: they share its sync, and if they fail or hang, so does the commit. The repair goes on
+//! in another file, so zeros that land late hit nothing that was acknowledged.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use crate::tasks::Threads;
 
 /// How many groups count for the average, about.
 const AVERAGED: u64 = 16;
-/// For how many more groups a fill makes room at least.
+/// For how many more groups a fill makes room at least. Two slices for one give 256 writers 1.04 times the puts.
 const GROUPS_AHEAD: u64 = 4;
 
 /// What a log remembers to decide whether to fill.

@@ -3,13 +3,12 @@
 //! single operation of the disk.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::rig::{DIR, PARTITIONS, Rig};
+use super::rig::{PARTITIONS, Rig};
 use crate::disk::{CrashImages, Disk, DiskFaults, DiskOperation, FaultyDisk, MemDisk};
 use crate::error::StorageErrorKind;
 use crate::id::{ClusterId, GroupSequence, Lsn, Offset, PartitionId};

@@ -126,5 +126,5 @@ async fn f25_a_write_that_a_repair_overtakes_leaves_no_trace_whatever_it_was_doi
         }
     }
     let all = OPERATIONS.iter().all(|operation| met.get(operation).is_some_and(|met| *met >= 2));
-    assert!(all && met[&DiskOperation::Write] >= 12, "calls of the disk that were overtaken: {met:?}");
+    assert!(all && met[&DiskOperation::Write] >= 16, "calls of the disk that were overtaken: {met:?}");
 }
