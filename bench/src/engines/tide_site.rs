@@ -60,7 +60,8 @@ pub async fn new_site(dir: &Path) -> Outcome<Site> {
 impl Site {
     /// Opens a tree, or creates it. Snapshots are written only when somebody asks for one.
     pub async fn tree(&self, name: &str, partitions: u16) -> Outcome<Tree> {
-        let (dir, limits) = (self.dir.join(name), Limits { snapshot_log_bytes: u64::MAX, ..Limits::default() });
+        let (dir, limits) =
+            (self.dir.join(name), Limits { snapshot_log_bytes: u64::MAX, ..Limits::default() });
         let log = FileSource::new(self.disk.clone(), &dir, limits.clone(), self.tasks.clone());
         let config = TreeConfig {
             cluster: self.cluster.clone(),

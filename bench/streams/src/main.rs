@@ -1,6 +1,8 @@
 //! Appends to streams, beside others on this machine. See ../../README.md.
 
 mod activity;
+#[path = "../../../tidewire/src/bench/wal/bare.rs"]
+mod bare;
 mod bare_http;
 mod client;
 #[path = "../../src/failure.rs"]

@@ -19,6 +19,8 @@ pub enum System {
     Puts,
     /// SET of Redis, each of a new key
     RedisSet,
+    /// Puts to an HTTP server that hands each body to the bare loop
+    BarePuts,
     /// Gets of Tidewire, of as many keys as there are streams
     Gets,
     /// GET of Redis, of as many keys
@@ -61,7 +63,8 @@ impl System {
             Self::RedisSet => "Redis SET",
             Self::Gets => "Tidewire, gets",
             Self::RedisGet => "Redis GET",
-            Self::BareHttp => "bare HTTP",
+            Self::BareHttp => "bare HTTP, gets",
+            Self::BarePuts => "bare HTTP, puts",
             Self::Streams => "Tidewire, streams",
             Self::Redis => "Redis Streams",
             Self::Jetstream => "JetStream",
@@ -77,7 +80,7 @@ impl System {
     /// What is missing to measure it, and how to get it.
     pub fn missing(self, kit: &Kit) -> Option<String> {
         let missing = match self {
-            Self::BareHttp => "this program does not know its own path".to_owned(),
+            Self::BareHttp | Self::BarePuts => "this program does not know its own path".to_owned(),
             Self::Puts | Self::Gets | Self::Streams => {
                 let path = kit.tidewire.display();
                 format!(
@@ -98,7 +101,7 @@ impl System {
         let there = |path: &Path| path.is_file().then(|| path.to_owned());
         match self {
             Self::Puts | Self::Gets | Self::Streams => there(&kit.tidewire),
-            Self::BareHttp => std::env::current_exe().ok(),
+            Self::BareHttp | Self::BarePuts => std::env::current_exe().ok(),
             Self::Redis | Self::RedisSet | Self::RedisGet => on_path("redis-server"),
             Self::Jetstream | Self::Subjects => match &kit.nats_server {
                 Some(path) => there(path),
@@ -118,7 +121,7 @@ impl System {
         std::fs::create_dir_all(&dir)?;
         let (name, arguments) = match self {
             Self::Puts | Self::Gets | Self::Streams => ("tidewire", tidewire(&dir, ports)?),
-            Self::BareHttp => ("bare-http", vec![format!("--serve={}", ports[0])]),
+            Self::BareHttp | Self::BarePuts => ("bare-http", vec![format!("--serve={}", ports[0])]),
             Self::Redis | Self::RedisSet | Self::RedisGet => ("redis-server", redis(&dir, ports[0])),
             Self::Jetstream | Self::Subjects => ("nats-server", nats(&dir, ports[0])?),
         };

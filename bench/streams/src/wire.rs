@@ -46,7 +46,7 @@ impl System {
         match self {
             Self::Streams | Self::Jetstream | Self::Gets | Self::RedisGet => streams,
             Self::Subjects => 1,
-            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp => 0,
+            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp | Self::BarePuts => 0,
         }
     }
 
@@ -76,7 +76,7 @@ impl System {
                 )?;
                 return Ok(request);
             }
-            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp => String::new(),
+            Self::Puts | Self::Redis | Self::RedisSet | Self::BareHttp | Self::BarePuts => String::new(),
         };
         Ok(request.into_bytes())
     }
@@ -92,7 +92,7 @@ impl System {
                 "POST /v1/stream/s{streams}-{stream} HTTP/1.1\r\nHost: localhost\r\n\
                  Content-Type: application/octet-stream\r\nContent-Length: {bytes}\r\n\r\n{value}"
             )?,
-            Self::Puts => write!(
+            Self::Puts | Self::BarePuts => write!(
                 out,
                 "PUT /v1/trees/items/keys/{} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {bytes}\r\n\r\n{value}",
                 key(number)
@@ -129,7 +129,7 @@ impl System {
     /// What has been received begins with what? A refusal is an error.
     pub fn answer(self, received: &[u8]) -> Outcome<Answer> {
         match self {
-            Self::Streams | Self::Puts | Self::Gets | Self::BareHttp => http(received),
+            Self::Streams | Self::Puts | Self::Gets | Self::BareHttp | Self::BarePuts => http(received),
             Self::Redis | Self::RedisSet | Self::RedisGet => redis(received),
             Self::Jetstream | Self::Subjects => nats(received),
         }
