@@ -31,7 +31,7 @@ pub(crate) const BLOCK_OVERHEAD: u64 = 256;
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
     /// The bytes that may wait, in the queue or for dependencies, over all peers. At the bound a peer gets no credit
-    /// and its link is not read. A peer without waiting bytes may always send one page, so that peers whose writes
+    /// and its link is not read. A session without waiting bytes may send one page, so that peers whose writes
     /// depend on each other never block each other.
     pub buffer_bytes: u64,
     /// The most credit that a new link gets before its first acknowledgement.

@@ -147,7 +147,7 @@ pub enum ShipError {
         /// For whose writes.
         wanted: BTreeSet<OriginTag>,
     },
-    /// An origin was left out for want of its records, and it is time to see whether the peer has them by now.
+    /// An origin was left out, and it is time to see whether it can be carried by now.
     #[error("looking again at what {peer} has: an origin was left out")]
     LookAgain {
         /// The peer that is dialled again.

@@ -31,6 +31,8 @@ pub(crate) struct Welcomed {
     pub(crate) taken: BTreeSet<OriginTag>,
     /// Those that it does not take, and why.
     pub(crate) not_taken: BTreeMap<OriginTag, String>,
+    /// Those of them that its operator has barred: sealed out, or without the right.
+    pub(crate) barred: BTreeSet<OriginTag>,
     /// Bytes that may be sent beyond what is acknowledged.
     pub(crate) credit: u64,
     /// When it takes a snapshot instead of pages; None: not now.
@@ -135,6 +137,10 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let interest = Interest::new(welcome.interest).map_err(|error| {
         ShipError::protocol(peer, format!("a welcome with an interest that cannot be: {error}"))
     })?;
+    let is_barred =
+        |refused: &&wire::OriginRefusal| matches!(refused.kind.as_str(), "sealed" | "not_permitted");
+    let barred = welcome.not_forwarded.iter().filter(is_barred).map(|refused| OriginTag::new(refused.origin));
+    let barred = barred.collect();
     let not_taken = welcome.not_forwarded.into_iter();
     let marks = watermarks.origin(me.origin()).filter(|marks| marks.covered() > 0).cloned();
     check_incarnation(marks.as_ref(), peer, me)?;
@@ -145,6 +151,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         frontier,
         taken: welcome.forwarded.into_iter().map(OriginTag::new).collect(),
         not_taken: not_taken.map(|refused| (OriginTag::new(refused.origin), refused.detail)).collect(),
+        barred,
         interest,
         clock_ms: welcome.clock_ms,
         credit: welcome.credit_bytes,

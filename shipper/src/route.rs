@@ -4,6 +4,7 @@
 //! both sides know the same history of it. The others are left out and named in the status, and the link goes on.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::feed::Cursor;
@@ -11,6 +12,11 @@ use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::tree::{Located, TreeIdentity};
 
 use crate::handshake::Welcomed;
+
+/// How long a session goes on without an origin that was left out.
+const LOOK_AGAIN: Duration = Duration::from_secs(30);
+/// The same if the peer has barred it. That is meant to last, and most orders that lift it end the session at once.
+const LOOK_AGAIN_BARRED: Duration = Duration::from_mins(10);
 
 /// Which origins a link carries.
 #[derive(Clone, Debug)]
@@ -27,9 +33,8 @@ pub(crate) struct Route {
     pub(crate) forwards: bool,
     /// The origins that the peer has asked for, if this shipper forwards on demand; None: it does not.
     pub(crate) asked: Option<BTreeSet<OriginTag>>,
-    /// An origin is left out because the log lacks what the peer needs of it: that passes when the peer has got it
-    /// otherwise.
-    pub(crate) fell_off: bool,
+    /// The origins that cannot be carried.
+    left_out: BTreeSet<OriginTag>,
 }
 
 impl Route {
@@ -44,7 +49,7 @@ impl Route {
             from,
             forwards: false,
             asked: None,
-            fell_off: false,
+            left_out: BTreeSet::new(),
         }
     }
 
@@ -62,9 +67,14 @@ impl Route {
         self.asked = Some(asked);
     }
 
-    /// Whether something that the peer asks for is not carried.
-    pub(crate) fn owes(&self) -> bool {
-        self.asked.iter().flatten().any(|origin| !self.carried.contains_key(origin))
+    /// After how long a new session tries what this one does not carry, given the origins that the peer has barred. None:
+    /// nothing is missing.
+    pub(crate) fn look_again_after(&self, barred: &BTreeSet<OriginTag>) -> Option<Duration> {
+        let owes = self.asked.iter().flatten().any(|origin| !self.carried.contains_key(origin));
+        if owes || !self.left_out.is_subset(barred) {
+            return Some(LOOK_AGAIN);
+        }
+        (!self.left_out.is_empty()).then_some(LOOK_AGAIN_BARRED)
     }
 
     /// Takes an origin up that the peer takes, given where its history goes on for the peer.
@@ -85,7 +95,6 @@ impl Route {
                 ),
             ),
             Located::FellOff { lowest } => {
-                self.fell_off = true;
                 self.leave_out(
                     name,
                     &format!(
@@ -100,6 +109,7 @@ impl Route {
     /// Leaves an origin out, and says why.
     pub(crate) fn leave_out(&mut self, name: &ClusterId, why: &str) {
         self.omitted.insert(name.tag());
+        self.left_out.insert(name.tag());
         self.reasons.push(format!("writes of {name} are not forwarded: {why}"));
     }
 }

@@ -74,3 +74,13 @@ fn f04_what_the_peer_does_not_take_or_means_otherwise_is_not_carried() {
     welcomed.not_taken.insert(id("c").tag(), "in their words".into());
     assert_eq!(held(&welcomed).unwrap_err(), "in their words");
 }
+
+#[test]
+fn whatever_is_left_out_is_tried_again_and_seldom_if_the_peer_has_barred_it() {
+    let (mut route, none) = (route(), BTreeSet::new());
+    route.take_up(&id("c"), marks(7), Located::At(at(80)));
+    assert_eq!(route.look_again_after(&none), None);
+    route.leave_out(&id("d"), "there is no room for its dead letters");
+    assert_eq!(route.look_again_after(&none), Some(LOOK_AGAIN));
+    assert_eq!(route.look_again_after(&[id("d").tag()].into()), Some(LOOK_AGAIN_BARRED));
+}

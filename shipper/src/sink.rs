@@ -13,7 +13,7 @@ use tidewire_core::sink::{RetrySignal, Sink, SinkContext};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
 use tidewire_core::tree::{Located, LogView};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use crate::error::ShipError;
 use crate::forward::Forward;
@@ -65,9 +65,6 @@ struct Live {
 
 /// Seeds after which a peer that still needs another one is left alone for a while.
 const SEEDS_IN_A_ROW: u32 = 3;
-/// How long a session goes on without an origin of which the log lacks what the peer needs, before it is looked again.
-const LOOK_AGAIN: Duration = Duration::from_secs(30);
-
 /// How long a link that is replaced waits for what it has sent.
 const RENEWAL: Duration = Duration::from_secs(10);
 /// How long to wait until a peer has the reason for the goodbye.
@@ -223,7 +220,7 @@ impl Shipper {
         self.metrics.left_out.set(i64::try_from(route.reasons.len()).unwrap_or(i64::MAX));
         (self.config.hold)(from);
         self.config.news.tell();
-        self.look_again_at = (route.fell_off || route.owes()).then(|| Instant::now() + LOOK_AGAIN);
+        self.look_again_at = route.look_again_after(&welcomed.barred).map(|after| Instant::now() + after);
         self.board.opened(route.carried.clone(), from, &route.reasons);
         let settings = self.config.settings.clone();
         let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
@@ -262,13 +259,8 @@ impl Shipper {
 
     /// Looks now and then how far every origin is complete here, also while there are records all the time.
     async fn look(&mut self, idle: bool) -> Result<(), SinkError> {
-        if self.live()?.receiver.is_outdated() {
-            return Err(self.renew().await);
-        }
+        self.renew_if_due().await?;
         let now = Instant::now();
-        if self.look_again_at.is_some_and(|at| at <= now) {
-            return Err(self.say_again(ShipError::LookAgain { peer: self.peer().clone() }));
-        }
         if now < self.stand_at && !(idle && self.forwards()) {
             return Ok(());
         }
@@ -284,13 +276,22 @@ impl Shipper {
         stood.map_err(|error| self.say_again(error))
     }
 
-    /// Ends the session, so that the next one has a new connection. What is on its way arrives first; what the peer holds back
-    /// may wait for hours, and is sent again.
-    async fn renew(&mut self) -> SinkError {
-        match timeout(RENEWAL, self.arrive()).await {
-            Ok(Err(error)) => error,
-            Ok(Ok(())) | Err(_) => SinkError::new_run("its connection is renewed"),
-        }
+    /// Ends the session if the next one would have a better connection, or might carry more. Pages on their way arrive first;
+    /// those that the peer holds back may wait for hours, and are sent again.
+    async fn renew_if_due(&mut self) -> Result<(), SinkError> {
+        let why = if self.live()?.receiver.is_outdated() {
+            SinkError::new_run("its connection is renewed")
+        } else if self.look_again_at.is_some_and(|at| at <= Instant::now()) {
+            self.look_again()
+        } else {
+            return Ok(());
+        };
+        timeout(RENEWAL, self.arrive()).await.unwrap_or(Ok(()))?;
+        Err(why)
+    }
+
+    fn look_again(&self) -> SinkError {
+        SinkError::new_run(ShipError::LookAgain { peer: self.peer().clone() }.to_string())
     }
 
     async fn arrive(&mut self) -> Result<(), SinkError> {
@@ -416,7 +417,11 @@ impl Sink for Shipper {
             if let Some(cursor) = self.live()?.session.take_durable() {
                 return Ok(cursor);
             }
-            self.step().await?;
+            // A pump whose window is full calls nothing but this.
+            match self.look_again_at {
+                Some(at) => timeout_at(at + RENEWAL, self.step()).await.map_err(|_| self.look_again())??,
+                None => self.step().await?,
+            }
         }
     }
 

@@ -159,7 +159,10 @@ impl StatusBoard {
         {
             let mut now = self.now.lock();
             now.state = if waits.is_some() { ShipperState::Waiting } else { ShipperState::Streaming };
-            now.reason = waits;
+            now.reason = match (waits, &now.left_out) {
+                (Some(waits), Some(left_out)) => Some(format!("{waits}; {left_out}")),
+                (waits, _) => waits,
+            };
             if now.peer.as_ref() != Some(peer) {
                 now.peer = Some(peer.clone());
             }

@@ -25,6 +25,7 @@ mod hours;
 mod interest;
 mod kills;
 mod leases;
+mod left_out;
 mod minutes;
 mod no_loops;
 mod on_demand;

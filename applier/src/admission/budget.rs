@@ -1,32 +1,46 @@
 //! [`Budget`]: the bytes that may wait in the applier of one tree, over all its links.
 //!
-//! A permit is taken before a page enters the inbox and is given back when its groups are durable or dropped. A peer
-//! without waiting bytes may always send one page, whatever its size: other peers' records may depend on it. So memory
-//! is limited to the bound plus one page for each peer.
+//! A permit is taken before a page enters the inbox and is given back when its groups are durable or dropped. A session
+//! without waiting bytes may send one page, whatever its size: records of other sessions may depend on it.
 //!
-//! Bytes are counted per peer, not per origin of the records: a link brings records behind those that they depend on,
-//! so a waiting record never depends on one that is behind it on the same link. But a waiting record of an origin may
-//! depend on records that another link has yet to bring, behind records of the same origin.
+//! Bytes are counted per session, because a session brings records behind those that they depend on: a waiting record
+//! never depends on one that is behind it in the same session. That holds neither for an origin, which several links
+//! may bring, nor for a peer, whose next session may carry the origin that the records of its last one wait for.
+//!
+//! A new session begins with repeats of the waiting pages, which take no room, so reconnecting adds little. A peer that
+//! ignores its credit gets no page in once it alone has more than the bound and a page of the largest size. So memory
+//! is limited to the bound and two such pages for each peer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire_core::id::OriginTag;
+use tidewire_core::id::{OriginTag, SessionNumber};
 use tokio::sync::Notify;
 
-/// Credit of a peer of which nothing waits, at least.
+/// Credit of a session of which nothing waits, at least.
 const FLOOR_BYTES: u64 = 1024 * 1024;
+
+/// A peer, and one of its sessions.
+pub(crate) type Account = (OriginTag, SessionNumber);
 
 #[derive(Debug, Default)]
 struct Used {
     total: u64,
-    by: BTreeMap<OriginTag, u64>,
+    by: BTreeMap<Account, u64>,
+}
+
+impl Used {
+    fn of_peer(&self, peer: OriginTag) -> u64 {
+        let sessions = (peer, SessionNumber::ZERO)..=(peer, SessionNumber::new(u64::MAX));
+        self.by.range(sessions).map(|(_, bytes)| bytes).sum()
+    }
 }
 
 #[derive(Debug)]
 struct BudgetPool {
     bound: u64,
+    largest_page: u64,
     used: Mutex<Used>,
     freed: Notify,
 }
@@ -36,43 +50,44 @@ struct BudgetPool {
 pub(crate) struct Budget(Arc<BudgetPool>);
 
 impl Budget {
-    pub(crate) fn new(bound: u64) -> Self {
-        Self(Arc::new(BudgetPool { bound, used: Mutex::default(), freed: Notify::new() }))
+    pub(crate) fn new(bound: u64, largest_page: u64) -> Self {
+        Self(Arc::new(BudgetPool { bound, largest_page, used: Mutex::default(), freed: Notify::new() }))
+    }
+
+    /// Whether a session may send a page beyond the bound.
+    fn may_exceed(&self, used: &Used, account: Account) -> bool {
+        used.by.get(&account).is_none_or(|own| *own == 0)
+            && used.of_peer(account.0) <= self.0.bound.saturating_add(self.0.largest_page)
     }
 
     /// Takes room if there is some.
-    pub(crate) fn try_take(&self, peer: OriginTag, bytes: u64) -> Option<Permit> {
+    pub(crate) fn try_take(&self, account: Account, bytes: u64) -> Option<Permit> {
         let mut used = self.0.used.lock();
-        let own = used.by.get(&peer).copied().unwrap_or(0);
-        if own > 0 && used.total.saturating_add(bytes) > self.0.bound {
+        if used.total.saturating_add(bytes) > self.0.bound && !self.may_exceed(&used, account) {
             return None;
         }
         used.total += bytes;
-        used.by.insert(peer, own + bytes);
-        Some(Permit { budget: self.clone(), peer, bytes })
+        *used.by.entry(account).or_default() += bytes;
+        Some(Permit { budget: self.clone(), account, bytes })
     }
 
     /// Takes room, waiting for it. Cancel-safe.
-    pub(crate) async fn take(&self, peer: OriginTag, bytes: u64) -> Permit {
+    pub(crate) async fn take(&self, account: Account, bytes: u64) -> Permit {
         loop {
             let mut freed = std::pin::pin!(self.0.freed.notified());
             freed.as_mut().enable();
-            if let Some(permit) = self.try_take(peer, bytes) {
+            if let Some(permit) = self.try_take(account, bytes) {
                 return permit;
             }
             freed.await;
         }
     }
 
-    /// How many bytes a peer may send now beyond what is acknowledged.
-    pub(crate) fn credit(&self, peer: OriginTag) -> u64 {
+    /// How many bytes a session may send now beyond what is acknowledged.
+    pub(crate) fn credit(&self, account: Account) -> u64 {
         let used = self.0.used.lock();
         let free = self.0.bound.saturating_sub(used.total);
-        if used.by.get(&peer).is_none_or(|own| *own == 0) {
-            free.max(FLOOR_BYTES.min(self.0.bound))
-        } else {
-            free
-        }
+        if self.may_exceed(&used, account) { free.max(FLOOR_BYTES.min(self.0.bound)) } else { free }
     }
 
     /// Bytes that wait, and how many may.
@@ -82,7 +97,7 @@ impl Budget {
 
     /// Bytes that a peer brought and that wait.
     pub(crate) fn used(&self, peer: OriginTag) -> u64 {
-        self.0.used.lock().by.get(&peer).copied().unwrap_or(0)
+        self.0.used.lock().of_peer(peer)
     }
 }
 
@@ -90,7 +105,7 @@ impl Budget {
 #[derive(Debug)]
 pub(crate) struct Permit {
     budget: Budget,
-    peer: OriginTag,
+    account: Account,
     bytes: u64,
 }
 
@@ -99,7 +114,7 @@ impl Permit {
     pub(crate) fn split(&mut self, bytes: u64) -> Self {
         let bytes = bytes.min(self.bytes);
         self.bytes -= bytes;
-        Self { budget: self.budget.clone(), peer: self.peer, bytes }
+        Self { budget: self.budget.clone(), account: self.account, bytes }
     }
 }
 
@@ -108,10 +123,10 @@ impl Drop for Permit {
         {
             let mut used = self.budget.0.used.lock();
             used.total -= self.bytes;
-            let own = used.by.entry(self.peer).or_default();
+            let own = used.by.entry(self.account).or_default();
             *own -= self.bytes;
             if *own == 0 {
-                used.by.remove(&self.peer);
+                used.by.remove(&self.account);
             }
         }
         self.budget.0.freed.notify_waiters();
@@ -122,12 +137,12 @@ impl Drop for Permit {
 mod tests {
     use super::*;
 
-    const A: OriginTag = OriginTag::new(1);
-    const B: OriginTag = OriginTag::new(2);
+    const A: Account = (OriginTag::new(1), SessionNumber::new(1));
+    const B: Account = (OriginTag::new(2), SessionNumber::new(2));
 
     #[test]
     fn f16_a_peer_of_which_nothing_waits_gets_in_at_the_bound() {
-        let budget = Budget::new(100);
+        let budget = Budget::new(100, 80);
         let mut held = budget.try_take(A, 100).unwrap();
         assert_eq!(budget.credit(A), 0);
         assert!(budget.try_take(A, 1).is_none());
@@ -135,14 +150,24 @@ mod tests {
         let other = budget.try_take(B, 80).unwrap();
         assert!(budget.try_take(B, 1).is_none());
         drop(held.split(90));
-        assert_eq!((budget.credit(A), budget.used(A)), (10, 10));
+        assert_eq!((budget.credit(A), budget.used(A.0)), (10, 10));
         drop((held, other));
         assert_eq!((budget.credit(A), budget.credit(B)), (100, 100));
     }
 
+    #[test]
+    fn new_sessions_get_in_at_the_bound_but_not_without_end() {
+        let (budget, session) = (Budget::new(100, 80), |number| (A.0, SessionNumber::new(number)));
+        let _first = budget.try_take(A, 100).unwrap();
+        assert_eq!((budget.credit(A), budget.credit(session(3))), (0, 100));
+        let later: Vec<_> = (3..50).filter_map(|number| budget.try_take(session(number), 50)).collect();
+        assert_eq!((later.len(), budget.used(A.0), budget.credit(session(50))), (2, 200, 0));
+        assert!(budget.try_take(B, 80).is_some(), "other peers are not held up");
+    }
+
     #[tokio::test]
     async fn a_waiting_page_gets_in_when_room_is_given_back() {
-        let budget = Budget::new(10);
+        let budget = Budget::new(10, 10);
         let first = budget.take(A, 10).await;
         let mut second = std::pin::pin!(budget.take(A, 5));
         assert!(futures::poll!(second.as_mut()).is_pending());

@@ -49,12 +49,12 @@ impl World {
             target.enroll(&origin.cluster, origin.incarnation).now_or_never().unwrap().unwrap();
         }
         let gate = Gate::new(PARTITIONS, consistency);
-        Self { gate, target, sent: vec![0; origins.len()], origins, budget: Budget::new(1 << 30) }
+        Self { gate, target, sent: vec![0; origins.len()], origins, budget: Budget::new(1 << 30, 0) }
     }
 
     fn send(&mut self, who: usize, from: usize, to: usize) -> Result<u64, Refusal> {
         let page = self.origins[who].page(PageId::new(1), from, to);
-        let permit = self.budget.try_take(page.origin, page_cost(&page)).unwrap();
+        let permit = self.budget.try_take(Default::default(), page_cost(&page)).unwrap();
         self.gate.admit(page, permit, &self.target.progress(), Instant::now())
     }
 

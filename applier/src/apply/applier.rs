@@ -136,7 +136,7 @@ impl Applier {
         }
     }
 
-    /// Bytes that were taken and are not applied, and how many may be. One page of each peer may come on top.
+    /// Bytes that were taken and are not applied, and how many may be. One page of each session may come on top.
     pub fn buffered(&self) -> (u64, u64) {
         self.0.budget.total()
     }
@@ -146,14 +146,14 @@ impl Applier {
         self.0.budget.used(peer.tag())
     }
 
-    /// The bytes that a peer may send now.
-    pub(crate) fn credit(&self, peer: &ClusterId, view: &View) -> u64 {
-        if view.stalled.is_some() || view.closed { 0 } else { self.0.budget.credit(peer.tag()) }
+    /// The bytes that a session may send now.
+    pub(crate) fn credit(&self, port: &Port, view: &View) -> u64 {
+        if view.stalled.is_some() || view.closed { 0 } else { self.0.budget.credit(port.account()) }
     }
 
-    /// Takes room for a page of a peer. Cancel-safe.
-    pub(crate) async fn room(&self, peer: &ClusterId, page: &Page) -> Permit {
-        self.0.budget.take(peer.tag(), page_cost(page)).await
+    /// Takes room for a page of a session. Cancel-safe.
+    pub(crate) async fn room(&self, port: &Port, page: &Page) -> Permit {
+        self.0.budget.take(port.account(), page_cost(page)).await
     }
 
     /// Waits for a place in the inbox and fills it. Cancel-safe in that all or nothing is handed over; false: the applier

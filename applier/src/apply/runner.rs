@@ -71,7 +71,7 @@ impl Applier {
         let view = View { progress: target.progress(), ..View::default() };
         let shared = Arc::new(Shared {
             target,
-            budget: Budget::new(settings.buffer_bytes),
+            budget: Budget::new(settings.buffer_bytes, settings.max_page_bytes as u64),
             settings,
             metrics: metrics.clone(),
             origins: Mutex::default(),

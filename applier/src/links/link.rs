@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidewire_core::dead_letters::Letter;
-use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
 use tidewire_core::transport::pages::Page;
@@ -15,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::applier::Applier;
 use crate::apply::dead_lettering::judge;
+use crate::links::enrolling::enroll;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
@@ -87,25 +87,23 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     applier.target().hear_clock(peer, caller.clock_ms);
     let enrolled = tokio::select! { biased;
         () = server.stop.cancelled() => return,
-        enrolled = applier.target().enroll(peer, caller.incarnation) => enrolled,
+        enrolled = enroll(&caller, &applier, server) => enrolled,
     };
-    let enrolled = enrolled.map_err(|error| not_enrolled(&error));
-    let forwarded = if enrolled.is_ok() { caller.forwarded.as_slice() } else { &[] };
-    let (origins, refused) = tokio::select! { biased;
-        () = server.stop.cancelled() => return,
-        carried = enroll_forwarded(&caller, forwarded, &applier, server) => carried,
+    let entered = enrolled.and_then(|(origins, refused)| {
+        port.carry(origins.clone());
+        slot.leaves_out(&caller.forwarded, &refused);
+        server.enter(&caller, link.receiver.identity(), &slot, &port).map(|()| (origins, refused))
+    });
+    let (origins, refused) = match entered {
+        Ok(entered) => entered,
+        Err(refusal) => {
+            tracing::warn!(%tree, %peer, %refusal, "link refused");
+            slot.refused(&refusal);
+            let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
+            return farewell(link.sender, link.receiver, vec![frame]).await;
+        }
     };
     let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
-    port.carry(origins.clone());
-    slot.leaves_out(&caller.forwarded, &refused);
-    if let Err(refusal) =
-        enrolled.and_then(|()| server.enter(&caller, link.receiver.identity(), &slot, &port))
-    {
-        tracing::warn!(%tree, %peer, %refusal, "link refused");
-        slot.refused(&refusal);
-        let frame = Frame::new(0, Body::Refusal(refusal.to_wire()));
-        return farewell(link.sender, link.receiver, vec![frame]).await;
-    }
     let mut view = applier.view();
     let now = view.get();
     if !port.is_of(now.epoch) {
@@ -114,7 +112,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     }
     // Read after the epoch: a session that hears of other keys belongs to an epoch that is over.
     let held = applier.target().interest();
-    let credit = applier.credit(peer, &now).min(applier.settings().initial_credit_bytes);
+    let credit = applier.credit(&port, &now).min(applier.settings().initial_credit_bytes);
     let identity = applier.identity();
     let welcome = wire::Welcome {
         session: port.number.get(),
@@ -174,49 +172,6 @@ fn begin(
         session.open_to_seed(barred);
     }
     session
-}
-
-/// Makes known what the caller forwards: which origins the link carries, the caller's own included, and which it cannot.
-async fn enroll_forwarded(
-    caller: &Caller,
-    forwarded: &[(ClusterId, Incarnation)],
-    applier: &Applier,
-    server: &ServerInner,
-) -> (BTreeMap<OriginTag, (ClusterId, Incarnation)>, Vec<wire::OriginRefusal>) {
-    let mut origins = BTreeMap::from([(caller.peer.tag(), (caller.peer.clone(), caller.incarnation))]);
-    let mut refused = Vec::new();
-    for (name, incarnation) in forwarded {
-        let Err(refusal) = enroll_origin(caller, name, *incarnation, applier, server).await else {
-            // Its series exist from here on.
-            applier.metrics(name);
-            origins.insert(name.tag(), (name.clone(), *incarnation));
-            continue;
-        };
-        tracing::warn!(tree = %caller.tree, peer = %caller.peer, origin = %name, %refusal, "an origin is not taken from a relay");
-        let (kind, detail) = (refusal.kind.name().to_owned(), refusal.detail);
-        refused.push(wire::OriginRefusal { origin: name.tag().get(), kind, detail });
-    }
-    (origins, refused)
-}
-
-/// Makes one of them known. What may not come is not enrolled, because that fixes the incarnation of its log for ever.
-async fn enroll_origin(
-    caller: &Caller,
-    origin: &ClusterId,
-    incarnation: Incarnation,
-    applier: &Applier,
-    server: &ServerInner,
-) -> Result<(), Refusal> {
-    server.may_bring(caller, origin)?;
-    let enrolled = applier.target().enroll(origin, incarnation).await;
-    enrolled.map_err(|error| not_enrolled(&error))?;
-    applier.left_out().refusal(origin, applier.target()).map_or(Ok(()), Err)
-}
-
-fn not_enrolled(error: &Error) -> Refusal {
-    let known_otherwise = error.kind() == ErrorKind::Conflict;
-    let kind = if known_otherwise { RefusalKind::Incarnation } else { RefusalKind::Unavailable };
-    Refusal::new(kind, error.to_string())
 }
 
 /// A session with its link.
@@ -397,7 +352,7 @@ fn standing<'a>(applier: &Applier, port: &Port, view: &'a View, pause: Option<&'
     Standing {
         marks: &view.progress.watermarks,
         frontier: &view.progress.frontier,
-        credit: applier.credit(&port.peer, view),
+        credit: applier.credit(port, view),
         held: held(port, view),
         pause,
     }
@@ -409,14 +364,14 @@ fn held(port: &Port, view: &View) -> u64 {
 
 /// Why the peer is to pause now, if it is.
 fn pause_of(applier: &Applier, port: &Port, view: &View) -> Option<Pause> {
-    pause(view.stalled.as_deref(), applier.credit(&port.peer, view), held(port, view))
+    pause(view.stalled.as_deref(), applier.credit(port, view), held(port, view))
 }
 
 /// Hands over the pending frame once there is room. Cancel-safe: a frame that was not handed over is still pending.
 /// False: the applier has ended.
 async fn hand_over(applier: &Applier, port: &Arc<Port>, pending: &mut Pending) -> bool {
     if let Some((page, _)) = &pending.page {
-        let permit = applier.room(&port.peer, page).await;
+        let permit = applier.room(port, page).await;
         pending.input = pending.page.take().map(|(page, letters)| Input::Page(page, permit, letters));
     }
     applier.submit(port, &mut pending.input).await

@@ -2,6 +2,7 @@
 
 mod appending;
 pub(crate) mod comparing;
+mod enrolling;
 pub(crate) mod link;
 pub(crate) mod loop_guard;
 mod orders;

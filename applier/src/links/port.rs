@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag, SessionNumber};
 use tokio::sync::watch;
 
+use crate::admission::budget::Account;
 use crate::protocol::refusal::Refusal;
 
 /// How a session ends from this side.
@@ -38,6 +39,11 @@ impl Port {
             epoch: AtomicU64::new(0),
             ending: watch::Sender::new(None),
         }
+    }
+
+    /// Under which its waiting bytes are counted.
+    pub(crate) fn account(&self) -> Account {
+        (self.peer.tag(), self.number)
     }
 
     /// Says whose records the link carries, once.

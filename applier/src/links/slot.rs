@@ -295,7 +295,12 @@ impl Slot {
             tree: applier.identity().tree.to_string(),
             direction: "receive",
             state: state_name,
-            reason: reason.or_else(|| state.left_out.clone()),
+            reason: match (reason, &state.left_out) {
+                (Some(reason), Some(left_out)) if waits_for.is_some() => {
+                    Some(format!("{reason}; {left_out}"))
+                }
+                (reason, left_out) => reason.or_else(|| left_out.clone()),
+            },
             lag: ReceiveLag { entries, bytes, seconds },
             waits_for,
             paused,
