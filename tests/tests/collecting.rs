@@ -140,6 +140,8 @@ fn a_burst_after_a_quiet_time_is_trimmed_as_often_as_the_floor_allows_and_no_oft
                 sleep(Duration::from_millis(100)).await;
                 if tree.bounds().trimmed_bytes > trimmed {
                     trimmed = tree.bounds().trimmed_bytes;
+                    // Between two passes more than a megabyte is written.
+                    assert!(tree.bounds().retained_bytes < 64 * 1024, "{:?}", tree.bounds());
                     trims.push((began.elapsed().as_secs() + 1) / 5 * 5);
                 }
             }

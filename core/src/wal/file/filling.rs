@@ -68,7 +68,7 @@ impl FileStorage {
     }
 
     /// Whether the disk has room for a segment beside the zeros: the last of it is for groups. Blocks.
-    pub(super) fn can_spare(&self, zeros: &Range<u64>) -> bool {
+    pub(super) fn has_room_for(&self, zeros: &Range<u64>) -> bool {
         let needed = (zeros.end - zeros.start).saturating_add(self.limits.segment_bytes_max);
         self.disk.available(&self.dir).is_ok_and(|free| free.is_none_or(|free| free >= needed))
     }

@@ -133,7 +133,7 @@ impl FileStorage {
     pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
         let unwritten = |error| failed(format!("log of {} cannot be written", self.dir.display()), error);
-        let zeros = place.zeros.filter(|zeros| self.can_spare(zeros)).unwrap_or_default();
+        let zeros = place.zeros.filter(|zeros| self.has_room_for(zeros)).unwrap_or_default();
         write_zeros(place.file.as_ref(), zeros.start, zeros.end)
             .inspect_err(|_| done.fate().mark_absent())
             .map_err(unwritten)?;
