@@ -93,7 +93,7 @@ pub struct Limits {
     /// asked for it; zero: none is ever asked.
     pub relay_after: Duration,
     /// Bytes of other clusters' writes that may wait in a tree to be applied, for room or for what they depend on. Then
-    /// peers wait; each may bring one page all the same.
+    /// peers wait; each session may bring one page all the same.
     pub apply_buffer_bytes: u64,
     /// How long tombstones are kept at least, though no older write can arrive: a cluster that joins and writes before
     /// it has heard of them is not refused unless its clock lags by more than this.
