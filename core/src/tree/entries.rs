@@ -1,48 +1,31 @@
 //! [`Entries`]: the entries of a state by slot.
 //!
-//! Memory is what a tree runs out of, so a key has little beside its bytes and those of its value: a slot of 28 bytes, and the
+//! Memory is what a tree runs out of, so a key has little beside its bytes and those of its value: a slot of 24 bytes, and the
 //! number of that slot in front of them. Everything lies in chunks and pages that never move: a state that copied all of it into a
 //! larger buffer to grow would block every reader and writer meanwhile, and need memory for both buffers.
 
-use super::cells::{Cells, PAGE};
+use super::cells::Cells;
 use super::entry::{Data, Entry, GONE, NewEntry, PACKED, deadline_bytes};
 use super::packed::{PackedRow, PackedRows};
-use crate::id::{Hlc, Lsn, OriginTag, Version};
-use crate::limits::MAX_RECORD_BYTES_CEILING;
-
-/// Slots of a chunk.
-const CHUNK: usize = if cfg!(test) { 16 } else { PAGE / size_of::<Slot>() };
-/// The flags of a slot stand above the length of its value.
-const FLAGS: u32 = 28;
-
-const _: () = assert!(MAX_RECORD_BYTES_CEILING < 1 << FLAGS);
-const _: () = assert!(size_of::<Slot>() == 28);
-
-/// An entry but for its bytes.
-#[derive(Clone, Copy, Debug)]
-#[repr(C, packed(4))]
-struct Slot {
-    hlc: Hlc,
-    lsn: Lsn,
-    /// Where its bytes lie among those of their length; of a packed row, in which run.
-    place: u32,
-    value: u32,
-    key_bytes: u16,
-    origin: u16,
-}
+use super::slots::{Shape, Slot, Slots};
+use crate::id::{OriginTag, Version};
 
 impl Slot {
     fn flags(self) -> u8 {
-        (self.value >> FLAGS) as u8
+        self.shape.flags
+    }
+
+    fn key_bytes(self) -> usize {
+        self.shape.key_bytes.into()
     }
 
     fn value_bytes(self) -> usize {
-        (self.value & ((1 << FLAGS) - 1)) as usize
+        self.shape.value_bytes as usize
     }
 
     /// Of key, value and deadline.
     fn bytes(self) -> usize {
-        usize::from(self.key_bytes) + self.value_bytes() + deadline_bytes(self.flags())
+        self.key_bytes() + self.value_bytes() + deadline_bytes(self.flags())
     }
 
     fn is_packed(self) -> bool {
@@ -51,7 +34,7 @@ impl Slot {
 
     /// Whether it has bytes of its own.
     fn has_cell(self) -> bool {
-        !self.is_packed() && self.key_bytes > 0
+        !self.is_packed() && self.key_bytes() > 0
     }
 }
 
@@ -67,8 +50,7 @@ struct Run {
 /// The winning write of each key, by slot.
 #[derive(Debug, Default)]
 pub(super) struct Entries {
-    /// All but the last are full; none is empty.
-    chunks: Vec<Vec<Slot>>,
+    slots: Slots,
     cells: Cells,
     /// A tree knows few origins, so a slot has a number for its own.
     origins: Vec<OriginTag>,
@@ -79,7 +61,7 @@ pub(super) struct Entries {
 
 impl Entries {
     pub(super) fn len(&self) -> usize {
-        self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK + last.len())
+        self.slots.len()
     }
 
     #[cfg(test)]
@@ -91,44 +73,36 @@ impl Entries {
         self.len().checked_sub(1).map(|last| self.get(last))
     }
 
-    fn slot(&self, slot: usize) -> Slot {
-        self.chunks[slot / CHUNK][slot % CHUNK]
-    }
-
-    fn slot_mut(&mut self, slot: usize) -> &mut Slot {
-        &mut self.chunks[slot / CHUNK][slot % CHUNK]
-    }
-
     pub(super) fn get(&self, slot: usize) -> Entry<'_> {
-        let found = self.slot(slot);
+        let found = self.slots.get(slot);
         Entry {
             version: self.version_of(found),
             lsn: found.lsn,
             data: self.data(slot, found),
-            key_bytes: found.key_bytes.into(),
+            key_bytes: found.key_bytes(),
             value_bytes: found.value_bytes(),
             flags: found.flags() & !PACKED,
         }
     }
 
     pub(super) fn version(&self, slot: usize) -> Version {
-        self.version_of(self.slot(slot))
+        self.version_of(self.slots.get(slot))
     }
 
     pub(super) fn key_bytes(&self, slot: usize) -> usize {
-        self.slot(slot).key_bytes.into()
+        self.slots.get(slot).key_bytes()
     }
 
     pub(super) fn key(&self, slot: usize) -> &[u8] {
-        let found = self.slot(slot);
+        let found = self.slots.get(slot);
         match self.data(slot, found) {
-            Data::Own(bytes) => &bytes[..found.key_bytes.into()],
-            Data::Packed { rows, key_at, .. } => &rows.keys()[key_at..][..found.key_bytes.into()],
+            Data::Own(bytes) => &bytes[..found.key_bytes()],
+            Data::Packed { rows, key_at, .. } => &rows.keys()[key_at..][..found.key_bytes()],
         }
     }
 
     fn version_of(&self, slot: Slot) -> Version {
-        Version { hlc: slot.hlc, origin: self.origins[usize::from(slot.origin)] }
+        Version { hlc: slot.hlc, origin: self.origins[usize::from(slot.shape.origin)] }
     }
 
     fn data(&self, slot: usize, found: Slot) -> Data<'_> {
@@ -154,19 +128,14 @@ impl Entries {
     }
 
     fn write(&mut self, slot: usize, new: &NewEntry<'_>, flags: u8) {
-        let (old, origin) = (self.slot(slot), self.origin(new.version.origin));
+        let (old, origin) = (self.slots.get(slot), self.origin(new.version.origin));
         let deadline = new.deadline_ms.map(u64::to_le_bytes);
         let parts =
             [new.key, new.value.unwrap_or_default(), deadline.as_ref().map_or(&[], |bytes| &bytes[..])];
-        let value_bytes = u32::try_from(parts[1].len()).expect("values are shorter than 256 MiB");
-        let mut fresh = Slot {
-            hlc: new.version.hlc,
-            lsn: new.lsn,
-            place: old.place,
-            value: value_bytes | u32::from(flags) << FLAGS,
-            key_bytes: u16::try_from(new.key.len()).expect("keys are at most 4 KiB"),
-            origin,
-        };
+        let value_bytes = u32::try_from(parts[1].len()).expect("values are at most 16 MiB");
+        let key_bytes = u16::try_from(new.key.len()).expect("keys are at most 4 KiB");
+        let shape = Shape { value_bytes, key_bytes, flags, origin };
+        let mut fresh = Slot { hlc: new.version.hlc, lsn: new.lsn, place: old.place, shape };
         if old.has_cell() && fresh.has_cell() && Cells::are_alike(old.bytes(), fresh.bytes()) {
             self.cells.set(old.place, parts);
         } else {
@@ -176,7 +145,7 @@ impl Entries {
                 fresh.place = self.cells.put(owner, parts);
             }
         }
-        *self.slot_mut(slot) = fresh;
+        self.slots.set(slot, fresh);
     }
 
     /// Gives the bytes of a slot back. Its entry has to be written anew.
@@ -184,7 +153,7 @@ impl Entries {
         if old.has_cell()
             && let Some(moved) = self.cells.remove(old.place, old.bytes())
         {
-            self.slot_mut(moved as usize).place = old.place;
+            self.slots.set_place(moved as usize, old.place);
         }
     }
 
@@ -203,50 +172,24 @@ impl Entries {
 
     pub(super) fn push(&mut self, new: &NewEntry<'_>) {
         let slot = self.len();
-        self.chunk_with_room().push(Slot {
-            hlc: Hlc::ZERO,
-            lsn: Lsn::ZERO,
-            place: 0,
-            value: u32::from(GONE) << FLAGS,
-            key_bytes: 0,
-            origin: 0,
-        });
+        self.slots.push(Slot::default());
         self.set(slot, new);
     }
 
-    /// Takes the last one out. Chunks go when they are empty.
+    /// Takes the last one out.
     pub(super) fn pop(&mut self) {
-        let Some(last) = self.chunks.last_mut() else { return };
-        let slot = last.pop();
-        if last.is_empty() {
-            self.chunks.pop();
+        if let Some(last) = self.slots.pop() {
+            self.free(last);
         }
-        slot.into_iter().for_each(|slot| self.free(slot));
-    }
-
-    fn chunk_with_room(&mut self) -> &mut Vec<Slot> {
-        if self.chunks.last().is_none_or(|last| last.len() == CHUNK) {
-            // Most trees are small: the first chunk grows with them.
-            let room = if self.chunks.is_empty() { 0 } else { CHUNK };
-            self.chunks.push(Vec::with_capacity(room));
-        }
-        self.chunks.last_mut().expect("there is one with room")
     }
 
     /// Takes over rows of a snapshot, which stay packed until they are [unpacked](Self::unpack_some).
     pub(super) fn append(&mut self, rows: PackedRows, places: &[PackedRow]) {
         let (first, run) = (self.len(), u32::try_from(self.packed.len()).expect("a chunk has many rows"));
         for row in places {
-            let flags = row.flags | PACKED;
-            let slot = Slot {
-                hlc: row.version.hlc,
-                lsn: row.lsn,
-                place: run,
-                value: row.value_bytes | u32::from(flags) << FLAGS,
-                key_bytes: row.key_bytes,
-                origin: self.origin(row.version.origin),
-            };
-            self.chunk_with_room().push(slot);
+            let (flags, origin) = (row.flags | PACKED, self.origin(row.version.origin));
+            let shape = Shape { value_bytes: row.value_bytes, key_bytes: row.key_bytes, flags, origin };
+            self.slots.push(Slot { hlc: row.version.hlc, lsn: row.lsn, place: run, shape });
         }
         let places = places.iter().map(|row| (row.key_at, row.value_at)).collect();
         self.packed.push(Run { first, rows, places });
@@ -256,7 +199,7 @@ impl Entries {
     pub(super) fn unpack_some(&mut self, from: usize, most: usize) -> Option<usize> {
         let (mut at, end, mut bytes) = (from, self.len(), 0);
         while at < end && bytes < most {
-            let found = self.slot(at);
+            let found = self.slots.get(at);
             if found.is_packed() {
                 self.unpack(at, found);
             }
@@ -280,7 +223,7 @@ impl Entries {
         let Run { first, rows, places } = &self.packed[found.place as usize];
         let ((key_at, value_at), flags) = (places[at - first], found.flags() & !PACKED);
         let (key_at, deadline_bytes) = (key_at as usize, deadline_bytes(flags));
-        let key = &rows.keys()[key_at..][..found.key_bytes.into()];
+        let key = &rows.keys()[key_at..][..found.key_bytes()];
         // The first value that is read unpacks all of the run.
         let value = if found.value_bytes() == 0 {
             &[]
@@ -290,20 +233,20 @@ impl Entries {
         let deadline = &rows.keys()[key_at - deadline_bytes..key_at];
         let owner = u32::try_from(at).expect("slots are counted in 32 bits");
         let place = self.cells.put(owner, [key, value, deadline]);
-        *self.slot_mut(at) =
-            Slot { place, value: found.value & ((1 << FLAGS) - 1) | u32::from(flags) << FLAGS, ..found };
+        self.slots.set(at, Slot { place, shape: Shape { flags, ..found.shape }, ..found });
     }
 
     /// How many entries are packed.
     #[cfg(test)]
     pub(super) fn packed(&self) -> usize {
-        (0..self.len()).filter(|slot| self.slot(*slot).is_packed()).count()
+        (0..self.len()).filter(|slot| self.slots.get(*slot).is_packed()).count()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::{Hlc, Lsn};
     use crate::random::Random;
 
     type Written = (Vec<u8>, Option<Vec<u8>>, Option<u64>, Version, Lsn);
@@ -338,9 +281,9 @@ mod tests {
                 let key = vec![(step % 250) as u8; 1 + random.below(40) as usize];
                 let value = random
                     .chance(0.8)
-                    .then(|| vec![b'v'; random.below(if random.chance(0.1) { 4_000 } else { 90 }) as usize]);
+                    .then(|| vec![b'v'; random.below(if random.chance(0.1) { 8_000 } else { 90 }) as usize]);
                 let deadline_ms = value.as_ref().filter(|_| random.chance(0.3)).map(|_| step);
-                let version = Version { hlc: Hlc::new(step), origin: OriginTag::new(random.below(5)) };
+                let version = Version { hlc: Hlc::new(step), origin: OriginTag::new(random.below(70)) };
                 let written = (key, value, deadline_ms, version, Lsn::new(step * 3));
                 let slot = random.below(model.len() as u64 + 1) as usize;
                 match random.below(10) {
@@ -369,7 +312,7 @@ mod tests {
             while model.pop().is_some() {
                 entries.pop();
             }
-            assert!(entries.len() == 0 && entries.chunks.is_empty(), "no chunk is left behind");
+            assert_eq!(entries.len(), 0);
         }
     }
 

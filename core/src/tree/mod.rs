@@ -52,6 +52,7 @@ mod replica;
 mod retention;
 mod seed;
 mod seen;
+mod slots;
 mod snapshot;
 mod state;
 mod streams;
