@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
+use tidewire_core::disk::DiskOperation;
 use tidewire_core::random::Random;
 use tidewire_tests::{Endured, World, enough_seeds, seeds, virtual_time};
 
@@ -125,4 +126,29 @@ fn one_holder_moves_the_checkpoint_and_no_item_is_missed_or_done_twice() {
     }
     endured.demand_all();
     assert!(all > 300 || !enough_seeds(15), "{all} items");
+}
+
+#[test]
+fn the_last_item_of_a_stream_comes_again_when_its_end_could_not_be_written() {
+    virtual_time(async {
+        let world = World::of_three(0).await;
+        let (tree, faults) = (world.tree(0), &world.sites[0].faults);
+        let consumer = tree.consumer("c");
+        let options =
+            ConsumerOptions { lease_millis: 1_000, ..ConsumerOptions::new(Source::pattern("of/*")) };
+        consumer.create(options).await.expect("created");
+        let position = tree.stream("of/a").append("last").await.expect("appended");
+        let Ok(Claimed::Leased(lease)) = consumer.claim("first").await else { panic!("there is an item") };
+
+        faults.fail_nth(DiskOperation::Write, 1);
+        let ended = consumer.settle(lease.epoch, ("of/a", position), &Outcome::Ack, Batch::new(), true).await;
+        ended.expect_err("the disk fails");
+        tokio::time::sleep(Duration::from_secs(10)).await;
+
+        let again = consumer.claim("second").await.expect("claimed");
+        assert!(
+            matches!(&again, Claimed::Leased(lease) if lease.next.item.position == position),
+            "{again:?}"
+        );
+    });
 }

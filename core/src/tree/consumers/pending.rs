@@ -75,7 +75,8 @@ impl Consumer {
         for path in paths {
             let (mut checkpoint, _) = self.checkpoint(&path)?;
             let stream = self.tree.stream(&*path);
-            let from = match done.filter(|(of, _)| **of == *path) {
+            let done = done.filter(|(of, _)| **of == *path);
+            let from = match done {
                 Some((_, position)) => {
                     checkpoint = Checkpoint::behind(position);
                     StreamStart::Behind(position)
@@ -86,6 +87,8 @@ impl Consumer {
                 Ok(Some(item)) => {
                     return Ok(Next::Item(Found { path, item, checkpoint }));
                 }
+                // It stays on the list: the write that ends its last item may fail.
+                Ok(None) if done.is_some() => {}
                 Ok(None) => {
                     // Looked at again when it is off the list: an item may have come meanwhile, or be missing here.
                     let was_listed = self.slot.pending.lock().remove(&path);
