@@ -295,12 +295,7 @@ impl Slot {
             tree: applier.identity().tree.to_string(),
             direction: "receive",
             state: state_name,
-            reason: match (reason, &state.left_out) {
-                (Some(reason), Some(left_out)) if waits_for.is_some() => {
-                    Some(format!("{reason}; {left_out}"))
-                }
-                (reason, left_out) => reason.or_else(|| left_out.clone()),
-            },
+            reason: state.with_left_out(reason, waits_for.is_some()),
             lag: ReceiveLag { entries, bytes, seconds },
             waits_for,
             paused,
@@ -314,6 +309,14 @@ impl Slot {
 }
 
 impl SlotState {
+    /// Names the origins that are left out where there is no other reason, or where writes wait: perhaps for those.
+    fn with_left_out(&self, reason: Option<String>, waits: bool) -> Option<String> {
+        match (reason, &self.left_out) {
+            (Some(reason), Some(left_out)) if waits => Some(format!("{reason}; {left_out}")),
+            (reason, left_out) => reason.or_else(|| left_out.clone()),
+        }
+    }
+
     /// Records that the peer is known to have and that are not applied.
     fn behind(&self, view: &View) -> u64 {
         let watermarks = &view.progress.watermarks;
