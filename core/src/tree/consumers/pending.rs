@@ -87,15 +87,9 @@ impl Consumer {
                 Ok(Some(item)) => {
                     return Ok(Next::Item(Found { path, item, checkpoint }));
                 }
-                // It stays on the list: the write that ends its last item may fail.
+                // It stays on the list for now: the write that ends its last item may fail.
                 Ok(None) if done.is_some() => {}
-                Ok(None) => {
-                    // Looked at again when it is off the list: an item may have come meanwhile, or be missing here.
-                    let was_listed = self.slot.pending.lock().remove(&path);
-                    if was_listed && stream.info()?.is_some_and(|info| is_behind(from, &info)) {
-                        self.slot.pending.lock().insert(path);
-                    }
-                }
+                Ok(None) => self.unlist(&path, from),
                 // It was deleted: there is nothing to deal with.
                 Err(_) if stream.info()?.is_none() => _ = self.slot.pending.lock().remove(&path),
                 Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
@@ -105,6 +99,16 @@ impl Consumer {
             }
         }
         Ok(Next::Nothing)
+    }
+
+    /// Takes a stream off the list, unless it has something behind a place or cannot be read.
+    pub(super) fn unlist(&self, path: &str, from: StreamStart) {
+        let Some(path) = self.slot.pending.lock().take(path) else { return };
+        // Looked at when it is off the list: an item may have come meanwhile, or be missing here.
+        let info = self.tree.stream(&*path).info();
+        if !info.is_ok_and(|info| info.is_none_or(|info| !is_behind(from, &info))) {
+            self.slot.pending.lock().insert(path);
+        }
     }
 
     /// Counts an item of a stream that was handed out, for the turns of the streams.

@@ -90,6 +90,10 @@ impl Consumer {
                 gauges.acknowledged.inc_by(u64::from(*outcome == Outcome::Ack));
                 gauges.failed.inc_by(u64::from(matches!(outcome, Outcome::Retry { .. })));
                 if let Some(next) = &next {
+                    if next.stream != path {
+                        // While further streams keep coming, the turn does not come back to this one.
+                        self.unlist(path, StreamStart::Behind(position));
+                    }
                     self.served(&next.stream);
                     self.lives(&record);
                 } else {

@@ -391,3 +391,19 @@ async fn an_item_that_has_failed_comes_first_and_a_position_beyond_the_end_is_re
     consumer.skip("wrong").await.expect("passed over");
     assert_eq!(consumer.skipped(9).expect("readable")[0].stream, "b");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_finished_stream_leaves_the_list_while_further_ones_keep_coming() {
+    let (_site, _disk, tree) = opened(1).await;
+    let consumer = tree.consumer("c");
+    consumer.create(ConsumerOptions::new(Source::pattern("of/*"))).await.expect("created");
+    append(&tree, "of/100", [0]).await;
+    let Lease { epoch, mut next, .. } = leased(&consumer, "holder").await;
+    for number in 101..120 {
+        let path = format!("of/{number}");
+        append(&tree, &path, [0]).await;
+        let settled = consumer.settle(epoch, at(&next), &Outcome::Ack, Batch::new(), true).await;
+        next = settled.expect("written").expect("there is another one");
+        assert_eq!(Vec::from_iter(consumer.slot.pending.lock().iter().cloned()), [Arc::from(path)]);
+    }
+}
