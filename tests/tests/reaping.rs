@@ -357,43 +357,51 @@ fn f18_where_nothing_can_be_parked_a_relay_leaves_the_late_origin_out_and_goes_o
     });
 }
 
+/// a and b are linked, and a forwards to c. With an even seed a declares that it only sends to c.
+fn a_site_only_takes(seed: u64, went: &mut Went) {
+    virtual_time(async {
+        let mut world = World::with_limits(seed, 3, &reaping());
+        let forward = |from, to| Edge { from, to, forward: true };
+        world.link(&[forward(0, 1), forward(1, 0), forward(0, 2)]);
+        let c = world.sites[2].id().clone();
+        world.sites[1].forget(&c);
+        if seed.is_multiple_of(2) {
+            world.sites[0].only_send(&c);
+        }
+        world.start_all().await;
+        let workload =
+            Workload::start_mixed(&world.sites[..2], 2, 3 + seed % 9, Mix::Everything, &world.random);
+        trouble(&mut world).await;
+        let unanswered = workload.unanswered();
+        let (acknowledged, writes) = workload.stop().await;
+        went.writes += writes;
+        world.heal().await;
+        world.demand_convergence(Duration::from_secs(300)).await;
+        world.demand_winners(&acknowledged, &unanswered);
+        let a = world.sites[0].tree().expect("runs");
+        a.put("last", "1").await.expect("written");
+        a.delete("last").await.expect("deleted");
+        drop(a);
+        if seed.is_multiple_of(2) {
+            demand_forgotten(&world, 0).await;
+        } else {
+            sleep(Duration::from_secs(30)).await;
+            let held = held_by(&world, 0).unwrap_or_default();
+            assert!(held.contains(" c"), "seed {seed}, not declared: {held}");
+        }
+        demand_forgotten(&world, 1).await;
+        went.count(&world);
+    });
+}
+
 #[test]
 fn f18_a_site_that_only_takes_holds_nothing_back_where_that_is_declared() {
     let mut went = Went::default();
-    for seed in seeds(20) {
-        virtual_time(async {
-            let mut world = World::with_limits(seed, 3, &reaping());
-            let forward = |from, to| Edge { from, to, forward: true };
-            world.link(&[forward(0, 1), forward(1, 0), forward(0, 2)]);
-            let c = world.sites[2].id().clone();
-            world.sites[1].forget(&c);
-            if seed % 2 == 0 {
-                world.sites[0].only_send(&c);
-            }
-            world.start_all().await;
-            let workload =
-                Workload::start_mixed(&world.sites[..2], 2, 3 + seed % 9, Mix::Everything, &world.random);
-            trouble(&mut world).await;
-            let unanswered = workload.unanswered();
-            let (acknowledged, writes) = workload.stop().await;
-            went.writes += writes;
-            world.heal().await;
-            world.demand_convergence(Duration::from_secs(300)).await;
-            world.demand_winners(&acknowledged, &unanswered);
-            let a = world.sites[0].tree().expect("runs");
-            a.put("last", "1").await.expect("written");
-            a.delete("last").await.expect("deleted");
-            drop(a);
-            if seed % 2 == 0 {
-                demand_forgotten(&world, 0).await;
-            } else {
-                sleep(Duration::from_secs(30)).await;
-                let held = held_by(&world, 0).unwrap_or_default();
-                assert!(held.contains(" c"), "seed {seed}, not declared: {held}");
-            }
-            demand_forgotten(&world, 1).await;
-            went.count(&world);
-        });
-    }
+    seeds(20).for_each(|seed| a_site_only_takes(seed, &mut went));
     assert!(went.reaped > 0 && went.writes > 0, "{went:?}");
+}
+
+#[test]
+fn a_site_that_only_takes_gets_the_origin_that_its_link_began_without() {
+    a_site_only_takes(770_016, &mut Went::default());
 }
