@@ -214,14 +214,15 @@ impl Shipper {
         let (me, peer, from) = (log.identity(), self.peer().clone(), route.from);
         let session = welcomed.session;
         tracing::info!(tree = %me.tree, %peer, %session, lsn = %from.lsn, origins = route.carried.len(), "shipping");
-        for reason in &route.reasons {
-            tracing::warn!(tree = %me.tree, %peer, reason, "an origin is left out of a link");
-        }
         self.metrics.left_out.set(i64::try_from(route.reasons.len()).unwrap_or(i64::MAX));
         (self.config.hold)(from);
         self.config.news.tell();
         self.look_again_at = route.look_again_after(&welcomed.barred).map(|after| Instant::now() + after);
-        self.board.opened(route.carried.clone(), from, &route.reasons);
+        if self.board.opened(route.carried.clone(), from, &route.reasons) {
+            for reason in &route.reasons {
+                tracing::warn!(tree = %me.tree, %peer, reason, "an origin is left out of a link");
+            }
+        }
         let settings = self.config.settings.clone();
         let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
         self.live = Some(Live {

@@ -128,13 +128,16 @@ impl StatusBoard {
         Self { now: Mutex::new(now), log, wall, metrics }
     }
 
-    /// A session is open, and the peer stands here.
-    pub(crate) fn opened(&self, peer: Covered, cursor: Cursor, left_out: &[String]) {
+    /// A session is open, and the peer stands here. Says whether it leaves out other origins than the last one, or for other
+    /// reasons.
+    pub(crate) fn opened(&self, peer: Covered, cursor: Cursor, left_out: &[String]) -> bool {
         let mut now = self.now.lock();
+        let before = now.left_out.take();
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason) = (ShipperState::Streaming, None);
         (now.peer, now.acked) = (Some(peer), Some(cursor));
         now.sessions += 1;
+        now.left_out != before
     }
 
     /// The peer has answered, and said whether its trees can be compared.

@@ -33,7 +33,6 @@ pub(super) async fn enroll(
             }
             Err(refusal) if refusal.kind == RefusalKind::Unavailable => return Err(refusal),
             Err(refusal) => {
-                tracing::warn!(tree = %caller.tree, peer = %caller.peer, origin = %name, %refusal, "an origin is not taken from a relay");
                 let (kind, detail) = (refusal.kind.name().to_owned(), refusal.detail);
                 refused.push(wire::OriginRefusal { origin: name.tag().get(), kind, detail });
             }

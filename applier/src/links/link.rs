@@ -91,7 +91,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     };
     let entered = enrolled.and_then(|(origins, refused)| {
         port.carry(origins.clone());
-        slot.leaves_out(&caller.forwarded, &refused);
+        slot.leaves_out(&caller, &refused);
         server.enter(&caller, link.receiver.identity(), &slot, &port).map(|()| (origins, refused))
     });
     let (origins, refused) = match entered {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire_core::id::{BootId, ClusterId, Incarnation, Offset, OriginTag, PartitionId};
+use tidewire_core::id::{BootId, ClusterId, Offset, OriginTag, PartitionId};
 use tidewire_core::transport::wire;
 use tokio::time::Instant;
 
@@ -15,6 +15,7 @@ use crate::observe::metrics::PeerMetrics;
 use crate::observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 use crate::observe::view::View;
 use crate::protocol::boot_history::{Arrival, BootHistory};
+use crate::protocol::hello::Caller;
 use crate::protocol::pause::{Pause, Stall};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
@@ -159,11 +160,17 @@ impl Slot {
         state.refused = Some(refusal.clone());
     }
 
-    /// The next session leaves out some of what the peer forwards.
-    pub(crate) fn leaves_out(&self, forwarded: &[(ClusterId, Incarnation)], refused: &[wire::OriginRefusal]) {
+    /// The next session leaves out some of what the peer forwards. Logs each reason that the last session did not have.
+    pub(crate) fn leaves_out(&self, caller: &Caller, refused: &[wire::OriginRefusal]) {
+        let before = self.state.lock().left_out.clone().unwrap_or_default();
         let said = refused.iter().filter_map(|wire::OriginRefusal { origin, kind, detail }| {
-            let (name, _) = forwarded.iter().find(|(name, _)| name.tag().get() == *origin)?;
-            Some(format!("writes of {name} are not taken from {}: {kind}: {detail}", self.peer))
+            let (name, _) = caller.forwarded.iter().find(|(name, _)| name.tag().get() == *origin)?;
+            let refusal = format!("{kind}: {detail}");
+            let reason = format!("writes of {name} are not taken from {}: {refusal}", self.peer);
+            if !before.contains(&reason) {
+                tracing::warn!(tree = %caller.tree, peer = %self.peer, origin = %name, %refusal, "an origin is not taken from a relay");
+            }
+            Some(reason)
         });
         let said = said.collect::<Vec<_>>().join("; ");
         self.state.lock().left_out = (!said.is_empty()).then_some(said);
