@@ -44,6 +44,10 @@ pub(crate) struct BenchArgs {
     /// For `replicate`: compare a backlog under TLS with one without it, in turns, and nothing else
     #[arg(long)]
     pub(crate) tls: bool,
+    /// For `wal`: how many write at once, a row for each number
+    #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,8,64,256")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=4_096))]
+    pub(crate) writers: Vec<u16>,
     /// For `wal`: write for so long before each row, so that the log reuses its files as it does in service
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3_600))]
     pub(crate) warm_up: u64,
@@ -58,7 +62,7 @@ pub(crate) struct BenchArgs {
 /// What `bench` measures.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(crate) enum Measurement {
-    /// Durable puts per second with 1, 8, 64 and 256 writers
+    /// Durable puts per second, by the number of writers
     Wal,
     /// Entries per second from one cluster to another; between two and three that all write, causal and eventual; and what
     /// shipping costs in processor time
@@ -81,7 +85,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
     match args.what {
         Measurement::Wal => {
             let warm_up = Duration::from_secs(args.warm_up);
-            let rows = runtime.block_on(wal::measure(dir.path(), args.quick, warm_up))?;
+            let rows = runtime.block_on(wal::measure(dir.path(), &args.writers, args.quick, warm_up))?;
             print(args.json, "wal", json!({"rows": rows}), wal::table(&rows))
         }
         Measurement::Replicate => {

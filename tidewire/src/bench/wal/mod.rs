@@ -20,7 +20,6 @@ use crate::local::{Latencies, LocalSite, Quartiles, millis};
 
 const VALUE_BYTES: usize = 256;
 const PAIRS: usize = 7;
-const WRITERS: [usize; 4] = [1, 8, 64, 256];
 /// Writes in this time are not counted.
 const WARM_UP: Duration = Duration::from_millis(200);
 const DURATION: Duration = Duration::from_millis(1_200);
@@ -73,7 +72,12 @@ impl Target {
 }
 
 /// Closed loop: each writer puts, waits for the answer, and puts again.
-pub(super) async fn measure(dir: &Path, quick: bool, warm_up: Duration) -> Result<Vec<WalRow>, Error> {
+pub(super) async fn measure(
+    dir: &Path,
+    writers: &[u16],
+    quick: bool,
+    warm_up: Duration,
+) -> Result<Vec<WalRow>, Error> {
     let tasks = Tasks::new(Threads::Spawn);
     let file = written_over(&dir.join("bare-loop")).map_err(|error| {
         Error::new(ErrorKind::Unavailable, "no file for the bare loop").with_source(error)
@@ -83,7 +87,7 @@ pub(super) async fn measure(dir: &Path, quick: bool, warm_up: Duration) -> Resul
     let mut rows = Vec::new();
     if let Some(tree) = site.tree().cloned() {
         let (tree, bare) = (Target::Tree(tree), Target::Bare(bare));
-        for writers in WRITERS {
+        for writers in writers.iter().copied().map(usize::from) {
             let began = Instant::now();
             while began.elapsed() < warm_up {
                 run(&tree, writers).await?;
