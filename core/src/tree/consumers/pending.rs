@@ -89,7 +89,7 @@ impl Consumer {
                 }
                 // It stays on the list for now: the write that ends its last item may fail.
                 Ok(None) if done.is_some() => {}
-                Ok(None) => self.unlist(&path, from),
+                Ok(None) => self.unlist(record, &path),
                 // It was deleted: there is nothing to deal with.
                 Err(_) if stream.info()?.is_none() => _ = self.slot.pending.lock().remove(&path),
                 Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
@@ -101,12 +101,11 @@ impl Consumer {
         Ok(Next::Nothing)
     }
 
-    /// Takes a stream off the list, unless it has something behind a place or cannot be read.
-    pub(super) fn unlist(&self, path: &str, from: StreamStart) {
+    /// Takes a stream off the list, unless it has something for the consumer or cannot be read.
+    pub(super) fn unlist(&self, record: &ConsumerRecord, path: &str) {
         let Some(path) = self.slot.pending.lock().take(path) else { return };
-        // Looked at when it is off the list: an item may have come meanwhile, or be missing here.
-        let info = self.tree.stream(&*path).info();
-        if !info.is_ok_and(|info| info.is_none_or(|info| !is_behind(from, &info))) {
+        // Looked at when it is off the list: an item may have come meanwhile or be missing here, or the checkpoint was set back.
+        if self.is_pending(record, &path).unwrap_or(true) {
             self.slot.pending.lock().insert(path);
         }
     }

@@ -92,7 +92,7 @@ impl Consumer {
                 if let Some(next) = &next {
                     if next.stream != path {
                         // While further streams keep coming, the turn does not come back to this one.
-                        self.unlist(path, StreamStart::Behind(position));
+                        self.unlist(&record, path);
                     }
                     self.served(&next.stream);
                     self.lives(&record);
