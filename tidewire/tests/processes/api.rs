@@ -53,6 +53,13 @@ impl Api {
         answer(sent).expect("the server answers")
     }
 
+    /// A POST with headers and a body: status and response.
+    pub(super) fn post(&self, path: &str, headers: &[(&str, &str)], body: &str) -> (u16, String) {
+        let request = self.agent.post(format!("{}{path}", self.base));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        answer(request.send(body)).expect("the server answers")
+    }
+
     pub(super) fn put(&self, key: &str, value: &[u8]) -> Answer {
         answer(self.agent.put(format!("{}/v1/trees/{}/keys/{key}", self.base, self.tree)).send(value))
     }
@@ -102,7 +109,12 @@ impl Api {
 
     /// Every change that the log retains, in its order.
     pub(super) fn all_changes(&self) -> Vec<Value> {
-        let path = format!("{}/v1/trees/{}/changes?from=beginning&resolved=true", self.base, self.tree);
+        self.changes("from=beginning")
+    }
+
+    /// The changes that a query selects, up to the end of the log.
+    pub(super) fn changes(&self, query: &str) -> Vec<Value> {
+        let path = format!("{}/v1/trees/{}/changes?{query}&resolved=true", self.base, self.tree);
         // A million of them take their time.
         let request = self.agent.get(path).config().timeout_global(Some(Duration::from_secs(600))).build();
         let stream = request.call().expect("the stream opens").into_body().into_reader();

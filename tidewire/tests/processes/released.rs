@@ -7,13 +7,19 @@
 
 mod contents;
 mod pair;
+mod runtime;
+mod streams;
 
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
 use super::eventually;
+use super::server::Server;
 use pair::Pair;
+
+/// The one release whose data has no streams, and nothing of [`runtime`].
+const WITHOUT_STREAMS: &str = "d916295";
 
 fn released() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")
@@ -42,7 +48,12 @@ fn what_this_version_leaves_opens_as_it_was_and_goes_on() {
     pair.stop();
     // What is packed went through a stop and a start.
     pair.start();
-    let facts = json!({"eu": pair::facts(&pair.eu), "us": pair::facts(&pair.us)});
+    let facts = json!({
+        "eu": pair::facts(&pair.eu),
+        "us": pair::facts(&pair.us),
+        "streams": streams::stream_facts(&pair.eu),
+        "consumers": streams::consumer_facts(&pair.eu),
+    });
     pair.stop();
     pair.pack(&folder);
     let text = serde_json::to_string_pretty(&facts).expect("json");
@@ -62,6 +73,14 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
     for site in [&pair.eu, &pair.us] {
         differences(site.id(), &was[site.id()], &pair::facts(site), &mut found);
     }
+    let has_streams = name != WITHOUT_STREAMS;
+    if has_streams {
+        for site in [&pair.eu, &pair.us] {
+            let at = format!("{}/streams", site.id());
+            differences(&at, &was["streams"], &streams::stream_facts(site), &mut found);
+        }
+        differences("consumers", &was["consumers"], &streams::consumer_facts(&pair.eu), &mut found);
+    }
     assert!(found.is_empty(), "{name}: {} facts differ:\n{}", found.len(), found.join("\n"));
 
     // Links and sinks go on where they were.
@@ -75,6 +94,10 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
         let ends = |sink| pair.lines(sink).iter().any(|line| line["key"] == "new-too");
         (ends("done") && ends("rests")).then_some(())
     });
+    if has_streams {
+        streams::resume(&pair, &was["streams"]);
+        runtime::resume(&pair);
+    }
     pair.stop();
     let more = pair.lines("done").len() - delivered;
     assert_eq!(more, 2, "{name}: a sink wrote {more} lines for two changes: it lost its position");
@@ -83,6 +106,20 @@ fn opens_as_it_was_and_goes_on(folder: &Path) {
     assert!(!has("mark"), "{name}: the sink that was paused began anew");
     let missing: Vec<String> = contents::late_keys().filter(|key| !has(key)).collect();
     assert!(missing.is_empty(), "{name}: the sink that was paused has left out {missing:?}");
+    if has_streams {
+        backup_holds_what_the_server_held(&name, &runtime::restore(&pair.eu), &was);
+    }
+}
+
+fn backup_holds_what_the_server_held(name: &str, restored: &Server, was: &Value) {
+    let mut found = Vec::new();
+    let is = pair::facts(restored);
+    for (tree, was) in was["eu"]["trees"].as_object().expect("trees") {
+        differences(&format!("{tree}/scan"), &was["scan"], &is["trees"][tree]["scan"], &mut found);
+    }
+    differences("streams", &was["streams"], &streams::stream_facts(restored), &mut found);
+    differences("consumers", &was["consumers"], &streams::consumer_facts(restored), &mut found);
+    assert!(found.is_empty(), "{name}: {} facts differ after a restore:\n{}", found.len(), found.join("\n"));
 }
 
 /// Each fact that is no longer what it was. What is shown now and was not then is no difference, but for rows.

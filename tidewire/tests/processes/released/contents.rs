@@ -1,10 +1,13 @@
 //! What the data directories of a release contain: every kind of write and of order that leaves something on disk.
 
+use std::net::TcpListener;
+
 use serde_json::json;
 
 use super::super::eventually;
 use super::super::server::Server;
 use super::pair::Pair;
+use super::{runtime, streams};
 
 /// Written while a sink is paused.
 pub(super) fn late_keys() -> impl Iterator<Item = String> {
@@ -16,9 +19,11 @@ fn put(site: &Server, tree: &str, key: &str, value: &[u8]) {
     assert_eq!(status, 200, "{tree}/{key}: {said}");
 }
 
-fn order(site: &Server, args: &[&str]) {
+/// Runs a command that has to succeed, and returns its output.
+pub(super) fn order(site: &Server, args: &[&str]) -> String {
     let (code, said) = site.tidewire(args);
     assert_eq!(code, Some(0), "{args:?}: {said}");
+    said
 }
 
 fn snapshot(site: &Server, tree: &str) {
@@ -46,8 +51,14 @@ pub(super) fn write(pair: &Pair) {
         (!letters["dead_letters"].as_array()?.is_empty()).then_some(())
     });
     other_trees(eu, us);
+    streams::write(pair);
+    runtime::write(pair);
+    pair.settle();
+    order(eu, &["backup", "whole"]);
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("http://{}", silent.local_addr().expect("it is bound"));
     for (peer, what) in [("ap", "pause"), ("za", "seal")] {
-        order(eu, &["peers", "add", peer, "http://127.0.0.1:1"]);
+        order(eu, &["peers", "add", peer, &url]);
         order(eu, &["peers", what, peer]);
     }
     pair.settle();

@@ -1,4 +1,4 @@
-//! [`Pair`]: two servers that exchange three trees; one feeds two files. Packed, unpacked, and asked what they hold.
+//! [`Pair`]: two servers that exchange their trees; one feeds two files. Packed, unpacked, and asked what they hold.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files beside real processes")]
 
 use std::path::Path;
@@ -10,14 +10,13 @@ use super::super::eventually;
 use super::super::server::Server;
 
 /// What is packed of each server; the second one has no sinks.
-const EU: &[&str] = &["tidewire.toml", "data", "done.jsonl", "rests.jsonl"];
+const EU: &[&str] = &["tidewire.toml", "data", "done.jsonl", "rests.jsonl", "backups", super::runtime::DUMP];
 const US: &[&str] = &["tidewire.toml", "data"];
 
 /// Of both; [`Pair::start`] fills in the addresses.
-const SHARED: &str = r#"
-[listen]
-http = ""
-replication = ""
+const LISTEN: &str = "[listen]\nhttp = \"\"\nreplication = \"\"\n";
+/// The trees in the configuration files. Others are created by command.
+pub(super) const TREES: &str = r#"
 [[trees]]
 name = "orders"
 [[trees]]
@@ -28,7 +27,9 @@ consistency = "eventual"
 name = "held"
 interest = ["eu/"]
 "#;
-const SINKS: &str = r#"
+const SINKS_AND_BACKUPS: &str = r#"
+[backup]
+dir = "backups"
 [[sinks]]
 name = "done"
 tree = "orders"
@@ -52,9 +53,9 @@ impl Pair {
     /// Two servers with nothing in them, not started.
     pub(super) fn new() -> Self {
         let pair = Self { eu: Server::new("eu"), us: Server::new("us") };
-        for (site, peer, more) in [(&pair.eu, "us", SINKS), (&pair.us, "eu", SMALL)] {
+        for (site, peer, more) in [(&pair.eu, "us", SINKS_AND_BACKUPS), (&pair.us, "eu", SMALL)] {
             let text = format!(
-                "[cluster]\nid = \"{}\"\ndata_dir = \"data\"\n{SHARED}{more}[[peers]]\nid = \"{peer}\"\nurl = \"\"\n",
+                "[cluster]\nid = \"{}\"\ndata_dir = \"data\"\n{LISTEN}{TREES}{more}[[peers]]\nid = \"{peer}\"\nurl = \"\"\n",
                 site.id()
             );
             std::fs::write(site.config(), text).expect("written");
@@ -105,7 +106,8 @@ impl Pair {
                 ["eu", "us"].contains(&peer["id"].as_str().unwrap_or_default())
                     && peer["state"] == "caught_up"
             };
-            peers.iter().filter(caught_up).count()
+            let trees = site.api().json("/v1/status")?["trees"].as_array()?.len();
+            (trees >= 3 && peers.iter().filter(caught_up).count() == 2 * trees).then_some(())
         };
         let sinks = || {
             let status = self.eu.api().json("/v1/status")?;
@@ -113,7 +115,7 @@ impl Pair {
             status["sinks"].as_array()?.iter().all(settled).then_some(())
         };
         eventually("all links and sinks catch up", 60, || {
-            (links(&self.eu) == 6 && links(&self.us) == 6).then(sinks)?
+            links(&self.eu).and_then(|()| links(&self.us)).and_then(|()| sinks())
         });
     }
 
