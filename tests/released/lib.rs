@@ -7,6 +7,9 @@
 
 #[rustfmt::skip] // a line for each promise
 mod d916295;
+#[rustfmt::skip]
+#[path = "18bb932/mod.rs"]
+mod release_18bb932;
 
 /// A value of any type, in code that compiles and never runs.
 fn any<T>() -> T {

@@ -34,7 +34,6 @@ mod ranges;
 mod readers;
 mod reaping;
 mod relay;
-mod released;
 mod resent;
 mod restored;
 mod retention;

@@ -17,8 +17,16 @@ use std::path::{Path, PathBuf};
 use source::Source;
 
 /// Files that a program wrote: neither their length nor their docs are ours.
-const GENERATED: &[&str] =
-    &["core/proto/replication.rs", "tests/released/d916295/core.rs", "tests/released/d916295/tidewire.rs"];
+const GENERATED: &[&str] = &[
+    "core/proto/replication.rs",
+    "tests/released/d916295/core.rs",
+    "tests/released/d916295/tidewire.rs",
+    "tests/released/18bb932/applier.rs",
+    "tests/released/18bb932/connectors.rs",
+    "tests/released/18bb932/core.rs",
+    "tests/released/18bb932/shipper.rs",
+    "tests/released/18bb932/tidewire.rs",
+];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/proto/replication.rs", "tests/tests/tidy/wording.rs"];
 /// Pages that quote the past.

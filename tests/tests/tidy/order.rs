@@ -30,20 +30,10 @@ const CRATES: &[(&str, &[&str])] = &[
     ("applier", &["tidewire-core"]),
     ("connectors", &["tidewire-core"]),
     ("tidewire", &["tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"]),
-    // A program needs one dependency, whatever it does.
-    ("examples", &["tidewire"]),
+    // A program needs one dependency, whatever it does. The others here are for released programs.
+    ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
     ("examples/plugin", &["tidewire"]),
-    (
-        "tests",
-        &[
-            "tidewire",
-            "tidewire-core",
-            "tidewire-shipper",
-            "tidewire-applier",
-            "tidewire-connectors",
-            "tidewire-released",
-        ],
-    ),
+    ("tests", &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"]),
     (
         "tests/released",
         &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"],
