@@ -1,6 +1,8 @@
 //! What released versions offered to programs, a folder for each, named after its commit. It has to compile with every
 //! later version: a path, a field or an argument that is missing here has broken somebody's program.
 //!
+//! `d916295` is version 0.1, and `18bb932` is version 0.2.
+//!
 //! A path that gets a better name keeps its old one: `#[doc(hidden)] pub use new as old;`. What stands in a released folder
 //! is never edited.
 #![expect(unused_imports, reason = "that the names are there is what counts")]
