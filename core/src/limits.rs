@@ -53,6 +53,12 @@ pub struct Limits {
     pub recent_bytes: usize,
     /// Bytes that one read of the log aims at.
     pub read_bytes: usize,
+    /// Bytes that a filtered read takes from a segment at once. They should fit the cache of one core.
+    pub read_piece_bytes: u64,
+    /// A filtered read of at least this many bytes is split in two halves, which are read in parallel.
+    pub parallel_read_bytes: usize,
+    /// Bytes of a segment between two entries of its index. A read starts at the nearest entry before its position.
+    pub index_interval_bytes: u64,
     /// Smallest segment file in bytes; segments double from here.
     pub segment_bytes_min: u64,
     /// Largest segment file in bytes.
@@ -132,6 +138,9 @@ impl Default for Limits {
             max_clock_skew: Duration::from_secs(30),
             recent_bytes: 16 * 1024 * 1024,
             read_bytes: 512 * 1024,
+            read_piece_bytes: 256 * 1024,
+            parallel_read_bytes: 1024 * 1024,
+            index_interval_bytes: 64 * 1024,
             segment_bytes_min: 1024 * 1024,
             segment_bytes_max: 64 * 1024 * 1024,
             fill_slice_bytes: 128 * 1024,
@@ -171,6 +180,9 @@ impl Limits {
             pending_records: 64,
             recent_bytes: 4 * 1024,
             read_bytes: 2 * 1024,
+            read_piece_bytes: 700,
+            parallel_read_bytes: 1_000,
+            index_interval_bytes: 300,
             segment_bytes_min: 4 * 1024,
             segment_bytes_max: 16 * 1024,
             fill_slice_bytes: 1024,

@@ -14,6 +14,7 @@ use super::segment::{HEADER_BYTES, SegmentHeader, SegmentNumber};
 use super::trim_point::TrimPoint;
 use crate::disk::{Disk, MemDisk, OpenMode};
 use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
+use crate::limits::Limits;
 use crate::record::{Frame, FramedBlock, Group, MergeMode, checksum, sample_blocks};
 use crate::testing::Decoder;
 use crate::wal::LogIdentity;
@@ -157,7 +158,7 @@ fn groups() -> Vec<Vec<u8>> {
 fn contents() -> Contents {
     let mut contents = Contents::new(&header());
     for group in sample_groups() {
-        contents.push(&group);
+        contents.push(&group, Limits::default().index_interval_bytes);
     }
     contents
 }

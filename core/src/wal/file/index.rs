@@ -13,9 +13,6 @@ use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FramedBlock, Group, Kind};
 
-/// A mark for every so many bytes.
-const MARK_BYTES: u64 = if cfg!(test) { 300 } else { 64 * 1024 };
-
 /// A group whose place is remembered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Mark {
@@ -84,8 +81,8 @@ impl Contents {
         }
     }
 
-    pub(super) fn push(&mut self, group: &Group) {
-        if self.marks.last().is_none_or(|mark| self.end - mark.at >= MARK_BYTES) {
+    pub(super) fn push(&mut self, group: &Group, index_interval_bytes: u64) {
+        if self.marks.last().is_none_or(|mark| self.end - mark.at >= index_interval_bytes) {
             if !self.marks.is_empty() {
                 self.places.close(&self.extents);
             }
@@ -141,8 +138,8 @@ impl SegmentIndex {
     }
 
     /// Takes note of a group that lies at the present end.
-    pub(super) fn push(&mut self, group: &Group) {
-        Arc::make_mut(&mut self.contents).push(group);
+    pub(super) fn push(&mut self, group: &Group, index_interval_bytes: u64) {
+        Arc::make_mut(&mut self.contents).push(group, index_interval_bytes);
         self.file_bytes = self.file_bytes.max(self.contents.end);
     }
 

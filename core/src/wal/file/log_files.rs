@@ -21,6 +21,7 @@ use super::trim_point::TrimPoint;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::Lsn;
+use crate::limits::Limits;
 use crate::record::Frame;
 use crate::wal::LogIdentity;
 
@@ -90,6 +91,7 @@ impl LogFiles {
             trim: self.trim.as_ref(),
             from: Lsn::ZERO,
             mode: OpenMode::Read,
+            index_interval_bytes: Limits::default().index_interval_bytes,
         }
     }
 
@@ -201,7 +203,8 @@ impl LogFiles {
                 "the file is shorter than the segment after it says".to_owned(),
             ));
         }
-        let io = |error| self.recovery().io(number, error);
+        let recovery = self.recovery();
+        let io = |error| recovery.io(number, error);
         let file = segment.file.clone();
         let mut scanner =
             Scanner::new(file.as_ref(), &segment.header, &self.manifest, valid.unwrap_or(length));
@@ -210,7 +213,7 @@ impl LogFiles {
             let expected = segment.contents.next_group;
             match scanner.next().map_err(io)? {
                 Scanned::Group(group) if group.sequence() == expected => {
-                    segment.push(&group);
+                    segment.push(&group, recovery.index_interval_bytes);
                     if scanner.position() - told > 4 << 20 {
                         told = scanner.position();
                         progress(told);

@@ -65,6 +65,7 @@ impl Opening {
             trim: trim.as_ref(),
             from,
             mode: OpenMode::Write,
+            index_interval_bytes: limits.index_interval_bytes,
         };
         let found = recovery.run(visit)?;
         if let Some(last) = found.segments.last() {

@@ -20,8 +20,6 @@ use crate::wal::LogIdentity;
 use crate::wal::read::filter::Filter;
 use crate::wal::read::selection::{PartitionExtent, PartitionKey, Selecting, Selection};
 
-/// Bytes that a selection reads at once: they stay in the cache of a core.
-const PIECE_BYTES: u64 = if cfg!(test) { 700 } else { 256 * 1024 };
 /// A reading that asks for less than this stops inside of a stretch between marks.
 const SMALL_READ: usize = 64 * 1024;
 
@@ -203,7 +201,8 @@ impl FileStorage {
         for range in ranges {
             let mut at = range.start;
             while at < range.end && selecting.bytes() < limit {
-                let mark = segment.mark_after(at, PIECE_BYTES).map_or(range.end, |mark| mark.at);
+                let mark =
+                    segment.mark_after(at, self.limits.read_piece_bytes).map_or(range.end, |mark| mark.at);
                 let piece = at..mark.min(range.end);
                 let bytes = self.read_bytes(segment, &piece, Some(buffers))?;
                 self.walk(segment, at, &bytes, &mut |group| {

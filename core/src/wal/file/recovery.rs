@@ -47,6 +47,8 @@ pub(super) struct LogRecovery<'a> {
     pub(super) from: Lsn,
     /// How segments are opened: those of a log at rest are only read.
     pub(super) mode: OpenMode,
+    /// For segments without a footer, whose index is built again.
+    pub(super) index_interval_bytes: u64,
 }
 
 impl LogRecovery<'_> {
@@ -139,7 +141,7 @@ impl LogRecovery<'_> {
             match scanner.next().map_err(|error| self.io(number, error))? {
                 Scanned::Group(group) if group.sequence() == *next_group => {
                     let group = Arc::new(group);
-                    segment.push(&group);
+                    segment.push(&group, self.index_interval_bytes);
                     if group.next_lsn() > self.from {
                         visit(&group);
                     }

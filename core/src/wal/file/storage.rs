@@ -25,8 +25,6 @@ use crate::wal::{
     Selection, WalStorage,
 };
 
-/// A filtered reading of so many bytes of the log is done in two halves at a time.
-const HALVED_READ: usize = if cfg!(test) { 1_000 } else { 1024 * 1024 };
 const GIVEN_UP: &str = "the read was given up";
 
 /// The result of opening a log, besides the log.
@@ -180,7 +178,11 @@ impl WalStorage for FileStorage {
         limit: usize,
     ) -> Result<Selection, StorageError> {
         let until = self.stride(from, limit).min(until);
-        let middle = if limit < HALVED_READ { until } else { self.stride(from, limit / 2).min(until) };
+        let middle = if limit < self.limits.parallel_read_bytes {
+            until
+        } else {
+            self.stride(from, limit / 2).min(until)
+        };
         let read = |range| {
             let filter = filter.clone();
             move |this: &Self| this.select(range, &filter, &ReadBuffers::default())

@@ -151,7 +151,7 @@ impl FileStorage {
         }
         segments.next_group = group.sequence().next();
         let last = segments.list.last_mut().expect(FIRST);
-        last.push(group);
+        last.push(group, self.limits.index_interval_bytes);
         last.file_bytes = last.file_bytes.max(zeros.end);
         Ok(())
     }
