@@ -3,13 +3,12 @@
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::id::{Dot, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
-use crate::record::RecordView;
+use crate::record::{Fields, RecordView};
 
 /// The first byte of a stored dead letter.
 const VERSION: u8 = 1;
 /// Everything before the stretches: version, outcome and its position, origin, incarnation, HLC, time, position.
 const HEAD_BYTES: usize = 2 + 8 * 6;
-const STRETCH_BYTES: usize = 14;
 
 /// Records of one partition that stand behind each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,43 +122,29 @@ impl Letter {
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        let (head, rest) = bytes.split_at_checked(HEAD_BYTES)?;
-        let long = |at: usize| head[at..at + 8].try_into().map(u64::from_le_bytes).ok();
-        let at = Lsn::new(long(2)?);
-        let fate = match (head[0], head[1]) {
-            (VERSION, 0) => Fate::Parked,
-            (VERSION, 1) => Fate::Replayed(at),
-            (VERSION, 2) => Fate::Dropped(at),
+        let mut fields = Fields::new("a dead letter", bytes);
+        let fate = match (*fields.array().ok()?, Lsn::new(fields.u64().ok()?)) {
+            ([VERSION, 0], _) => Fate::Parked,
+            ([VERSION, 1], at) => Fate::Replayed(at),
+            ([VERSION, 2], at) => Fate::Dropped(at),
             _ => return None,
         };
-        let (count, rest) = rest.split_first_chunk::<2>()?;
-        let (stretches, rest) =
-            rest.split_at_checked(usize::from(u16::from_le_bytes(*count)) * STRETCH_BYTES)?;
-        let stretch = |bytes: &[u8]| {
-            Some(Stretch {
-                partition: PartitionId::new(u16::from_le_bytes(bytes[..2].try_into().ok()?)),
-                first: Offset::new(u64::from_le_bytes(bytes[2..10].try_into().ok()?)),
-                count: u32::from_le_bytes(bytes[10..].try_into().ok()?),
-            })
-        };
-        let stretches: Vec<Stretch> =
-            stretches.chunks_exact(STRETCH_BYTES).map(stretch).collect::<Option<_>>()?;
-        let (length, rest) = rest.split_first_chunk::<4>()?;
-        let (reason, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-        if stretches.is_empty() {
-            return None;
+        let origin = OriginTag::new(fields.u64().ok()?);
+        let incarnation = Incarnation::new(fields.u64().ok()?);
+        let hlc = Hlc::new(fields.u64().ok()?);
+        let first_seen_ms = fields.u64().ok()?;
+        let lsn = Lsn::new(fields.u64().ok()?);
+        let mut stretches = Vec::new();
+        for _ in 0..fields.u16().ok().filter(|count| *count > 0)? {
+            stretches.push(Stretch {
+                partition: PartitionId::new(fields.u16().ok()?),
+                first: Offset::new(fields.u64().ok()?),
+                count: fields.u32().ok()?,
+            });
         }
-        Some(Self {
-            origin: OriginTag::new(long(10)?),
-            incarnation: Incarnation::new(long(18)?),
-            stretches,
-            hlc: Hlc::new(long(26)?),
-            bytes: Bytes::copy_from_slice(rest),
-            reason: String::from_utf8(reason.to_vec()).ok()?,
-            first_seen_ms: long(34)?,
-            lsn: Lsn::new(long(42)?),
-            fate,
-        })
+        let reason = String::from_utf8(fields.string().ok()?.to_vec()).ok()?;
+        let bytes = Bytes::copy_from_slice(fields.rest());
+        Some(Self { origin, incarnation, stretches, hlc, bytes, reason, first_seen_ms, lsn, fate })
     }
 }
 

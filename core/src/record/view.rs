@@ -2,6 +2,7 @@
 
 use super::block::Block;
 use super::error::FormatError;
+use super::fields::Fields;
 use super::mutation::{Kind, Mutation};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::limits::MAX_KEY_BYTES;
@@ -40,34 +41,6 @@ pub struct RecordView<'a> {
     pub offset: Option<Offset>,
 }
 
-/// Takes bytes from the front of a slice.
-struct Reader<'a>(&'a [u8]);
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, count: usize) -> Result<&'a [u8], FormatError> {
-        let (taken, rest) = self.0.split_at_checked(count).ok_or(FormatError::Short("a record"))?;
-        self.0 = rest;
-        Ok(taken)
-    }
-
-    fn number<const N: usize>(&mut self) -> Result<[u8; N], FormatError> {
-        Ok(self.take(N)?.try_into().expect("take returns what was asked for"))
-    }
-
-    fn length(&mut self) -> Result<usize, FormatError> {
-        usize::try_from(u32::from_le_bytes(self.number()?))
-            .map_err(|_| FormatError::Field("a length is too large"))
-    }
-
-    fn sized(&mut self, present: bool) -> Result<Option<&'a [u8]>, FormatError> {
-        if !present {
-            return Ok(None);
-        }
-        let length = self.length()?;
-        self.take(length).map(Some)
-    }
-}
-
 impl<'a> RecordView<'a> {
     /// Reads the record at the front of `bytes`, and says how long it is.
     ///
@@ -75,8 +48,8 @@ impl<'a> RecordView<'a> {
     /// When the bytes are no record of a known kind.
     #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<(Self, usize), FormatError> {
-        let mut reader = Reader(bytes);
-        let head: [u8; RECORD_HEADER_BYTES] = reader.number()?;
+        let mut fields = Fields::new("a record", bytes);
+        let head: [u8; RECORD_HEADER_BYTES] = *fields.array()?;
         let kind = Kind::from_byte(head[0])?;
         let flags = head[1];
         if flags & !KNOWN_FLAGS != 0 {
@@ -86,12 +59,11 @@ impl<'a> RecordView<'a> {
         let key_length = usize::try_from(word(4)).map_err(|_| FormatError::Field("a key is too long"))?;
         let value_length = usize::try_from(word(8)).map_err(|_| FormatError::Field("a value is too long"))?;
         let hlc = u64::from(word(12)) | (u64::from(word(16)) << 32);
-        let deadline_ms =
-            if flags & HAS_TTL == 0 { None } else { Some(u64::from_le_bytes(reader.number()?)) };
-        let key = reader.take(key_length)?;
-        let end_key = reader.sized(flags & HAS_END_KEY != 0)?;
-        let extended = reader.sized(flags & EXTENDED != 0)?;
-        let value = reader.take(value_length)?;
+        let deadline_ms = if flags & HAS_TTL == 0 { None } else { Some(fields.u64()?) };
+        let key = fields.bytes(key_length)?;
+        let end_key = if flags & HAS_END_KEY == 0 { None } else { Some(fields.string()?) };
+        let extended = if flags & EXTENDED == 0 { None } else { Some(fields.string()?) };
+        let value = fields.bytes(value_length)?;
         let view = Self {
             kind,
             partition: PartitionId::new(u16::from_le_bytes([head[2], head[3]])),
@@ -104,7 +76,7 @@ impl<'a> RecordView<'a> {
             value,
             offset: None,
         };
-        Ok((view, bytes.len() - reader.0.len()))
+        Ok((view, bytes.len() - fields.rest().len()))
     }
 }
 

@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::feed::Cursor;
 use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
-use crate::record::Kind;
+use crate::record::{Fields, Kind};
 use crate::tree::Change;
 
 /// The first byte of a stored dead letter.
@@ -74,35 +74,31 @@ impl DeadLetter {
     }
 
     pub(super) fn decode(at: Cursor, bytes: &[u8]) -> Option<Self> {
-        let (head, mut rest) = bytes.split_at_checked(HEAD_BYTES)?;
-        let long = |at: usize| head[at..at + 8].try_into().map(u64::from_le_bytes).ok();
-        if head[0] != VERSION {
-            return None;
-        }
-        let mut text = || {
-            let (length, after) = rest.split_first_chunk::<4>()?;
-            let (text, after) = after.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-            rest = after;
-            Some(text)
+        let mut fields = Fields::new("a dead letter", bytes);
+        let &[VERSION, kind] = fields.array().ok()? else { return None };
+        let parked_ms = fields.u64().ok()?;
+        let version =
+            Version { hlc: Hlc::new(fields.u64().ok()?), origin: OriginTag::new(fields.u64().ok()?) };
+        let dot = Dot {
+            origin: version.origin,
+            incarnation: Incarnation::new(fields.u64().ok()?),
+            partition: PartitionId::new(fields.u16().ok()?),
+            offset: Offset::new(fields.u64().ok()?),
         };
-        let (key, end_key, value, error) = (text()?, text()?, text()?, text()?);
-        let origin = OriginTag::new(long(18)?);
+        let deadline_ms = Some(fields.u64().ok()?).filter(|deadline| *deadline > 0);
+        let mut string = || fields.string().ok();
+        let (key, end_key, value, error) = (string()?, string()?, string()?, string()?);
         Some(Self {
             at,
-            kind: Kind::from_byte(head[1]).ok()?,
+            kind: Kind::from_byte(kind).ok()?,
             key: Bytes::copy_from_slice(key),
             end_key: (!end_key.is_empty()).then(|| Bytes::copy_from_slice(end_key)),
             value: Bytes::copy_from_slice(value),
-            deadline_ms: long(44).filter(|deadline| *deadline > 0),
-            version: Version { hlc: Hlc::new(long(10)?), origin },
-            dot: Dot {
-                origin,
-                incarnation: Incarnation::new(long(26)?),
-                partition: PartitionId::new(u16::from_le_bytes([head[34], head[35]])),
-                offset: Offset::new(long(36)?),
-            },
+            deadline_ms,
+            version,
+            dot,
             error: String::from_utf8(error.to_vec()).ok()?,
-            parked_ms: long(2)?,
+            parked_ms,
         })
     }
 }

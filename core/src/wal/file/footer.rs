@@ -5,9 +5,8 @@
 
 use super::index::{Contents, Extent, Extents, Mark};
 use super::places::Places;
-use super::small_file::take;
 use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
-use crate::record::{FormatError, checksum};
+use crate::record::{Fields, FormatError, checksum};
 
 /// Bytes of a footer before its marks.
 pub(super) const FOOTER_FIXED_BYTES: usize = 64;
@@ -89,37 +88,34 @@ pub(super) fn decode_footer(bytes: &[u8], at: u64, seed: u64) -> Result<Contents
         .ok_or(FormatError::Field("a footer has a field that cannot be"))
 }
 
-fn decode_body(mut rest: &[u8]) -> Option<Contents> {
-    let marks = u32::from_le_bytes(*take(&mut rest)?);
-    let extents = u32::from_le_bytes(*take(&mut rest)?);
-    let places = u32::from_le_bytes(*take(&mut rest)?);
+fn decode_body(body: &[u8]) -> Option<Contents> {
+    let mut fields = Fields::new("a footer", body);
+    let marks = fields.u32().ok()?;
+    let extents = fields.u32().ok()?;
+    let places = fields.u32().ok()?;
     let mut contents = Contents {
-        end: word(&mut rest)?,
-        next_lsn: Lsn::new(word(&mut rest)?),
-        next_group: GroupSequence::new(word(&mut rest)?),
-        records: word(&mut rest)?,
-        last_hlc: Hlc::new(word(&mut rest)?),
+        end: fields.u64().ok()?,
+        next_lsn: Lsn::new(fields.u64().ok()?),
+        next_group: GroupSequence::new(fields.u64().ok()?),
+        records: fields.u64().ok()?,
+        last_hlc: Hlc::new(fields.u64().ok()?),
         marks: Vec::new(),
         extents: Extents::new(),
         places: Places::default(),
     };
     for _ in 0..marks {
-        let lsn = Lsn::new(word(&mut rest)?);
-        contents.marks.push(Mark { lsn, at: word(&mut rest)?, hlc: Hlc::new(word(&mut rest)?) });
+        let lsn = Lsn::new(fields.u64().ok()?);
+        contents.marks.push(Mark { lsn, at: fields.u64().ok()?, hlc: Hlc::new(fields.u64().ok()?) });
     }
     for slot in 0..extents {
-        let origin = OriginTag::new(word(&mut rest)?);
-        let partition = PartitionId::new(u16::from_le_bytes(*take(&mut rest)?));
-        let (first, end) = (Offset::new(word(&mut rest)?), Offset::new(word(&mut rest)?));
-        let extent = Extent { first, end, records: word(&mut rest)?, bytes: word(&mut rest)?, slot };
+        let origin = OriginTag::new(fields.u64().ok()?);
+        let partition = PartitionId::new(fields.u16().ok()?);
+        let (first, end) = (Offset::new(fields.u64().ok()?), Offset::new(fields.u64().ok()?));
+        let extent = Extent { first, end, records: fields.u64().ok()?, bytes: fields.u64().ok()?, slot };
         contents.extents.insert((origin, partition), extent);
     }
-    contents.places = Places::decode(rest)?;
-    (rest.len() == places as usize && contents.extents.len() == extents as usize).then_some(contents)
-}
-
-fn word(rest: &mut &[u8]) -> Option<u64> {
-    take(rest).map(|bytes| u64::from_le_bytes(*bytes))
+    contents.places = Places::decode(fields.rest())?;
+    (fields.rest().len() == places as usize && contents.extents.len() == extents as usize).then_some(contents)
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::segment::SegmentNumber;
-use super::small_file::{seal, take, unseal};
+use super::small_file::{seal, unseal};
 use crate::disk::{Disk, OpenMode, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{ClusterId, Incarnation, TreeName};
-use crate::record::MergeMode;
+use crate::record::{Fields, MergeMode};
 use crate::wal::LogIdentity;
 
 const MAGIC: &[u8; 4] = b"TWM1";
@@ -97,20 +97,21 @@ impl LogIdentity {
         Self::decode_body(fields).ok_or_else(|| "the manifest has a field that cannot be".to_owned())
     }
 
-    fn decode_body(mut rest: &[u8]) -> Option<Self> {
-        let incarnation = Incarnation::new(u64::from_le_bytes(*take(&mut rest)?));
-        let partitions = u16::from_le_bytes(*take(&mut rest)?);
-        let cluster = ClusterId::new(take_text(&mut rest)?).ok()?;
-        let tree = TreeName::new(take_text(&mut rest)?).ok()?;
-        let merge = MergeMode::from_name(take_text(&mut rest)?)?;
-        let count = u16::from_le_bytes(*take(&mut rest)?);
+    fn decode_body(body: &[u8]) -> Option<Self> {
+        let mut fields = Fields::new("a manifest", body);
+        let incarnation = Incarnation::new(fields.u64().ok()?);
+        let partitions = fields.u16().ok()?;
+        let cluster = ClusterId::new(take_text(&mut fields)?).ok()?;
+        let tree = TreeName::new(take_text(&mut fields)?).ok()?;
+        let merge = MergeMode::from_name(take_text(&mut fields)?)?;
+        let count = fields.u16().ok()?;
         let mut origins = BTreeMap::new();
         for _ in 0..count {
-            let name = ClusterId::new(take_text(&mut rest)?).ok()?;
-            let incarnation = Incarnation::new(u64::from_le_bytes(*take(&mut rest)?));
+            let name = ClusterId::new(take_text(&mut fields)?).ok()?;
+            let incarnation = Incarnation::new(fields.u64().ok()?);
             origins.insert(name.tag(), (name, incarnation));
         }
-        rest.is_empty().then_some(Self { incarnation, cluster, tree, partitions, merge, origins })
+        fields.is_empty().then_some(Self { incarnation, cluster, tree, partitions, merge, origins })
     }
 }
 
@@ -119,11 +120,9 @@ fn put_text(bytes: &mut Vec<u8>, text: &str) {
     bytes.extend_from_slice(text.as_bytes());
 }
 
-fn take_text<'a>(rest: &mut &'a [u8]) -> Option<&'a str> {
-    let [length] = *take::<1>(rest)?;
-    let (head, tail) = rest.split_at_checked(usize::from(length))?;
-    *rest = tail;
-    std::str::from_utf8(head).ok()
+fn take_text<'a>(fields: &mut Fields<'a>) -> Option<&'a str> {
+    let length = fields.u8().ok()?;
+    std::str::from_utf8(fields.bytes(length.into()).ok()?).ok()
 }
 
 #[cfg(test)]

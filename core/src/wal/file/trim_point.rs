@@ -8,10 +8,11 @@ use std::path::{Path, PathBuf};
 
 use super::index::Extents;
 use super::segment::{SegmentHeader, SegmentNumber};
-use super::small_file::{seal, take, unseal};
+use super::small_file::{seal, unseal};
 use crate::disk::{Disk, read_whole, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Incarnation, Lsn, Offset, OriginTag, PartitionId};
+use crate::record::Fields;
 
 const MAGIC: &[u8; 4] = b"TWT1";
 const NAME: &str = "TRIM";
@@ -116,22 +117,22 @@ impl TrimPoint {
         Self::decode_body(fields).ok_or_else(|| "the trim point has a field that cannot be".to_owned())
     }
 
-    fn decode_body(mut rest: &[u8]) -> Option<Self> {
-        let word = |rest: &mut &[u8]| take(rest).map(|bytes| u64::from_le_bytes(*bytes));
+    fn decode_body(body: &[u8]) -> Option<Self> {
+        let mut fields = Fields::new("a trim point", body);
         let mut point = Self {
-            incarnation: Incarnation::new(word(&mut rest)?),
-            segment: SegmentNumber(word(&mut rest)?),
-            first_lsn: Lsn::new(word(&mut rest)?),
-            first_group: GroupSequence::new(word(&mut rest)?),
+            incarnation: Incarnation::new(fields.u64().ok()?),
+            segment: SegmentNumber(fields.u64().ok()?),
+            first_lsn: Lsn::new(fields.u64().ok()?),
+            first_group: GroupSequence::new(fields.u64().ok()?),
             ends: BTreeMap::new(),
         };
-        let count = u32::from_le_bytes(*take(&mut rest)?);
+        let count = fields.u32().ok()?;
         for _ in 0..count {
-            let origin = OriginTag::new(word(&mut rest)?);
-            let partition = PartitionId::new(u16::from_le_bytes(*take(&mut rest)?));
-            point.ends.insert((origin, partition), Offset::new(word(&mut rest)?));
+            let origin = OriginTag::new(fields.u64().ok()?);
+            let partition = PartitionId::new(fields.u16().ok()?);
+            point.ends.insert((origin, partition), Offset::new(fields.u64().ok()?));
         }
-        rest.is_empty().then_some(point)
+        fields.is_empty().then_some(point)
     }
 }
 
