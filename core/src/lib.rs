@@ -33,6 +33,7 @@
 
 pub mod causal;
 pub mod clock;
+pub mod contract;
 pub mod cursors;
 pub mod dead_letters;
 pub mod disk;

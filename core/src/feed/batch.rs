@@ -172,9 +172,9 @@ impl Batch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::contract::ChangeView;
     use crate::record::Mutation;
     use crate::sink::MemFeed;
-    use crate::tree::ChangeView;
 
     #[test]
     fn a_slice_shows_its_own_records_and_no_others_down_to_one() {

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use super::checksum;
-use super::view;
-use super::{Block, BlockBuilder, Coverage, FRAME_BYTES, Frame, Interest, Mutation, RecordView};
+use super::{
+    Block, BlockBuilder, Coverage, FRAME_BYTES, Frame, Interest, Mutation, RecordView, checksum, view,
+};
 use crate::causal::VersionVector;
 use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::testing::Decoder;

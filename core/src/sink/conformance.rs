@@ -14,12 +14,12 @@ use tokio::time::timeout;
 
 use super::contract::{Sink, SinkContext};
 use super::mem_feed::MemFeed;
+use crate::contract::{ChangeView, LogView};
 use crate::feed::{Batch, Cursor, FeedSource, StateRow};
 use crate::id::{Hlc, Lsn, Version};
 use crate::random::Random;
 use crate::record::{Kind, Mutation};
 use crate::tasks::{Tasks, Threads};
-use crate::tree::{ChangeView, LogView};
 
 /// How long any answer may take.
 const PATIENCE: Duration = Duration::from_secs(60);

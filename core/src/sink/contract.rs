@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use super::dead_letters::DeadLetters;
 use super::stateful::StatefulSink;
+use crate::contract::{ChangeView, LogView};
 use crate::error::SinkError;
 use crate::feed::{Batch, Cursor};
 use crate::id::{ClusterId, Epoch, Lsn, SinkInstance, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
-use crate::tree::{ChangeView, LogView};
 
 /// The context that a sink gets when a run starts. A later version may add fields: make one with [`new`](Self::new).
 #[derive(Clone)]

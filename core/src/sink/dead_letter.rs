@@ -2,10 +2,10 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::contract::Change;
 use crate::feed::Cursor;
 use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
 use crate::record::{Fields, Kind};
-use crate::tree::Change;
 
 /// The first byte of a stored dead letter.
 const VERSION: u8 = 1;
@@ -106,10 +106,10 @@ impl DeadLetter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::contract::ChangeView;
     use crate::id::Lsn;
     use crate::record::Mutation;
     use crate::sink::MemFeed;
-    use crate::tree::ChangeView;
 
     #[test]
     fn a_letter_survives_being_stored_and_half_of_one_is_refused() {

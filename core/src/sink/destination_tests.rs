@@ -4,13 +4,13 @@ use async_trait::async_trait;
 
 use super::tests::{Bench, names};
 use super::*;
+use crate::contract::{LogView, TreeIdentity};
 use crate::error::SinkError;
 use crate::feed::Batch;
 use crate::id::{Incarnation, SinkInstance};
 use crate::meta::MetaChange;
 use crate::record::Mutation;
 use crate::sink::{MemDestination, MemFeed, MemSink, SinkCall, SinkContext, SinkState, StatefulSink};
-use crate::tree::{LogView, TreeIdentity};
 
 fn bench() -> Bench {
     let mut bench = Bench::new();

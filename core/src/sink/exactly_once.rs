@@ -15,13 +15,13 @@ use tokio::time::timeout;
 use super::conformance::{DeliveredChange, by_key};
 use super::contract::{Sink, SinkContext};
 use super::mem_feed::MemFeed;
+use crate::contract::{ChangeView, LogView};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, SnapshotPosition, StateRow};
 use crate::id::{Epoch, Hlc, Lsn, SeedNumber, SinkInstance, Version};
 use crate::random::Random;
 use crate::record::{Kind, Mutation};
 use crate::tasks::{Tasks, Threads};
-use crate::tree::{ChangeView, LogView};
 
 /// How long any answer may take.
 const PATIENCE: Duration = Duration::from_secs(60);

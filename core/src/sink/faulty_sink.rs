@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 use super::contract::{Sink, SinkContext};
 use super::stateful::StatefulSink;
+use crate::contract::Change;
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor};
-use crate::tree::Change;
 
 /// A call of a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,16 +11,16 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::causal::{OriginMarks, VersionVector, Watermark};
+use crate::contract::{
+    Change, ChangeView, Consistency, Located, LogView, Progress, Standing, TreeIdentity, decode_block,
+    decode_rows,
+};
 use crate::error::Error;
 use crate::feed::{
     Batch, Cursor, FeedError, FeedReader, FeedSource, KeyRange, Resolved, StateRow, StateRows,
 };
 use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
-use crate::record::{Block, BlockBuilder, Frame, FramedBlock, Group, Kind, Mutation};
-use crate::tree::{
-    Change, ChangeView, Consistency, Located, LogView, MergeMode, Progress, Standing, TreeIdentity,
-    decode_block, decode_rows,
-};
+use crate::record::{Block, BlockBuilder, Frame, FramedBlock, Group, Kind, MergeMode, Mutation};
 
 /// Bytes that one read brings at most, if more than one group is there.
 const READ_BYTES: u64 = 64 * 1024;

@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use super::conformance::DeliveredChange;
 use super::contract::{Sink, SinkContext};
 use super::stateful::StatefulSink;
+use crate::contract::Change;
 use crate::error::SinkError;
 use crate::feed::{Batch, Cursor};
 use crate::id::Version;
 use crate::record::Kind;
-use crate::tree::Change;
 
 /// How long the destination takes to make something durable.
 const FLUSH: Duration = Duration::from_millis(1);

@@ -13,11 +13,11 @@ use super::contract::{Sink, SinkContext};
 use super::mem_sink::keys_there;
 use super::position_check::{KeptPosition, PositionCheck, StoredPosition};
 use super::stateful::StatefulSink;
+use crate::contract::Change;
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, SnapshotPosition};
 use crate::id::Version;
 use crate::record::Kind;
-use crate::tree::Change;
 
 /// How long a transaction lasts.
 const INTERVAL: Duration = Duration::from_millis(5);

@@ -20,10 +20,10 @@ use super::pump_handle::{PumpHandle, PumpStatus};
 use super::retry_signal::RetrySignal;
 use super::worker::Worker;
 use crate::clock::WallClock;
+use crate::contract::{ChangeView, LogView};
 use crate::feed::{Cursor, FeedSource};
 use crate::random::Random;
 use crate::tasks::Tasks;
-use crate::tree::{ChangeView, LogView};
 
 /// A log that a pump reads: a tree.
 pub trait PumpLog: FeedSource + LogView + ChangeView {}

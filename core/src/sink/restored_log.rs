@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::contract::RestoredTree;
 use crate::cursors::SINK;
 use crate::error::{MetaError, MetaErrorKind};
 use crate::id::{Lsn, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
-use crate::tree::RestoredTree;
 
 /// What is stored of a sink from a restore until its first run.
 pub(super) struct RestoredLog {

@@ -25,13 +25,13 @@ use super::retry_signal::RetrySignal;
 use super::runner_state::{Phase, RunnerState};
 use super::sink_handle::SinkHandle;
 use crate::clock::WallClock;
+use crate::contract::Start;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Lsn, SeedNumber, SinkName, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
-use crate::tree::Start;
 
 /// How a runner goes about its work.
 #[derive(Clone, Debug)]

@@ -6,13 +6,13 @@ use tokio::time::{advance, sleep};
 
 use super::*;
 use crate::clock::SystemClock;
+use crate::contract::LogView;
 use crate::error::SinkErrorKind;
 use crate::id::{BootId, Lsn};
 use crate::meta::{FaultyMeta, MemMeta, MetaStore};
 use crate::metrics::Metrics;
 use crate::sink::{MemDestination, MemFeed, OnPoison, Others, SinkCall, SinkFault, SinkFaults, SinkState};
 use crate::tasks::Threads;
-use crate::tree::LogView;
 
 #[path = "asked_tests.rs"]
 mod asked;

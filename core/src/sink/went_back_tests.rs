@@ -2,9 +2,9 @@
 
 use super::tests::{Bench, names};
 use super::*;
+use crate::contract::{LogView, RestoredTree};
 use crate::meta::MetaChange;
 use crate::sink::{MemFeed, SinkState, TransactionalDestination, restored_sinks};
-use crate::tree::{LogView, RestoredTree};
 
 /// Everything about a sink that a backup of its tree has.
 const STORED: [&str; 2] = ["cursor/orders/sink out", "destination/orders/sink out"];

@@ -9,12 +9,12 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use super::contract::target::Progress;
 use super::observer::Observers;
 use super::state::State;
 use super::verify::{FindReplica, Pace};
 use super::write_times::WriteTimes;
 use crate::causal::VersionVector;
+use crate::contract::Progress;
 use crate::id::Lsn;
 use crate::latest::Latest;
 use crate::wal::Log;

@@ -10,12 +10,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 
-use super::change::{Change, ChangeView, decode_block, decode_rows};
 use super::core::Tree;
 use super::position::{ReadPosition, RowsLeft, WhichRows};
 use super::reaping::ReapGuard;
-use super::streams::is_stream_key;
 use crate::causal::VersionVector;
+use crate::contract::stream_keys::is_stream_key;
+use crate::contract::{Change, ChangeView, Start, decode_block, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, OriginTag, SeedNumber, Version};
@@ -31,19 +31,6 @@ const STEP_BYTES: usize = 64 * 1024;
 const ROWS_AT_ONCE: usize = if cfg!(test) { 5 } else { 1_024 };
 /// Bytes of them that are handed out at once.
 const ROWS_BYTES: u64 = 256 * 1024;
-
-/// Where changes start.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Start {
-    /// With everything: the rows of the state that the log does not hold, then the oldest change that is retained.
-    Beginning,
-    /// With the next change.
-    Now,
-    /// Where another reading was. If the log does not hold all that came since, rows of the state come first. A cursor does not say
-    /// whether the tree was restored from a backup since: to keep a place over restarts, keep
-    /// [`Changes::position`], for [`Tree::changes_from`].
-    At(Cursor),
-}
 
 /// An item of the stream of changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

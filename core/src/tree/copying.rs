@@ -7,20 +7,12 @@ use std::sync::Arc;
 
 use super::core::Tree;
 use super::seed::SeedRecord;
+use crate::contract::RestoredTree;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{Error, ErrorKind, StorageError};
-use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
+use crate::id::{Hlc, Incarnation, Lsn};
 use crate::record::Mutation;
 use crate::wal::{Conditional, CopiedFile};
-
-/// What counts of a tree that was restored from a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RestoredTree {
-    /// The position after its last record. Positions above it that were given out before are of a history that was lost.
-    pub end: Lsn,
-    /// The last seed before it was restored, and now.
-    pub seeds: (SeedNumber, SeedNumber),
-}
 
 /// Settles the files of a tree that were copied into a directory, before the tree is opened. `end` is where its log ends, which
 /// is of this incarnation; `now_ms` is the time of day in milliseconds since 1970. Blocks.

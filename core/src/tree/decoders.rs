@@ -1,8 +1,7 @@
 //! The decoders of a tree's files, for fuzz tests.
 
-use super::seed;
-use super::snapshot;
 use super::token::Token;
+use super::{seed, snapshot};
 use crate::dead_letters::DroppedWrites;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::testing::Decoder;

@@ -1,8 +1,8 @@
 //! [`FilteredFeed`]: reads the records of a tree's log that pass a filter; and reads one partition of it, by offset.
 
-use super::change::Change;
 use super::core::Tree;
-use super::streams::is_stream_key;
+use crate::contract::Change;
+use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Cursor, FeedError, FeedOptions, FilteredBatch};
 use crate::id::{Dot, Lsn, Offset, OriginTag, PartitionId, Version};

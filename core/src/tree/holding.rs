@@ -29,7 +29,7 @@ impl Tree {
 
     /// Holds these keys from now on: others are dropped, and those that were not held before are asked for with a seed.
     /// Durable when it returns. Only while nothing of other clusters is applied or joined and nobody ships from here: see
-    /// [`ApplyTarget::hold`](super::contract::target::ApplyTarget::hold).
+    /// [`ApplyTarget::hold`](crate::contract::ApplyTarget::hold).
     ///
     /// # Errors
     /// `Unavailable` when it cannot be stored; `Conflict` for fewer keys while an ordered seed, as for a log that went back

@@ -8,9 +8,8 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::contract::target::{Applied, ApplyTarget, Progress};
-use super::identity::{Consistency, TreeIdentity};
 use crate::causal::VersionVector;
+use crate::contract::{Applied, ApplyTarget, Consistency, Progress, TreeIdentity};
 use crate::dead_letters::{Letter, Parked, RecordFault};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId};

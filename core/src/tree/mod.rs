@@ -8,11 +8,9 @@ mod applied;
 mod apply;
 mod batch;
 mod cells;
-mod change;
 mod changes;
 mod conditions;
 mod consumers;
-mod contract;
 mod copying;
 mod core;
 mod deadlines;
@@ -26,7 +24,6 @@ mod feeding;
 mod filtered;
 mod gc_metrics;
 mod holding;
-mod identity;
 mod image;
 mod index;
 mod key_order;
@@ -76,28 +73,28 @@ mod state_tests;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use crate::contract::RestoredTree;
+pub use crate::contract::{
+    Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
+    SeedReader, SeedWish, Staging, Standing, Start,
+};
+pub use crate::contract::{BatchPart, Change, ChangeView};
+pub use crate::contract::{Consistency, TreeIdentity};
 pub use batch::{Batch, Committed};
-pub use change::{BatchPart, Change, ChangeView};
-#[cfg(any(test, feature = "test-util"))]
-pub(crate) use change::{decode_block, decode_rows};
-pub use changes::{Changes, Event, Start};
+pub use changes::{Changes, Event};
 pub use conditions::Condition;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
     Handling, Lease, Outcome, SkippedItem, Source,
 };
-pub use contract::{
-    Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
-    SeedReader, SeedWish, Staging, Standing,
-};
 #[doc(hidden)]
-pub use copying::{RestoredTree, settle_restored};
+pub use copying::settle_restored;
 pub use core::{Digest, Page, Tree, TreeSize};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 pub use entry::{Row, Value};
 pub use filtered::{FilteredFeed, PartitionPage};
-pub use identity::{Consistency, TreeIdentity};
 pub use members::Members;
 #[cfg(any(test, feature = "test-util"))]
 pub use memory::MemTarget;

@@ -3,9 +3,10 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use super::changes::{Changes, Event, Start};
+use super::changes::{Changes, Event};
 use super::core::Tree;
 use super::position::ReadPosition;
+use crate::contract::Start;
 use crate::cursors::{OpenReader, ReaderInfo, Readers};
 use crate::error::{Error, ErrorKind};
 use crate::feed::FeedError;

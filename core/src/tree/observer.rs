@@ -11,8 +11,8 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::streams::is_stream_key;
 use super::superseded::Superseded;
+use crate::contract::stream_keys::is_stream_key;
 use crate::id::{Lsn, OriginTag, TreeName, Version};
 use crate::record::{Group, Kind, RecordView};
 

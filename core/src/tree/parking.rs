@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use super::contract::target::{Parking, Progress};
 use super::core::Tree;
 use super::state::{GroupOutcome, State};
+use crate::contract::{Parking, Progress};
 use crate::dead_letters::{Fate, Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Lsn, PartitionId, Version};

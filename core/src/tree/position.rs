@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 
-use super::change::Change;
+use crate::contract::Change;
 use crate::error::Error;
 use crate::feed::Cursor;
 use crate::id::{Incarnation, Lsn, SeedNumber};

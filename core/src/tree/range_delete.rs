@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::core::Tree;
-use super::streams::{BEHIND_STREAMS, STREAMS};
+use crate::contract::stream_keys::{BEHIND_STREAMS, STREAMS};
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::record::Mutation;

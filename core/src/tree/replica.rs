@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::contract::log_view::{Located, LogView, Standing};
-use super::contract::target::{Applied, ApplyTarget, Applying, Parking, Progress};
 use super::core::Tree;
-use super::identity::TreeIdentity;
 use crate::causal::{OriginMarks, VersionVector, Watermark};
+use crate::contract::{
+    Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeIdentity,
+};
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;

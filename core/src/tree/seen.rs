@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::contract::target::Progress;
 use super::core::Tree;
 use super::token::Token;
 use crate::causal::VersionVector;
+use crate::contract::Progress;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 

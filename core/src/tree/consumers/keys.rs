@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use crate::tree::streams::{STREAMS, StreamEpoch, StreamPosition};
+use crate::contract::stream_keys::STREAMS;
+use crate::tree::streams::{StreamEpoch, StreamPosition};
 
 /// The longest name of a consumer.
 pub(super) const MAX_NAME_BYTES: usize = 512;

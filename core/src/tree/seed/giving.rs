@@ -4,16 +4,15 @@
 //! The bytes are those of a snapshot file, read from memory: its header first, with the position, then chunks of
 //! entries, then the footer. The entries may be newer than the position; the log from the position on gives the rest.
 
-use crate::tree::{SEED_PIECE_BYTES, SeedReader};
+use crate::tree::{SEED_PIECE_BYTES, SeedReader, Tree};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 
+use crate::contract::LogView;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Incarnation};
 use crate::record::Interest;
-use crate::tree::Tree;
-use crate::tree::contract::log_view::LogView;
 use crate::tree::reaping::ReapGuard;
 use crate::tree::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, SnapshotHeader, read_some};
 

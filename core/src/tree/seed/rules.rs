@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 
 use super::record::{SeedRecord, Widening};
 use crate::causal::OriginMarks;
+use crate::contract::Progress;
 use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, Lsn, OriginTag, PartitionId, Version};
-use crate::tree::contract::target::Progress;
 use crate::tree::ranges::RangeTombstones;
 
 /// How a key stands on one side.

@@ -1,6 +1,6 @@
 //! [`Staging`]: a seed that is being received, kept in a file until it is complete.
 
-use crate::tree::{Imported, Staging};
+use crate::tree::{Imported, SeedWish, Staging, Tree};
 use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,6 @@ use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::ClusterId;
 use crate::record::Interest;
 use crate::tree::snapshot::{SnapshotHeader, SnapshotName};
-use crate::tree::{SeedWish, Tree};
 
 /// Bytes after which what came is written and synced.
 const SLICE_BYTES: usize = 1024 * 1024;

@@ -6,17 +6,16 @@ use std::time::Duration;
 
 use super::rules::{Choice, Rules, Stand, comes_too_late, joined};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
+use crate::contract::Progress;
 use crate::dead_letters::DroppedWrites;
 use crate::disk::MemDisk;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::{Coverage, Interest};
-use crate::tree::contract::target::Progress;
 use crate::tree::entry::NewEntry;
 use crate::tree::ranges::{Cut, RangeTombstones};
 use crate::tree::tests::{Site, ready_groups};
-use crate::tree::{ApplyTarget, Members, ReapTerms, Tree};
-use crate::tree::{Imported, LateRows, SeedReader};
+use crate::tree::{ApplyTarget, Imported, LateRows, Members, ReapTerms, SeedReader, Tree};
 
 const ME: OriginTag = OriginTag::new(1);
 const GIVER: OriginTag = OriginTag::new(2);

@@ -6,10 +6,10 @@ use super::chunk::{Chunk, ChunkBuilder, EntryView, SealedChunk};
 use super::footer::{ChunkPlace, SnapshotFooter, TAIL_BYTES};
 use super::header::SnapshotHeader;
 use crate::causal::{OriginMarks, Watermarks};
+use crate::contract::Progress;
 use crate::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::{FormatError, checksum};
 use crate::testing::Decoder;
-use crate::tree::contract::target::Progress;
 use crate::tree::image::RangeImage;
 
 const INCARNATION: Incarnation = Incarnation::new(0x1122);

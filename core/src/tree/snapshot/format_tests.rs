@@ -12,9 +12,9 @@ use super::header::SnapshotHeader;
 use super::name::SnapshotName;
 use super::writer::SnapshotWriter;
 use crate::causal::{OriginMarks, Watermarks};
+use crate::contract::Progress;
 use crate::disk::{Disk, MemDisk, read_whole, write_atomically};
 use crate::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
-use crate::tree::contract::target::Progress;
 use crate::tree::image::RangeImage;
 
 const DIR: &str = "/s";

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use crate::causal::{OriginMarks, VersionVector};
+use crate::contract::Progress;
 use crate::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{Fields, FormatError, checksum};
-use crate::tree::contract::target::Progress;
 use crate::tree::image::RangeImage;
 
 const WHAT: &str = "the header of a snapshot";

@@ -8,10 +8,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use crate::causal::VersionVector;
+use crate::contract::{ApplyTarget, Progress};
 use crate::disk::{Disk, MemDisk};
 use crate::id::{Lsn, OriginTag};
 use crate::random::Random;
-use crate::tree::contract::target::{ApplyTarget, Progress};
 use crate::tree::image::{EntryImage, RangeImage};
 use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{Operation, PutOptions, ReadyGroup, Tree};

@@ -1,8 +1,8 @@
 //! [`Totals`]: counts and bytes over the entries of a state.
 
+use crate::contract::stream_keys::is_stream_key;
 use crate::tree::deadlines::Deadlines;
 use crate::tree::entry::Entry;
-use crate::tree::streams::is_stream_key;
 
 /// Counts of all entries.
 #[derive(Debug, Default)]

@@ -11,6 +11,7 @@ use super::handle::{Stream, StreamOptions};
 use super::keys::{self, MAX_PRODUCER_BYTES};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::write_item;
+use crate::contract::stream_keys::STREAMS;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::limits::MAX_BATCH_OPERATIONS;
@@ -122,7 +123,7 @@ pub(in crate::tree) enum Prepared {
 impl Tree {
     /// Checks before the first of these keys that every peer knows them.
     pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
-        if self.scan(&keys::STREAMS, None, 1).is_empty() { self.0.streams.check_peers() } else { Ok(()) }
+        if self.scan(&STREAMS, None, 1).is_empty() { self.0.streams.check_peers() } else { Ok(()) }
     }
 }
 

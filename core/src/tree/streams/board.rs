@@ -8,12 +8,13 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
 use super::chain::Chain;
-use super::keys::{Part, is_stream_key, parse};
+use super::keys::{Part, parse};
 use super::metrics::StreamGauges;
 use super::position::StreamEpoch;
 use super::records::{StreamState, read};
 use super::room::Largest;
 use super::rules::rule_for;
+use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, SeedNumber};
 use crate::latest::Latest;

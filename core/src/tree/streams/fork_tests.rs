@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::tests::{items, opened};
 use super::*;
+use crate::contract::stream_keys::STREAMS;
 use crate::error::{ErrorDetail, ErrorKind};
 use crate::random::Random;
 use crate::tree::Tree;

@@ -3,21 +3,12 @@
 use bytes::Bytes;
 
 use super::position::StreamEpoch;
+use crate::contract::stream_keys::{STREAMS, is_stream_key};
 
-/// What the keys of streams begin with, drawn at random once. No text has these bytes.
-pub(in crate::tree) const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
-/// The first key behind them.
-pub(in crate::tree) const BEHIND_STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfd];
 /// The longest path: every key of a stream fits the limit on keys.
 pub(in crate::tree) const MAX_PATH_BYTES: usize = 3_072;
 /// The longest name of a producer.
 pub(super) const MAX_PRODUCER_BYTES: usize = 512;
-
-/// Whether a key belongs to streams.
-#[inline]
-pub(in crate::tree) fn is_stream_key(key: &[u8]) -> bool {
-    key.starts_with(&STREAMS)
-}
 
 /// The path of the stream whose state a key holds, if it does.
 #[inline]

@@ -38,7 +38,7 @@ pub(super) use board::Streams;
 pub(super) use decision::Verdict;
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
-pub(super) use keys::{BEHIND_STREAMS, MAX_PATH_BYTES, STREAMS, is_stream_key, path_of_state};
+pub(super) use keys::{MAX_PATH_BYTES, path_of_state};
 pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};
 pub use reader::{StreamItem, StreamReader, StreamStart};

@@ -6,7 +6,8 @@ use tokio::time::Instant;
 
 use super::append::Append;
 use super::handle::Stream;
-use super::keys::{self, STREAMS, is_stream_key};
+use super::keys::{self};
+use crate::contract::stream_keys::{STREAMS, is_stream_key};
 use crate::error::{Error, ErrorKind};
 use crate::tree::core::Tree;
 

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::tests::items;
 use super::*;
+use crate::contract::stream_keys::STREAMS;
 use crate::disk::MemDisk;
 use crate::error::ErrorKind;
 use crate::id::ClusterId;

@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use super::keys;
 use super::records::{EpochRecord, StreamState, read, write, write_item};
 use super::*;
+use crate::contract::stream_keys::STREAMS;
 use crate::disk::MemDisk;
 use crate::error::{ErrorDetail, ErrorKind};
 use crate::id::{ClusterId, Hlc};

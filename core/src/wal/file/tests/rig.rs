@@ -12,9 +12,8 @@ use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, Partiti
 use crate::limits::Limits;
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, MergeMode, Mutation};
 use crate::tasks::{Tasks, Threads};
-use crate::wal::LogIdentity;
 use crate::wal::file::FileStorage;
-use crate::wal::{Completion, WalStorage};
+use crate::wal::{Completion, LogIdentity, WalStorage};
 
 pub(super) const DIR: &str = "/data/trees/t/wal";
 pub(super) const PARTITIONS: u16 = 2;

@@ -6,13 +6,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 
-use super::seeding::{SeedWish, Staging};
+use super::{SeedWish, Staging, TreeIdentity};
 use crate::causal::{VersionVector, Watermarks};
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, OriginTag};
 use crate::record::{Interest, ReadyGroup};
-use crate::tree::identity::TreeIdentity;
 use crate::wal::Chain;
 
 /// How far a tree has applied its origins, all at one moment.

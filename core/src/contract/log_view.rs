@@ -2,14 +2,12 @@
 
 use async_trait::async_trait;
 
-use super::seeding::SeedReader;
-use super::target::Progress;
+use super::{Progress, SeedReader, TreeIdentity};
 use crate::causal::{OriginMarks, Watermark};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Incarnation, Lsn, OriginTag, PartitionId};
 use crate::record::Interest;
-use crate::tree::identity::TreeIdentity;
 
 /// Where a receiver stands in this log.
 #[derive(Clone, Debug, PartialEq, Eq)]

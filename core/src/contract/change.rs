@@ -5,11 +5,11 @@
 
 use bytes::Bytes;
 
+use super::stream_keys::is_stream_key;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FramedBlock, Kind};
-use crate::tree::streams::is_stream_key;
 
 /// One effective change: it won when it was applied here. Writes that lost on arrival are left out.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ pub trait ChangeView: Send + Sync + 'static {
 }
 
 /// The rows of a batch as changes.
-pub(crate) fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
+pub fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
     let rows = batch.rows().iter().filter(|row| !is_stream_key(&row.key));
     let changes = rows.map(|row| Change {
         kind: if row.value.is_some() { Kind::Set } else { Kind::Delete },
@@ -112,7 +112,7 @@ pub(crate) fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
 }
 
 /// Decodes a block; `effective` says of a record's position whether it won when it was applied.
-pub(crate) fn decode_block(
+pub fn decode_block(
     framed: &FramedBlock,
     incarnation: Incarnation,
     batch: &Batch,

@@ -1,0 +1,25 @@
+//! The types and traits through which sinks, shippers and appliers use a tree without depending on it.
+//!
+//! [`ChangeView`] decodes the log into changes, [`LogView`] shows the log to a shipper, [`ApplyTarget`] takes writes
+//! from peers, and [`Staging`] takes a seed. The tree implements them, and re-exports them from its own module.
+
+mod change;
+mod identity;
+mod log_view;
+mod restored_tree;
+mod seeding;
+mod start;
+#[doc(hidden)]
+pub mod stream_keys;
+mod target;
+
+pub use change::{BatchPart, Change, ChangeView};
+#[doc(hidden)]
+pub use change::{decode_block, decode_rows};
+pub use identity::{Consistency, TreeIdentity};
+pub use log_view::{Located, LogView, Standing};
+#[doc(hidden)]
+pub use restored_tree::RestoredTree;
+pub use seeding::{Imported, SEED_PIECE_BYTES, SeedReader, SeedWish, Staging};
+pub use start::Start;
+pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};

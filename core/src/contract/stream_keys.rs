@@ -1,0 +1,12 @@
+//! The key range that is reserved for streams and consumers. Scans and change readers skip it unless they ask for it.
+
+/// The prefix of every key in the range. It was drawn at random, and is not valid UTF-8.
+pub const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
+/// The first key after the range.
+pub const BEHIND_STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfd];
+
+/// Whether a key is in the range.
+#[inline]
+pub fn is_stream_key(key: &[u8]) -> bool {
+    key.starts_with(&STREAMS)
+}
