@@ -418,7 +418,7 @@ impl Session {
 /// The promise is at or above every record before it, so it alone is compared with the clock.
 fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Refusal> {
     let Some(ahead) = skew(closed) else { return Ok(()) };
-    // `tidewire/src/cluster/skew.rs` reads whose clock it is.
+    // `tidewire/src/cluster/peers/clock_skew.rs` reads whose clock it is.
     let detail = format!(
         "the clock of {origin} is {} ms ahead of this cluster's, more than is accepted: synchronise both clocks; if they agree, it was ahead before, and `tidewire serve --accept-clock` takes its writes",
         ahead.as_millis()

@@ -23,12 +23,12 @@ use tokio::time::Instant;
 use super::backup::Backups;
 use super::backup::Restored;
 use super::directory::Directory;
-use super::flows::{Flows, Freshness};
 use super::handle::{Cluster, Inner, Meta};
-use super::links::Links;
-use super::log_providers::LogProviders;
+use super::peers::flow_control::{Flows, Freshness};
+use super::peers::links::Links;
+use super::peers::transports::Transports;
 use super::sinks::Sinks;
-use super::transports::Transports;
+use super::trees::log_providers::LogProviders;
 use crate::config::{ClusterConfig, TlsSettings, Types};
 
 /// Assembles a cluster. Parts that are not given are the real ones: files, system clock, gRPC.

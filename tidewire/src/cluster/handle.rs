@@ -28,11 +28,11 @@ use super::backup::Backups;
 use super::backup::Restored;
 use super::builder::ClusterBuilder;
 use super::directory::Directory;
-use super::flows::Freshness;
-use super::links::Links;
-use super::log_providers::LogProviders;
+use super::peers::flow_control::Freshness;
+use super::peers::links::Links;
 use super::sinks::Sinks;
-use super::tree_roll::TreeRoll;
+use super::trees::log_providers::LogProviders;
+use super::trees::registry::TreeRoll;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
 

@@ -4,7 +4,7 @@ use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
 use super::handle::Cluster;
-use super::skew::culprit;
+use super::peers::clock_skew::culprit;
 use crate::status::{
     DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SnapshotStatus, Status,
     TreeStatus, WaitsFor,

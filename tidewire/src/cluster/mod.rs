@@ -7,45 +7,13 @@
 mod api;
 mod backup;
 mod builder;
-mod certificate;
-mod collecting;
-mod consumers;
 mod directory;
-mod flows;
-mod granting;
 mod handle;
 mod health;
-mod holding;
-mod joined_listener;
-#[cfg(feature = "server")]
-mod letters;
-mod link_status;
-mod links;
-mod log_providers;
-mod membership;
-mod named_transport;
-mod peer_api;
 mod peers;
-#[cfg(feature = "server")]
-mod reader_orders;
-mod readers;
 mod reload;
-mod seeding;
-mod sink_api;
-#[cfg(feature = "server")]
-mod sink_letters;
-mod sink_resend;
-mod sink_roll;
 mod sinks;
-mod skew;
-mod stream_homes;
-mod transports;
-mod tree_api;
-mod tree_removal;
-mod tree_roll;
-mod verify;
-#[cfg(feature = "server")]
-mod verify_answer;
+mod trees;
 
 #[cfg(feature = "server")]
 pub(crate) use backup::{BackupList, check, restore};

@@ -4,25 +4,25 @@
 //! what has a list is whole, and a backup that fails leaves the one before as it was. `writing` makes one, `restoring` reads one
 //! back; `catching_up` keeps a restored cluster from writing until its peers have given back what it lacks.
 
-mod catching_up;
+mod catch_up;
+#[cfg(feature = "server")]
+mod chunks;
 #[cfg(feature = "server")]
 mod list;
 #[cfg(feature = "server")]
-mod pieces;
-#[cfg(feature = "server")]
-mod restoring;
+mod restore;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]
-mod writing;
+mod writer;
 
-pub(super) use catching_up::Restored;
+pub(super) use catch_up::Restored;
 #[cfg(feature = "server")]
 pub(crate) use list::BackupList;
 #[cfg(feature = "server")]
-pub(crate) use restoring::{check, restore};
+pub(crate) use restore::{check, restore};
 #[cfg(feature = "server")]
-pub(super) use writing::Backups;
+pub(super) use writer::Backups;
 
 /// The key in the metadata of a cluster that was restored and has not caught up yet.
 const RESTORED: &str = "restored";

@@ -19,8 +19,8 @@ use tidewire_core::wal::file::CopiedFile;
 use tokio::time::{Instant, sleep};
 
 use super::list::BackupList;
-use super::restoring::{check, decode_meta, restore};
-use super::writing::{Backups, Writing};
+use super::restore::{check, decode_meta, restore};
+use super::writer::{Backups, Writing};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
 

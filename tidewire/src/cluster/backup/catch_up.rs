@@ -1,0 +1,206 @@
+//! The start of a cluster that was restored from a backup: its peers may hold later writes of it than the copy does.
+//!
+//! Until each peer that it sends to has been heard, or sealed, and none holds more of its writes, callers may not write: a new
+//! write would take the place of one that was answered. A peer that holds more gives it back with a seed, which is asked for
+//! here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::cursors::Consumer;
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::{SeedWish, Tree};
+use tidewire_shipper::ShipperState;
+use tokio::time::Instant;
+
+use super::RESTORED;
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::{Links, PEER};
+
+/// The trees that were seeded, and when their peers were greeted since.
+type Seeded = BTreeMap<TreeName, Option<Instant>>;
+
+/// A peer that can be reached has answered by then.
+const ANSWER: Duration = Duration::from_secs(3);
+/// How often it is looked who was heard.
+const LOOK: Duration = Duration::from_millis(500);
+
+/// What a restored cluster waits for; None: it was not restored, or has caught up.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct Restored(Mutex<Option<String>>);
+
+/// Whom a tree waits for.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Missing {
+    /// Peers that were not heard yet.
+    unheard: BTreeSet<ClusterId>,
+    /// Peers that hold more of what was written here.
+    ahead: BTreeSet<ClusterId>,
+}
+
+impl Cluster {
+    /// Looks whether this is a restored copy that has not caught up. Before a tree is open, which may write by itself.
+    pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
+        if self.0.meta.store().get(RESTORED).await?.is_some() {
+            *self.0.restored.0.lock() = Some("looks for its peers".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Lets nobody write to a tree of a restored copy.
+    pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
+        if let Some(waits) = &*self.0.restored.0.lock() {
+            tree.refuse_writes(Some(refusal(waits)));
+        }
+    }
+
+    /// One reason, while a restored copy takes no writes.
+    pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
+        self.0.restored.0.lock().as_deref().map(refusal)
+    }
+
+    /// Lets callers write once the peers have given back what is missing here.
+    pub(in crate::cluster) fn catch_up(&self) {
+        if self.0.restored.0.lock().is_none() {
+            return;
+        }
+        tracing::warn!(
+            "this cluster was restored from a backup: it takes no writes until its peers were heard"
+        );
+        let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
+        self.0.tasks.spawn("catch up after a restore", async move {
+            let mut seeded = Seeded::default();
+            loop {
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                match cluster.look_who_is_missing(&mut seeded).await {
+                    Ok(true) => return,
+                    Ok(false) => {}
+                    Err(error) => {
+                        tracing::warn!(%error, "what a restored copy lacks cannot be asked for, tried again")
+                    }
+                }
+                drop(cluster);
+                tokio::select! { biased;
+                    () = stop.cancelled() => return,
+                    () = tokio::time::sleep(LOOK) => {}
+                }
+            }
+        });
+    }
+
+    /// Asks peers for what is missing. True: nothing is.
+    async fn look_who_is_missing(&self, seeded: &mut Seeded) -> Result<bool, Error> {
+        let mut waits = Vec::new();
+        for tree in self.trees() {
+            let name = tree.identity().tree.clone();
+            let missing = self.0.links.missing_of(&name);
+            if let Some(wish) = tree.seed_wish() {
+                let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
+                waits.push(format!("tree {name} waits for a snapshot of {from}"));
+                seeded.insert(name, None);
+            } else if let Some(greeted) =
+                seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < ANSWER))
+            {
+                // What the peers have said was said before the snapshot.
+                if greeted.is_none() {
+                    *greeted = Some(Instant::now());
+                    self.0.links.greet_again(&name);
+                }
+                waits.push(format!("tree {name} greets its peers again"));
+            } else if let Some(ahead) = missing.ahead.first() {
+                tracing::info!(tree = %name, peer = %ahead, "a peer holds later writes of this cluster than the backup: they are asked for");
+                tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
+                self.0.links.restart_links(&name);
+                waits.push(format!("tree {name} asks {ahead} for what it lacks"));
+            } else if let Some(unheard) = missing.unheard.first() {
+                waits.push(format!(
+                    "tree {name} has not heard {unheard}: start it, or seal it out if it is gone"
+                ));
+            }
+        }
+        if !waits.is_empty() {
+            *self.0.restored.0.lock() = Some(waits.join("; "));
+            self.trees().iter().for_each(|tree| self.hold_writes(tree));
+            return Ok(false);
+        }
+        self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
+        *self.0.restored.0.lock() = None;
+        self.trees().iter().for_each(|tree| tree.refuse_writes(None));
+        tracing::info!("the restored cluster has caught up with its peers, and takes writes");
+        Ok(true)
+    }
+}
+
+/// Whether a shipper's reason says that the peer runs, and has no writes of the log here: another tree of this name, or none. One that
+/// has taken writes before may still have them in files that are not open.
+fn has_another_tree(peer: &ClusterId, reason: Option<&str>, has_taken_writes: bool) -> bool {
+    let said = reason.and_then(|reason| reason.strip_prefix(peer.as_str())).unwrap_or_default();
+    if said.starts_with(" refused (unknown_tree)") {
+        return !has_taken_writes && said.contains(" has no tree ");
+    }
+    [" refused (incarnation)", " holds writes of incarnation"].iter().any(|refusal| said.starts_with(refusal))
+}
+
+fn refusal(waits: &str) -> String {
+    format!("restored: this cluster was restored from a backup and takes no writes yet; {waits}")
+}
+
+impl Links {
+    /// Has every shipper of a tree say hello now.
+    fn greet_again(&self, tree: &TreeName) {
+        let state = self.state.lock();
+        let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
+        of_tree.for_each(|(_, shipper)| shipper.restart());
+    }
+
+    fn missing_of(&self, tree: &TreeName) -> Missing {
+        let (state, mut missing) = (self.state.lock(), Missing::default());
+        // A program may list its peers after the start. The log is held for them by name until then.
+        let held = state.trees.get(tree).map(|enrolled| enrolled.cursors.consumers()).unwrap_or_default();
+        let peer_of = |consumer: &Consumer| ClusterId::new(consumer.name.strip_prefix(PEER)?).ok();
+        let takers: BTreeSet<ClusterId> =
+            held.iter().filter(|consumer| consumer.stored.is_some()).filter_map(peer_of).collect();
+        let held = held.iter().filter_map(peer_of);
+        for peer in state.roll.receivers(tree).into_iter().chain(held).collect::<BTreeSet<_>>() {
+            let status = state.shippers.get(&(peer.clone(), tree.clone())).map(|shipper| shipper.status());
+            let went_back = |reason: &Option<String>| {
+                reason.as_ref().is_some_and(|reason| reason.starts_with("LogWentBack"))
+            };
+            match status {
+                Some(status) if went_back(&status.reason) => _ = missing.ahead.insert(peer),
+                Some(status) if has_another_tree(&peer, status.reason.as_deref(), takers.contains(&peer)) => {
+                }
+                Some(status)
+                    if status.sessions > 0
+                        && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) => {}
+                _ => _ = missing.unheard.insert(peer),
+            }
+        }
+        missing
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
+        let b = ClusterId::new("b").expect("a name");
+        let holds_nothing =
+            |said: &str, took: bool| has_another_tree(&b, Some(&format!("b refused {said}")), took);
+        let missing = "(unknown_tree): b has no tree t: create it there";
+        assert!(holds_nothing(missing, false) && !holds_nothing(missing, true));
+        assert!(!holds_nothing(
+            "(unknown_tree): a may not ship tree t to b: add it to the peer's trees there",
+            false
+        ));
+        assert!(
+            holds_nothing("(incarnation): another log", true) && !holds_nothing("(paused): it rests", false)
+        );
+        assert!(!has_another_tree(&b, None, false));
+    }
+}

@@ -1,0 +1,351 @@
+//! Writes a backup of a running cluster.
+
+use std::collections::BTreeMap;
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use tidewire_core::disk::{Disk, OpenMode, read_whole, write_atomically};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::TreeName;
+use tidewire_core::latest::Latest;
+use tidewire_core::tree::Tree;
+use tidewire_core::wal::file::CopiedFile;
+use tokio::time::Instant;
+
+use super::RESTORED;
+use super::chunks::in_pieces;
+use super::list::{BackupList, LIST, Stored, path_of};
+use super::restore::check_file;
+use crate::cluster::handle::Cluster;
+use crate::cluster::trees::registry::note_key;
+
+/// A caller waits so long for an answer. A backup goes on, and the next call waits for the same one.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+/// Positions must not lie behind the end of the log, so they are read before it; everything else is read later.
+const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
+
+/// A backup that has ended is the answer for callers that ask again within this time. Later ones want another backup.
+const KEPT: Duration = Duration::from_secs(60);
+
+/// How a backup ended, and when; None: it is being made.
+pub(super) type Outcome = Arc<Latest<Option<(Instant, Result<Value, Error>)>>>;
+
+/// The backups that are being made, or ended a moment ago, by name.
+#[derive(Default)]
+pub(in crate::cluster) struct Backups(Mutex<BTreeMap<String, Outcome>>);
+
+impl Backups {
+    /// The outcome of a backup, and whether the caller has to begin it.
+    pub(super) fn join(&self, name: &str) -> (Outcome, bool) {
+        let mut backups = self.0.lock();
+        backups.retain(|_, outcome| outcome.get().is_none_or(|(ended, _)| ended.elapsed() < KEPT));
+        if let Some(outcome) = backups.get(name) {
+            return (outcome.clone(), false);
+        }
+        let outcome = Outcome::new(Latest::new(None));
+        backups.insert(name.to_owned(), outcome.clone());
+        (outcome, true)
+    }
+
+    /// A caller has the answer: the next one begins anew.
+    fn told(&self, name: &str, outcome: &Outcome) {
+        let mut backups = self.0.lock();
+        if backups.get(name).is_some_and(|other| Arc::ptr_eq(other, outcome)) {
+            backups.remove(name);
+        }
+    }
+}
+
+fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("{}: {what}", path.display())).with_source(error)
+}
+
+impl Cluster {
+    /// Makes a backup of this name below `backup.dir`, or waits for the one that is being made. A second backup under the same
+    /// name copies only what is new, and takes the place of the first when it is whole.
+    ///
+    /// The answer says `"done": false` if it takes longer than 20 s: ask again.
+    ///
+    /// # Errors
+    /// `Invalid` without `backup.dir` or for a name that cannot be; `Unavailable` when it cannot be written, for instance
+    /// because the disk is full. The backup before stays whole then.
+    #[doc(hidden)]
+    pub async fn backup(&self, name: &str) -> Result<Value, Error> {
+        let Some(root) = self.0.config().backup.dir.clone() else {
+            let said = "backup.dir is not set: name the directory for backups in the configuration";
+            return Err(Error::new(ErrorKind::Invalid, said));
+        };
+        // The rules for names of trees: no path.
+        let name = TreeName::new(name)?.to_string();
+        let (outcome, begins) = self.0.backups.join(&name);
+        if begins {
+            let (cluster, told, path) = (self.clone(), outcome.clone(), root.join(&name));
+            self.0.tasks.spawn(format!("backup {name}"), async move {
+                let made = cluster.write_backup(&path).await;
+                if let Err(error) = &made {
+                    tracing::error!(path = %path.display(), %error, "a backup failed; the one before it is whole");
+                }
+                told.set(Some((Instant::now(), made)));
+            });
+        }
+        let mut made = outcome.follow();
+        let done = async {
+            loop {
+                if let Some((_, done)) = made.get() {
+                    return done;
+                }
+                made.changed().await;
+            }
+        };
+        match tokio::time::timeout(ANSWER_TIMEOUT, done).await {
+            Ok(done) => {
+                self.0.backups.told(&name, &outcome);
+                done
+            }
+            Err(_) => Ok(json!({"name": name, "done": false})),
+        }
+    }
+
+    async fn write_backup(&self, path: &Path) -> Result<Value, Error> {
+        let (disk, began) = (self.0.disk.clone(), Instant::now());
+        if self.0.meta.store().get(RESTORED).await?.is_some() {
+            let said =
+                "this cluster was restored and has not caught up with its peers: back it up afterwards";
+            return Err(Error::new(ErrorKind::Unavailable, said));
+        }
+        disk.create_dir_all(&path.join("files"))
+            .map_err(|error| io_error("cannot be created", path, error))?;
+        // What is in it is as secret as the data directory.
+        let _kept = disk.keep_strangers_out(path);
+        let locked = disk.lock(&path.join("LOCK"));
+        let _one = locked.map_err(|error| io_error("another backup is being written there", path, error))?;
+        let mut writing = Writing::begin(disk, path)?;
+        let copied = self.copy_all(&mut writing).await;
+        let list = BackupList {
+            cluster: self.id().to_string(),
+            written_ms: self.0.clock.wall_millis(),
+            files: std::mem::take(&mut writing.files),
+        };
+        let finished = self.0.tasks.blocking(move || match copied.and_then(|()| writing.finish(&list)) {
+            Ok(()) => Ok((list, writing.copied)),
+            Err(error) => {
+                writing.give_up();
+                Err(error)
+            }
+        });
+        let (list, copied) = finished.await??;
+        let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
+        tracing::info!(path = %path.display(), files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
+        Ok(json!({
+            "name": path.file_name().unwrap_or_default().to_string_lossy(),
+            "done": true,
+            "path": path.display().to_string(),
+            "files": list.files.len(),
+            "bytes": bytes,
+            "copied_bytes": copied,
+            "seconds": began.elapsed().as_secs_f64(),
+        }))
+    }
+
+    async fn copy_all(&self, writing: &mut Writing) -> Result<(), Error> {
+        let is_position = |key: &str| POSITIONS.iter().any(|prefix| key.starts_with(prefix));
+        let meta = self.0.meta.store();
+        let mut entries = meta.list("").await?;
+        entries.retain(|(key, _)| is_position(key));
+        for tree in self.trees() {
+            let before = writing.files.len();
+            match self.copy_tree(&tree, writing).await {
+                // As it was when it was copied: one that is created or deleted later is not in the backup by name alone.
+                Ok(note) => entries.extend(note),
+                Err(error) if self.serves(&tree) => return Err(error),
+                Err(error) => {
+                    tracing::info!(tree = %tree.identity().tree, %error, "a tree that is being created or deleted is left out of the backup");
+                    writing.files.truncate(before);
+                }
+            }
+        }
+        let later = meta.list("").await?.into_iter();
+        entries.extend(later.filter(|(key, _)| !is_position(key) && !key.starts_with(&note_key(""))));
+        writing.write("META".to_owned(), &encode_meta(&entries))?;
+        let version = self.0.directory.root.join("VERSION");
+        let written = read_whole(self.0.disk.as_ref(), &version);
+        let written = written.map_err(|error| io_error("cannot be read", &version, error))?;
+        writing.write("VERSION".to_owned(), &written)
+    }
+}
+
+impl Cluster {
+    /// Whether this very tree is neither being created nor deleted. A cluster that stops serves its trees to the end.
+    fn serves(&self, tree: &Tree) -> bool {
+        let name = tree.identity().tree.as_str();
+        let is_stopping = self.stop_token().is_cancelled() || self.0.links.is_stopping();
+        let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
+        is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
+    }
+
+    /// Copies the files of a tree. Answers the note about it, if there is one.
+    async fn copy_tree(
+        &self,
+        tree: &Tree,
+        writing: &mut Writing,
+    ) -> Result<Option<(String, bytes::Bytes)>, Error> {
+        let name = tree.identity().tree.clone();
+        let consumers = self.0.links.consumers_of(name.as_str()).ok_or_else(Error::shutting_down)?;
+        // Nothing is trimmed meanwhile: the files of trimmed segments are written over.
+        let _turn = consumers.collecting.lock().await;
+        let key = note_key(name.as_str());
+        let note = self.0.meta.store().get(&key).await?;
+        for file in tree.files().await? {
+            let mut next = std::mem::take(writing);
+            let place = format!("trees/{name}/{}", file.place);
+            let copied = self.0.tasks.blocking(move || {
+                let copied = next.copy(place, &file);
+                (next, copied)
+            });
+            let copied = copied.await?;
+            *writing = copied.0;
+            copied.1?;
+        }
+        if !self.serves(tree) {
+            return Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted")));
+        }
+        Ok(note.map(|note| (key, note)))
+    }
+}
+
+/// Each key and value behind its length, four bytes little-endian.
+fn encode_meta(entries: &[(String, bytes::Bytes)]) -> Vec<u8> {
+    let mut encoded = Vec::new();
+    for part in entries.iter().flat_map(|(key, value)| [key.as_bytes(), value]) {
+        let length = u32::try_from(part.len()).expect("entries of the metadata are small");
+        encoded.extend_from_slice(&length.to_le_bytes());
+        encoded.extend_from_slice(part);
+    }
+    encoded
+}
+
+/// The xxh3-128 of what counts of a file.
+fn sum_of(from: &CopiedFile) -> io::Result<u128> {
+    in_pieces(from.bytes, |buffer, at| from.file.read_at(buffer, at), |_, _| Ok(()))
+}
+
+/// A backup in the making.
+#[derive(Default)]
+pub(super) struct Writing {
+    disk: Option<Arc<dyn Disk>>,
+    path: PathBuf,
+    /// The files of the backup before.
+    before: BTreeMap<String, Stored>,
+    next: u64,
+    pub(super) files: Vec<Stored>,
+    /// The numbers that were written now.
+    new: Vec<u64>,
+    copied: u64,
+}
+
+impl Writing {
+    pub(super) fn begin(disk: Arc<dyn Disk>, path: &Path) -> Result<Self, Error> {
+        let list = path.join(LIST);
+        let failed = |error| io_error("cannot be read", path, error);
+        let before = if disk.exists(&list).map_err(failed)? {
+            let text = read_whole(disk.as_ref(), &list).map_err(failed)?;
+            BackupList::decode(&String::from_utf8_lossy(&text)).unwrap_or_default()
+        } else {
+            BackupList::default()
+        };
+        let numbers = disk.list(&path.join("files")).map_err(failed)?;
+        let last = numbers.iter().filter_map(|name| name.parse::<u64>().ok()).max();
+        Ok(Self {
+            disk: Some(disk),
+            path: path.to_owned(),
+            before: before.files.into_iter().map(|file| (file.place.clone(), file)).collect(),
+            next: last.map_or(1, |last| last + 1),
+            ..Self::default()
+        })
+    }
+
+    fn disk(&self) -> Result<&Arc<dyn Disk>, Error> {
+        self.disk.as_ref().ok_or_else(Error::shutting_down)
+    }
+
+    /// Takes a file over: from the backup before, if that has the same one and it is not damaged. Place and length do not tell:
+    /// the tree may have been put back to an older copy, or created anew.
+    pub(super) fn copy(&mut self, place: String, from: &CopiedFile) -> Result<(), Error> {
+        let same = self.before.get(&place).filter(|before| from.is_fixed && before.bytes == from.bytes);
+        if let Some(same) = same.filter(|same| sum_of(from).is_ok_and(|sum| sum == same.sum)).cloned() {
+            match check_file(self.disk()?.as_ref(), &self.path, &same) {
+                Ok(()) => {
+                    self.files.push(same);
+                    return Ok(());
+                }
+                Err(error) => tracing::warn!(%error, "a file of the backup before is copied anew"),
+            }
+        }
+        self.add(place, from.bytes, |buffer, at| from.file.read_at(buffer, at))
+    }
+
+    fn write(&mut self, place: String, bytes: &[u8]) -> Result<(), Error> {
+        self.add(place, bytes.len() as u64, |buffer, at| {
+            let rest = usize::try_from(at).ok().and_then(|at| bytes.get(at..)).unwrap_or_default();
+            let length = rest.len().min(buffer.len());
+            buffer[..length].copy_from_slice(&rest[..length]);
+            Ok(length)
+        })
+    }
+
+    fn add(
+        &mut self,
+        place: String,
+        bytes: u64,
+        read: impl Fn(&mut [u8], u64) -> io::Result<usize>,
+    ) -> Result<(), Error> {
+        let number = self.next;
+        self.next += 1;
+        self.new.push(number);
+        let path = path_of(&self.path, number);
+        let disk = self.disk()?.clone();
+        let copy = || -> io::Result<u128> {
+            let file = disk.open(&path, OpenMode::CreateNew)?;
+            let sum = in_pieces(bytes, read, |piece, at| file.write_all_at(&mut [IoSlice::new(piece)], at))?;
+            file.sync_data()?;
+            Ok(sum)
+        };
+        let sum = copy().map_err(|error| io_error(&format!("{place} cannot be copied"), &path, error))?;
+        self.copied += bytes;
+        self.files.push(Stored { place, number, bytes, sum });
+        Ok(())
+    }
+
+    /// Reads the files back that were written now, then names all in the list: from then on this is the backup.
+    pub(super) fn finish(&self, list: &BackupList) -> Result<(), Error> {
+        let disk = self.disk()?;
+        let failed = |error| io_error("cannot be written", &self.path, error);
+        disk.sync_dir(&self.path.join("files")).map_err(failed)?;
+        let is_new = |file: &&Stored| self.new.contains(&file.number);
+        list.files.iter().filter(is_new).try_for_each(|file| check_file(disk.as_ref(), &self.path, file))?;
+        write_atomically(disk.as_ref(), &self.path.join(LIST), list.encode().as_bytes()).map_err(failed)?;
+        let wanted = |number| list.files.iter().any(|file| file.number == number);
+        let numbers = disk.list(&self.path.join("files")).unwrap_or_default();
+        self.remove(numbers.iter().filter_map(|name| name.parse().ok()).filter(|number| !wanted(*number)));
+        Ok(())
+    }
+
+    /// Leaves the backup before as it was.
+    fn give_up(&self) {
+        self.remove(self.new.iter().copied());
+    }
+
+    /// What stays is removed after the next backup.
+    fn remove(&self, numbers: impl Iterator<Item = u64>) {
+        for number in numbers {
+            let path = path_of(&self.path, number);
+            if let Some(Err(error)) = self.disk.as_ref().map(|disk| disk.remove(&path)) {
+                tracing::debug!(path = %path.display(), %error, "a file of an older backup stays");
+            }
+        }
+    }
+}

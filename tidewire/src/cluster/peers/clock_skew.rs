@@ -1,0 +1,117 @@
+//! Whether the clock here is the wrong one, as far as links show that were refused for it. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::status::{Direction, PeerState, PeerStatus};
+
+/// Why this cluster is not ready, if the clocks are to blame and the one here is the likely culprit: what is written here
+/// is refused by more peers than take it, or nearly all peers are refused here. Of two clusters it is the one that is
+/// ahead, because its writes do not leave it.
+pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<String> {
+    let (mut refuse, mut refused, mut talk) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+    for link in links {
+        let reason = link.reason.as_deref().filter(|reason| reason.contains("clock_skew"));
+        match (link.state, reason.and_then(|reason| Some((whose(reason)?, reason)))) {
+            (PeerState::Refused, Some((whose, reason))) => match link.direction {
+                Direction::Send if whose == me => _ = refuse.insert(link.id.as_str(), reason),
+                // A relay is refused for the clocks of others.
+                Direction::Send => {}
+                Direction::Receive => _ = refused.insert(whose),
+            },
+            (PeerState::Streaming | PeerState::CaughtUp | PeerState::Waiting, _) => {
+                talk.insert(link.id.as_str());
+            }
+            _ => {}
+        }
+    }
+    let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(*peer)).count();
+    if let Some(reason) = refuse.values().next().filter(|_| refuse.len() > agree) {
+        let peers: Vec<&str> = refuse.keys().copied().collect();
+        return Some(format!("nothing that is written here reaches {}: {reason}", peers.join(", ")));
+    }
+    let names: Vec<&str> = refused.iter().copied().collect();
+    (names.len() > agree + 1).then(|| {
+        format!("the clock here is behind those of {}, so their writes are refused: set it", names.join(", "))
+    })
+}
+
+/// Whose clock a refusal is about.
+fn whose(reason: &str) -> Option<&str> {
+    // A seed that is refused says "the clock of this cluster", and is no cluster's clock.
+    let (name, rest) = reason.split_once("the clock of ")?.1.split_once(' ')?;
+    rest.starts_with("is ").then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::Lag;
+
+    fn link(id: &str, direction: Direction, ahead: Option<&str>) -> PeerStatus {
+        let reason = ahead
+            .map(|ahead| format!("clock_skew: the clock of {ahead} is 60000 ms ahead of this cluster's"));
+        PeerStatus {
+            id: id.to_owned(),
+            tree: "t".to_owned(),
+            direction,
+            transport: None,
+            state: if ahead.is_some() { PeerState::Refused } else { PeerState::CaughtUp },
+            reason,
+            lag: Lag::default(),
+            last_ack: None,
+            dead_letters: 0,
+            applied_without_dependencies: 0,
+        }
+    }
+
+    /// The links of `a` to others: which of them refuse it, and which of them it refuses.
+    fn verdict(others: &[(&str, bool, bool)]) -> Option<String> {
+        let links: Vec<PeerStatus> = others
+            .iter()
+            .flat_map(|(id, refuses, is_refused)| {
+                [
+                    link(id, Direction::Send, refuses.then_some("a")),
+                    link(id, Direction::Receive, is_refused.then_some(*id)),
+                ]
+            })
+            .collect();
+        culprit("a", &links)
+    }
+
+    #[test]
+    fn the_cluster_whose_writes_do_not_leave_it_is_not_ready_and_says_by_how_much() {
+        for others in [&[("b", true, false)][..], &[("b", true, false), ("c", true, false)]] {
+            let said = verdict(others).expect("not ready");
+            assert!(said.contains("60000 ms ahead") && said.contains('b'), "{said}");
+        }
+    }
+
+    #[test]
+    fn a_healthy_cluster_stays_ready_whatever_one_peer_says() {
+        assert_eq!(verdict(&[("b", false, false), ("c", false, false)]), None);
+        assert_eq!(verdict(&[("b", false, true)]), None);
+        assert_eq!(verdict(&[("b", false, true), ("c", false, false)]), None);
+        assert_eq!(verdict(&[("b", true, false), ("c", false, false)]), None);
+    }
+
+    #[test]
+    fn who_refuses_all_others_is_behind() {
+        let said = verdict(&[("b", false, true), ("c", false, true)]).expect("not ready");
+        assert!(said.contains("behind those of b, c"), "{said}");
+    }
+
+    #[test]
+    fn a_seed_that_was_refused_names_no_cluster() {
+        let seed = |id| {
+            let said =
+                "clock_skew: a seed is 60000 ms ahead of the clock of this cluster, more than is accepted";
+            PeerStatus { reason: Some(said.to_owned()), ..link(id, Direction::Receive, Some("b")) }
+        };
+        assert_eq!(culprit("a", &[link("b", Direction::Receive, Some("b")), seed("b")]), None);
+    }
+
+    #[test]
+    fn a_relay_is_not_blamed_for_the_clock_of_another() {
+        assert_eq!(culprit("a", &[link("b", Direction::Send, Some("c"))]), None);
+    }
+}

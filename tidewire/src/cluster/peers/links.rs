@@ -1,0 +1,422 @@
+//! [`Links`]: all replication of a cluster, sending and receiving.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_applier::{Applier, ApplierMetrics, Server, ServerConfig};
+use tidewire_core::clock::{HybridClock, WallClock};
+use tidewire_core::cursors::{Registry, SINK};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::gc::{Keeper, LogBounds, Pressure};
+use tidewire_core::id::{BootId, ClusterId, TreeName};
+use tidewire_core::latest::Latest;
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::MetaStore;
+use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::random::Random;
+use tidewire_core::sink::RetrySignal;
+use tidewire_core::tasks::Tasks;
+use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Transport};
+use tidewire_core::tree::Tree;
+use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics, ShipperState};
+
+use super::flow_control::Flows;
+use super::registry::Roll;
+use super::transports::Transports;
+use crate::cluster::trees::gc::window;
+use crate::cluster::trees::log_maintenance::{flush, hold, keep_collected, keep_cursors};
+use crate::config::Peer;
+
+/// How long a stopping cluster waits for peers to acknowledge what they have not yet.
+const FAREWELL: Duration = Duration::from_secs(5);
+
+/// A tree that takes part in the exchange.
+#[derive(Clone)]
+pub(in crate::cluster) struct Enrolled {
+    pub(in crate::cluster) tree: Tree,
+    pub(in crate::cluster) applier: Applier,
+    pub(in crate::cluster) cursors: Arc<Registry>,
+    /// One pass of the collector at a time.
+    pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
+    pressure: Arc<Pressure>,
+    pub(in crate::cluster) bounds: Arc<Latest<LogBounds>>,
+}
+
+/// The consumers of a tree's log, for its garbage collection.
+pub(in crate::cluster) struct Consumers {
+    pub(in crate::cluster) tree: Tree,
+    pub(in crate::cluster) registry: Arc<Registry>,
+    pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
+    pub(in crate::cluster) pressure: Arc<Pressure>,
+    pub(in crate::cluster) bounds: LogBounds,
+}
+
+/// A shipper that is to be started.
+struct Missing {
+    peer: ClusterId,
+    settings: Peer,
+    url: String,
+    transport: Arc<dyn Transport>,
+    paused: bool,
+    enrolled: Enrolled,
+}
+
+#[derive(Default)]
+pub(in crate::cluster) struct State {
+    pub(in crate::cluster) roll: Roll,
+    pub(in crate::cluster) trees: BTreeMap<TreeName, Enrolled>,
+    pub(in crate::cluster) shippers: BTreeMap<(ClusterId, TreeName), ShipperHandle>,
+    /// The names that prove each peer, as they are now.
+    pub(super) proofs: BTreeMap<ClusterId, Arc<Latest<CertificateNames>>>,
+    /// Whether every peer from before this start is on the roll.
+    pub(super) complete: bool,
+    /// The names of all peers, for the answers to a Hello.
+    names: Arc<Mutex<Vec<ClusterId>>>,
+    /// The clock that learns who the peers are.
+    clock: Option<Arc<HybridClock>>,
+}
+
+impl State {
+    /// Declares its members to each tree, and updates the names of peers for the answers to a Hello.
+    pub(super) fn declare(&self) {
+        for (name, enrolled) in self.trees.iter().filter(|_| self.complete) {
+            enrolled.tree.declare_members(self.roll.members(name));
+            enrolled.tree.declare_receivers(self.roll.receivers(name));
+        }
+        let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
+        // Who is sealed out or paused has no link, and says nothing of the time.
+        let speaking = self.roll.active().filter(|(.., paused)| !paused);
+        let speaking: Vec<ClusterId> = speaking.map(|(id, ..)| id.clone()).collect();
+        if let Some(clock) = self.clock.as_ref().filter(|_| self.complete) {
+            clock.declare_peers(Some(&speaking));
+        }
+        *self.names.lock() = names;
+    }
+}
+
+/// The links of a cluster.
+pub(in crate::cluster) struct Links {
+    pub(in crate::cluster) id: ClusterId,
+    boot: BootId,
+    pub(in crate::cluster) meta: Arc<dyn MetaStore>,
+    pub(in crate::cluster) transports: Transports,
+    pub(in crate::cluster) wall: Arc<dyn WallClock>,
+    pub(in crate::cluster) shipper_metrics: ShipperMetrics,
+    applier_metrics: ApplierMetrics,
+    pub(in crate::cluster) flows: Flows,
+    /// Whether peers are dialled by the addresses that are in their urls.
+    pub(super) dials_urls: bool,
+    /// Signalled when a peer is reached, so that others retry at once.
+    news: RetrySignal,
+    server: Mutex<Option<Server>>,
+    pub(in crate::cluster) state: Mutex<State>,
+    /// One change of the peers at a time.
+    pub(in crate::cluster) changing: tokio::sync::Mutex<()>,
+    stopping: AtomicBool,
+}
+
+impl Links {
+    pub(in crate::cluster) fn new(
+        id: &ClusterId,
+        boot: BootId,
+        meta: Arc<dyn MetaStore>,
+        transports: Transports,
+        wall: Arc<dyn WallClock>,
+        metrics: &Metrics,
+        flows: Flows,
+    ) -> Self {
+        Self {
+            id: id.clone(),
+            boot,
+            meta,
+            transports,
+            wall,
+            shipper_metrics: ShipperMetrics::new(metrics),
+            applier_metrics: ApplierMetrics::new(metrics),
+            flows,
+            dials_urls: false,
+            news: RetrySignal::default(),
+            server: Mutex::default(),
+            state: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+            stopping: AtomicBool::new(false),
+        }
+    }
+
+    /// Peers are dialled by the addresses in their urls, which are looked at then.
+    pub(in crate::cluster) fn dialling_urls(self, dials_urls: bool) -> Self {
+        Self { dials_urls, ..self }
+    }
+
+    /// The cluster's clock learns who the peers are.
+    pub(in crate::cluster) fn declaring_peers_to(self, clock: Arc<HybridClock>) -> Self {
+        self.state.lock().clock = Some(clock);
+        self
+    }
+
+    /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
+    pub(in crate::cluster) async fn listen(&self, tasks: &Tasks) -> Result<(), Error> {
+        let Some(listener) = self.transports.listen().await? else { return Ok(()) };
+        let (cluster, news) = (self.id.clone(), self.news.clone());
+        let config = ServerConfig { cluster, boot: self.boot, news };
+        *self.server.lock() = Some(Server::spawn(tasks, listener, config));
+        Ok(())
+    }
+
+    /// What the certificate of this cluster says; none on a transport without certificates.
+    pub(in crate::cluster) fn certificate(&self) -> Option<PeerIdentity> {
+        self.transports.certificate()
+    }
+
+    /// Brings the gauge of callers that are no peers yet up to date.
+    pub(in crate::cluster) fn show_unknown(&self, metrics: &Metrics) {
+        let unknown = self.transports.unknown_connections();
+        let help = "Connections on which no peer was let in, over all transports";
+        let gauge = metrics.gauges("tidewire_unknown_connections", help).get_or_create(&Vec::new()).clone();
+        gauge.set(i64::try_from(unknown).unwrap_or(i64::MAX));
+    }
+
+    /// The receiving side, once it listens.
+    pub(in crate::cluster) fn server(&self) -> Option<Server> {
+        self.server.lock().clone()
+    }
+
+    /// Where peers dial this cluster.
+    pub(in crate::cluster) fn address(&self) -> Option<String> {
+        self.server.lock().as_ref().map(|server| server.address().to_owned())
+    }
+
+    /// Starts the applier of a tree, once.
+    pub(in crate::cluster) async fn enroll_tree(
+        &self,
+        tree: &Tree,
+        limits: &Limits,
+        random: &Random,
+        apply_after: Option<Duration>,
+        bounds: LogBounds,
+    ) -> Result<(), Error> {
+        let tasks = tree.tasks();
+        let name = tree.identity().tree.clone();
+        let log = tree.clone();
+        let cursors = Arc::new(Registry::open(self.meta.clone(), &name).await?.over(move || window(&log)));
+        // Of all sinks, also those that do not start now: later the log is longer, and does not show what it lost.
+        for (consumer, _) in cursors.stored().iter().filter(|(consumer, _)| consumer.starts_with(SINK)) {
+            cursors.check_history(consumer).await?;
+        }
+        let mut state = self.state.lock();
+        if state.trees.contains_key(&name) {
+            return Ok(());
+        }
+        if tasks.stop_token().is_cancelled() {
+            return Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted at this moment")));
+        }
+        keep_cursors(tasks, &name, cursors.clone());
+        let settings = tidewire_applier::Settings {
+            max_record_bytes: limits.max_record_bytes,
+            // Half of what may be pending, so that local writes leave room for it.
+            apply_bytes: (limits.pending_bytes as u64 / 2).max(4 * 1024),
+            relay_after: limits.relay_after,
+            apply_after,
+            buffer_bytes: limits.apply_buffer_bytes,
+            ..tidewire_applier::Settings::default()
+        };
+        let settings = tidewire_applier::Settings {
+            initial_credit_bytes: settings.initial_credit_bytes.min(settings.buffer_bytes),
+            ..settings
+        };
+        let applier = Applier::spawn(tasks, Arc::new(tree.clone()), settings, &self.applier_metrics)?;
+        if let Some(server) = &*self.server.lock() {
+            server.enroll_tree(applier.clone());
+        }
+        let (collecting, pressure, bounds) = (Arc::default(), Arc::default(), Arc::new(Latest::new(bounds)));
+        let enrolled = Enrolled { tree: tree.clone(), applier, cursors, collecting, pressure, bounds };
+        let keeper = Keeper {
+            tree: enrolled.tree.clone(),
+            registry: enrolled.cursors.clone(),
+            turn: enrolled.collecting.clone(),
+            pressure: enrolled.pressure.clone(),
+            limits: limits.clone(),
+            bounds: enrolled.bounds.clone(),
+            random: random.fork(),
+        };
+        keep_collected(tasks, keeper);
+        state.trees.insert(name, enrolled);
+        state.declare();
+        Ok(())
+    }
+
+    /// The consumers of a tree's log.
+    pub(in crate::cluster) fn cursors(&self, tree: &TreeName) -> Result<Arc<Registry>, Error> {
+        let state = self.state.lock();
+        let enrolled = state.trees.get(tree);
+        let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
+        enrolled.map(|enrolled| enrolled.cursors.clone()).ok_or_else(nothing)
+    }
+
+    /// Starts the shippers that are missing: one for each peer that is sent to, and tree; at rest where the peer is paused.
+    /// Each is registered as a consumer of the log, durably, before it reads.
+    pub(in crate::cluster) async fn start_missing(&self, random: &Random) -> Result<(), Error> {
+        let missing = self.missing()?;
+        register(&missing).await?;
+        for missing in missing {
+            let name = missing.enrolled.tree.identity().tree.clone();
+            let consumer = consumer(&missing.peer);
+            let checkpoint = missing.enrolled.cursors.register(&consumer).await?;
+            missing.enrolled.cursors.expect(&consumer);
+            let mut state = self.state.lock();
+            let place = (missing.peer.clone(), name);
+            let (names, me) = (state.names.clone(), self.id.clone());
+            let certificate = state.proofs.get(&missing.peer).cloned();
+            let config = ShipperConfig {
+                peer: DialTarget { peer: missing.peer, url: missing.url },
+                forward: missing.settings.forward,
+                hold: hold(&missing.enrolled.cursors, &consumer),
+                boot: self.boot,
+                known_clusters: Arc::new(move || names.lock().iter().chain([&me]).cloned().collect()),
+                transport: missing.transport,
+                settings: tidewire_shipper::Settings {
+                    certificate,
+                    ..self.flows.settings(&place.0, &missing.settings, &place.1)
+                },
+                wall: self.wall.clone(),
+                metrics: self.shipper_metrics.clone(),
+                news: self.news.clone(),
+            };
+            let (tree, cursors) = (missing.enrolled.tree, missing.enrolled.cursors);
+            let (tasks, log) = (tree.tasks().clone(), Arc::new(tree));
+            let shipper = if missing.paused {
+                ShipperHandle::resting(config, log, checkpoint)
+            } else {
+                let durable = Arc::new(move |cursor| {
+                    cursors.report(&consumer, cursor);
+                });
+                tidewire_shipper::spawn(&tasks, config, log, random.fork(), checkpoint, durable)
+            };
+            state.shippers.insert(place, shipper);
+        }
+        Ok(())
+    }
+
+    fn missing(&self) -> Result<Vec<Missing>, Error> {
+        let state = self.state.lock();
+        let mut missing = Vec::new();
+        for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.send) {
+            let Some(transport) = self.transports.of(peer) else { continue };
+            let Some(url) = &peer.url else {
+                let said = format!("peer {id} has no url to send to; give one, or set send = false");
+                return Err(Error::new(ErrorKind::Invalid, said));
+            };
+            let wanted = |name: &TreeName| {
+                peer.gets(name) && !state.shippers.contains_key(&(id.clone(), name.clone()))
+            };
+            for (_, enrolled) in state.trees.iter().filter(|(name, _)| wanted(name)) {
+                missing.push(Missing {
+                    peer: id.clone(),
+                    settings: peer.clone(),
+                    url: url.clone(),
+                    transport: transport.clone(),
+                    paused,
+                    enrolled: enrolled.clone(),
+                });
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Has every link into a tree begin anew.
+    pub(in crate::cluster) fn restart_links(&self, tree: &TreeName) {
+        if let Some(server) = &*self.server.lock() {
+            server.restart_links(tree);
+        }
+    }
+
+    /// The peer whose seed a tree is receiving, and how many bytes have arrived.
+    pub(in crate::cluster) fn seed_of(&self, tree: &TreeName) -> Option<(ClusterId, u64)> {
+        self.state.lock().trees.get(tree)?.applier.seed()
+    }
+
+    /// Which peers cannot seed a tree, and why; and how many others may ship it.
+    pub(in crate::cluster) fn unfit_givers(&self, tree: &TreeName) -> (Vec<String>, usize) {
+        self.server().map_or_else(Default::default, |server| server.unfit_givers(tree))
+    }
+
+    /// The consumers of a tree, if it takes part.
+    pub(in crate::cluster) fn consumers_of(&self, tree: &str) -> Option<Consumers> {
+        let state = self.state.lock();
+        let enrolled = state.trees.get(&TreeName::new(tree).ok()?)?;
+        Some(Consumers {
+            tree: enrolled.tree.clone(),
+            registry: enrolled.cursors.clone(),
+            collecting: enrolled.collecting.clone(),
+            pressure: enrolled.pressure.clone(),
+            bounds: enrolled.bounds.get(),
+        })
+    }
+
+    /// From now on the cluster is not ready.
+    pub(in crate::cluster) fn begin_stop(&self) {
+        self.stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether stopping has begun.
+    pub(in crate::cluster) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    /// Sends peers the writes that they have not acknowledged yet, within the budget, then says goodbye on every link.
+    pub(in crate::cluster) async fn stop(&self, budget: Duration) {
+        let shippers: Vec<ShipperHandle> = self.state.lock().shippers.values().cloned().collect();
+        let farewell = FAREWELL.min(budget);
+        let reachable = shippers.iter().map(|shipper| async move {
+            let connected =
+                matches!(shipper.status().state, ShipperState::Streaming | ShipperState::CaughtUp);
+            if connected {
+                shipper.drain(farewell).await;
+            } else {
+                shipper.stop().await;
+            }
+        });
+        futures::future::join_all(reachable).await;
+        let server = self.server.lock().clone();
+        if let Some(server) = server {
+            server.stop().await;
+        }
+        let trees: Vec<Enrolled> = self.state.lock().trees.values().cloned().collect();
+        for enrolled in trees {
+            enrolled.applier.stop();
+            flush(&enrolled.tree.identity().tree, &enrolled.cursors).await;
+        }
+    }
+
+    /// Updates the metrics of the appliers' buffers.
+    pub(in crate::cluster) fn show_buffers(&self, buffers: &BufferMetrics) {
+        for (name, enrolled) in &self.state.lock().trees {
+            let (bytes, budget) = enrolled.applier.buffered();
+            buffers.show(name.as_str(), "apply", bytes, budget);
+        }
+    }
+}
+
+/// Registers the consumers of all these links: one transaction for each tree, for each takes a sync.
+async fn register(missing: &[Missing]) -> Result<(), Error> {
+    let mut trees: BTreeMap<&TreeName, (&Registry, Vec<String>)> = BTreeMap::new();
+    for Missing { peer, enrolled, .. } in missing {
+        let of_tree = trees.entry(&enrolled.tree.identity().tree);
+        of_tree.or_insert_with(|| (enrolled.cursors.as_ref(), Vec::new())).1.push(consumer(peer));
+    }
+    for (registry, consumers) in trees.into_values() {
+        registry.register_all(&consumers).await?;
+    }
+    Ok(())
+}
+
+/// How names of peers begin among the consumers of a log.
+pub(in crate::cluster) const PEER: &str = "peer ";
+
+/// The name of a peer among the consumers of a log.
+pub(in crate::cluster) fn consumer(peer: &ClusterId) -> String {
+    format!("{PEER}{peer}")
+}

@@ -1,0 +1,14 @@
+//! The peers of a cluster: which ones it has, the transports that reach them, and the replication links.
+
+mod api;
+mod certificate;
+pub(super) mod clock_skew;
+pub(super) mod flow_control;
+mod joined_listener;
+mod link_status;
+pub(super) mod links;
+mod named_transport;
+mod registry;
+mod rights;
+pub(super) mod transports;
+mod updates;

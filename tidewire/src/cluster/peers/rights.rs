@@ -1,0 +1,39 @@
+//! What peers may do, as the receiving side of a cluster knows it.
+
+use std::collections::BTreeSet;
+
+use tidewire_applier::PeerRights;
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+
+use super::links::Links;
+use crate::config::Peer;
+
+impl Links {
+    /// Tells the receiving side what peers may bring. Before any of them is let in, because that one may bring what the others
+    /// wrote.
+    pub(in crate::cluster) async fn grant(&self, peers: &[Peer]) -> Result<(), Error> {
+        let Some(server) = self.server() else { return Ok(()) };
+        for peer in peers {
+            server.grant(&ClusterId::new(&peer.id)?, peer.grants()).await;
+        }
+        Ok(())
+    }
+
+    /// Takes nothing that these clusters wrote: what they may do is not known.
+    pub(super) async fn bar(&self, ids: &[ClusterId]) {
+        let Some(server) = self.server() else { return };
+        for id in ids {
+            let rights = PeerRights { accept_forwarded: false, writes: Some(BTreeSet::new()) };
+            server.grant(id, rights).await;
+        }
+    }
+
+    /// Whether a peer sends its own writes of a tree here, so that it may seed it.
+    ///
+    /// # Errors
+    /// `NotFound` for a peer that is not there.
+    pub(in crate::cluster) fn brings(&self, id: &ClusterId, tree: &TreeName) -> Result<bool, Error> {
+        Ok(self.state.lock().roll.peer(id)?.brings(tree))
+    }
+}

@@ -1,0 +1,150 @@
+//! [`Transports`]: the transport over which each peer is dialled, and one listener for all of them.
+//!
+//! A cluster has one of its own, gRPC unless a program gives another one. The configuration can name more, and peers that
+//! are reached over them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidewire_core::error::{Error, ErrorKind, LinkError};
+use tidewire_core::id::ClusterId;
+use tidewire_core::transport::{Listener, PeerIdentity, Transport};
+use tokio::sync::mpsc;
+
+use super::joined_listener::JoinedListener;
+use super::links::Links;
+use super::named_transport::NamedTransport;
+use crate::config::{ClusterConfig, Peer, Types};
+
+/// Listeners that may wait to be joined: each is taken at once.
+const JOINING: usize = 16;
+
+/// The transports of a cluster.
+pub(in crate::cluster) struct Transports {
+    /// That of peers that name none. None: there is none.
+    own: Option<Arc<dyn Transport>>,
+    /// Those that the configuration names, by name.
+    named: Mutex<BTreeMap<String, Arc<dyn Transport>>>,
+    /// Whether the program has transports that could be named.
+    can_join: bool,
+    joining: Mutex<Option<mpsc::Sender<Box<dyn Listener>>>>,
+}
+
+impl Transports {
+    /// That of the cluster, and those that its configuration names. Nothing listens yet.
+    ///
+    /// # Errors
+    /// `Invalid` when one is not known, or for wrong settings.
+    pub(in crate::cluster) fn new(
+        own: Option<Arc<dyn Transport>>,
+        config: &ClusterConfig,
+        types: &Types,
+    ) -> Result<Self, Error> {
+        let named = config.named_transports().into_iter();
+        let named = named.map(|(name, settings)| {
+            let transport = NamedTransport::new(&name, types.transport(&name, &settings)?);
+            Ok((name, Arc::new(transport) as Arc<dyn Transport>))
+        });
+        let named = Mutex::new(named.collect::<Result<_, Error>>()?);
+        Ok(Self { own, named, can_join: types.has_transports(), joining: Mutex::default() })
+    }
+
+    /// Starts to accept links, over all of them.
+    pub(in crate::cluster) async fn listen(&self) -> Result<Option<Box<dyn Listener>>, Error> {
+        let Some(own) = &self.own else { return Ok(None) };
+        let listener = own.listen().await?;
+        if !self.can_join {
+            return Ok(Some(listener));
+        }
+        let (joining, joins) = mpsc::channel(JOINING);
+        let mut joined = JoinedListener::new(listener, joins);
+        let named = self.named.lock().clone();
+        for (name, transport) in named {
+            joined.join(listen(&name, &*transport).await?);
+        }
+        *self.joining.lock() = Some(joining);
+        Ok(Some(Box::new(joined)))
+    }
+
+    /// Starts one more while the cluster runs.
+    ///
+    /// # Errors
+    /// When it cannot listen, or the cluster stops.
+    async fn start(&self, name: &str, transport: Arc<dyn Transport>) -> Result<(), Error> {
+        let joining = self.joining.lock().clone();
+        let stops = || Error::new(ErrorKind::Unavailable, "this cluster takes no links now");
+        let joining = joining.ok_or_else(stops)?;
+        let transport = Arc::new(NamedTransport::new(name, transport));
+        let listener = listen(name, &*transport).await?;
+        joining.send(listener).await.map_err(|_| stops())?;
+        self.named.lock().insert(name.to_owned(), transport);
+        Ok(())
+    }
+
+    /// The transport over which a peer is dialled. None: there is none, or it does not run.
+    pub(in crate::cluster) fn of(&self, peer: &Peer) -> Option<Arc<dyn Transport>> {
+        match &peer.transport {
+            Some(name) => self.named.lock().get(name).cloned(),
+            None => self.own.clone(),
+        }
+    }
+
+    /// Why a peer cannot be dialled, if it names a transport that does not run.
+    pub(super) fn missing(&self, peer: &Peer) -> Option<String> {
+        let name = peer.transport.as_ref().filter(|name| !self.named.lock().contains_key(*name))?;
+        Some(format!(
+            "transport: {name:?} does not run here; add [transports.{name}] to the configuration file, and send SIGHUP"
+        ))
+    }
+
+    /// What the certificate of this cluster says, on its own transport; none without certificates.
+    pub(in crate::cluster) fn certificate(&self) -> Option<PeerIdentity> {
+        self.own.as_ref()?.identity()
+    }
+
+    /// Connections on which no session has let in a peer, over all of them.
+    pub(super) fn unknown_connections(&self) -> usize {
+        let named = self.named.lock();
+        self.own.iter().chain(named.values()).map(|transport| transport.unknown_connections()).sum()
+    }
+}
+
+impl Links {
+    /// Starts one more transport, and takes back the peers that were set aside for want of it.
+    ///
+    /// # Errors
+    /// When it cannot listen, the cluster stops, or it cannot be stored that a peer is back.
+    pub(in crate::cluster) async fn start_transport(
+        &self,
+        name: &str,
+        transport: Arc<dyn Transport>,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.transports.start(name, transport).await?;
+        let doubtful: Vec<ClusterId> = self.state.lock().roll.doubtful().map(|(id, _)| id.clone()).collect();
+        for id in doubtful {
+            let note = self.note(&id);
+            if note.kept.as_ref().is_some_and(|kept| self.check_peer(kept).is_ok()) {
+                self.remember(&id, note).await?;
+                self.let_in(&id).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn listen(name: &str, transport: &dyn Transport) -> Result<Box<dyn Listener>, Error> {
+    let refused = |error: LinkError| {
+        let error = Error::from(error);
+        Error::new(error.kind(), format!("the transport {name:?} cannot listen: {error}"))
+    };
+    let listener = transport.listen().await.map_err(refused)?;
+    let proves_identity = listener.proves_identity();
+    tracing::info!(transport = name, address = listener.address(), proves_identity, "transport listens");
+    Ok(listener)
+}
+
+#[cfg(all(test, feature = "server", feature = "grpc"))]
+#[path = "transports_tests.rs"]
+mod tests;

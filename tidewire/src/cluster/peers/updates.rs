@@ -1,0 +1,435 @@
+//! Changes of the peers of [`Links`] at run time: adding, changing, pausing, resuming and removing.
+//!
+//! One change at a time. A change is stored durably before it takes effect. The links and the logs then follow from the
+//! roll, so a change that was interrupted is finished by repeating the order.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::random::Random;
+use tidewire_core::tree::LogView;
+use tidewire_shipper::ShipperHandle;
+
+use super::links::{Enrolled, Links, PEER, consumer};
+use super::registry::{Note, Roll, RollEntry, store};
+use crate::cluster::trees::gc::release;
+use crate::config::Peer;
+use crate::status::Member;
+
+impl Links {
+    /// Takes over what is remembered of peers. Those of `listed` are about to be listed: what was kept of them is
+    /// forgotten, the list counts.
+    pub(in crate::cluster) async fn recall(&self, listed: &[Peer]) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let mut roll = Roll::read(self.meta.as_ref()).await?;
+        let doubtful = roll.doubt(|peer| self.check_peer(peer));
+        for (id, why) in &doubtful {
+            tracing::error!(peer = %id, why, "a peer that was added at run time breaks a rule of the configuration; nothing is exchanged with it, and logs are still kept for it: remove it, and add it again");
+        }
+        self.state.lock().roll.remember(roll.clone());
+        let ids = listed.iter().map(|peer| ClusterId::new(&peer.id)).collect::<Result<BTreeSet<_>, _>>()?;
+        let kept: Vec<_> = roll.peers().filter(|(id, _)| !ids.contains(*id)).collect();
+        self.bar(&doubtful.into_iter().map(|(id, _)| id).collect::<Vec<_>>()).await;
+        let all: Vec<Peer> = listed.iter().chain(kept.iter().map(|(_, peer)| *peer)).cloned().collect();
+        self.grant(&all).await?;
+        for id in &ids {
+            self.forget_kept(id).await?;
+        }
+        let sealed: Vec<ClusterId> = roll.sealed().cloned().collect();
+        if let Some(server) = self.server() {
+            for id in &sealed {
+                server.seal(id).await;
+            }
+        }
+        for (id, _) in kept {
+            self.let_in(id).await?;
+        }
+        Ok(())
+    }
+
+    /// The roll is complete from now on: it has every cluster that the metadata and the configuration know. Trees learn
+    /// their members only then. With a member missing, they would remove tombstones that its older writes still have to
+    /// meet.
+    pub(in crate::cluster) fn complete_roll(&self) {
+        let mut state = self.state.lock();
+        state.complete = true;
+        state.declare();
+    }
+
+    /// Whether a peer can be at all.
+    ///
+    /// # Errors
+    /// `Invalid`, with every rule that it breaks.
+    pub(in crate::cluster) fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
+        let mut problems = peer.problems(&self.id, self.dials_urls);
+        if self.dials_urls && peer.uses_tls() && self.certificate().is_none() {
+            problems.push(
+                "url: asks for TLS, and this cluster has no certificate; set the files of [tls]".to_owned(),
+            );
+        }
+        problems.extend(self.transports.missing(peer));
+        if problems.is_empty() {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::Invalid, format!("peer {}: {}", peer.id, problems.join("; "))))
+    }
+
+    /// The problems of peers that were added at run time.
+    pub(in crate::cluster) fn doubtful(&self) -> Vec<String> {
+        let state = self.state.lock();
+        let said = |(id, why): (&ClusterId, &str)| {
+            format!(
+                "peer {id} was added at run time and is not valid: {why}; nothing is exchanged with it, and logs are still kept for it: \
+                 remove it (tidewire peers remove {id}), and add it again"
+            )
+        };
+        state.roll.doubtful().map(said).collect()
+    }
+
+    /// Adds a peer that the configuration or the program lists.
+    ///
+    /// # Errors
+    /// `Conflict` when it is listed already.
+    pub(in crate::cluster) async fn list(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.check_room(id)?;
+        self.check_peer(&peer)?;
+        if self.entry(id).is_some_and(|entry| entry.listed.is_some()) {
+            let said = format!("peer {id} is there already; remove it first");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.forget_kept(id).await?;
+        self.take_over(id, peer).await
+    }
+
+    /// The peer is listed from now on as it is given here.
+    pub(in crate::cluster) async fn relist(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.check_room(id)?;
+        self.check_peer(&peer)?;
+        self.forget_kept(id).await?;
+        self.take_over(id, peer).await
+    }
+
+    async fn take_over(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+        self.end_shippers(id).await;
+        self.state.lock().roll.list(id, Some(peer));
+        self.let_in(id).await?;
+        self.state.lock().declare();
+        Ok(())
+    }
+
+    /// Adds a peer and remembers it.
+    ///
+    /// # Errors
+    /// `Conflict` when there is one of that name.
+    pub(super) async fn keep(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.check_room(id)?;
+        self.check_peer(&peer)?;
+        if self.demand_peer(id).is_ok() {
+            let said = format!("peer {id} is there already; remove it first");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.check_names(&peer)?;
+        let mut note = self.note(id);
+        note.kept = Some(peer);
+        self.remember(id, note).await?;
+        self.let_in(id).await
+    }
+
+    /// Ends the exchange with a peer, and forgets it unless it was sealed. Answers how many bytes of logs only it held.
+    ///
+    /// # Errors
+    /// `NotFound` when nothing is known or held for such a peer.
+    pub(in crate::cluster) async fn remove(&self, id: &ClusterId) -> Result<u64, Error> {
+        let _one = self.changing.lock().await;
+        let holds = |enrolled: &Enrolled| {
+            enrolled.cursors.stored().iter().any(|(registered, _)| *registered == consumer(id))
+        };
+        let doubted = self.entry(id).is_some_and(|entry| entry.bad.is_some());
+        let known = self.demand_peer(id);
+        if known.is_err() && !doubted && !self.enrolled().iter().any(holds) {
+            return known.map(|()| 0);
+        }
+        let note = self.note(id);
+        self.remember(id, Note { sealed: note.sealed, ..Note::default() }).await?;
+        self.state.lock().roll.list(id, None);
+        self.state.lock().declare();
+        self.end_shippers(id).await;
+        if let Some(server) = self.server().filter(|_| !note.sealed) {
+            server.remove(id).await;
+            self.expect_certificates(&server);
+        }
+        let freed = self.release_all(id).await?;
+        self.withdraw_seeds().await?;
+        tracing::info!(peer = %id, bytes = freed, "peer removed; these bytes of the log are no longer held for it");
+        Ok(freed)
+    }
+
+    /// Has the links with a peer rest, both ways, until they are resumed, also over restarts. Its holds stay.
+    ///
+    /// # Errors
+    /// `NotFound` when there is no such peer, `Conflict` for one that was sealed out.
+    pub(in crate::cluster) async fn pause(&self, id: &ClusterId) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.active_peer(id)?;
+        let note = self.note(id);
+        self.remember(id, Note { paused: true, ..note }).await?;
+        let resting = self.shippers_of(id);
+        futures::future::join_all(resting.iter().map(|(shipper, _)| shipper.stop())).await;
+        if let Some(server) = self.server() {
+            server.pause(id);
+        }
+        tracing::info!(peer = %id, "peer paused; the log is held for it until it is resumed, removed or sealed");
+        Ok(())
+    }
+
+    /// Ends a pause, and lets return who was sealed out.
+    ///
+    /// # Errors
+    /// `NotFound` when nothing is known of such a cluster.
+    pub(in crate::cluster) async fn resume(&self, id: &ClusterId) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let entry = self.entry(id);
+        let sealed = entry.as_ref().is_some_and(|entry| entry.note.sealed);
+        if !sealed {
+            self.demand_peer(id)?;
+        }
+        if sealed {
+            // Before anything of it is taken: what it wrote may be covered here and lacking.
+            for enrolled in self.enrolled() {
+                enrolled.tree.let_return(id).await?;
+            }
+        }
+        let kept = self.note(id).kept;
+        self.remember(id, Note { kept, ..Note::default() }).await?;
+        self.end_shippers(id).await;
+        if let Some(server) = self.server() {
+            server.unseal(id);
+        }
+        if entry.is_some_and(|entry| entry.peer().is_some()) {
+            self.let_in(id).await?;
+        }
+        tracing::info!(peer = %id, sealed, "peer resumed");
+        Ok(())
+    }
+
+    /// Drops the links with a peer, both ways, and what was noted against it; both are begun anew.
+    ///
+    /// # Errors
+    /// `NotFound` when there is no such peer, `Conflict` for one that is paused or sealed.
+    pub(in crate::cluster) async fn restart(&self, id: &ClusterId) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.active_peer(id)?;
+        if self.note(id).paused {
+            let said = format!("peer {id} is paused; resume it");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.end_shippers(id).await;
+        if let Some(server) = self.server() {
+            server.restart(id);
+        }
+        Ok(())
+    }
+
+    /// Counts a cluster that is away out of everything: nothing is held or waited for on its account, and nothing of it is
+    /// taken, until it is resumed. Answers how many bytes of logs only it held.
+    ///
+    /// # Errors
+    /// `NotFound` for a cluster that is not known here, `Conflict` for one that has a link to here, `Invalid` for this one.
+    pub(super) async fn seal(&self, id: &ClusterId) -> Result<u64, Error> {
+        let _one = self.changing.lock().await;
+        if *id == self.id {
+            let said = format!("{id} is this cluster itself; a cluster is sealed by the others");
+            return Err(Error::new(ErrorKind::Invalid, said));
+        }
+        let knows = |enrolled: &Enrolled| enrolled.tree.origins().iter().any(|(name, _)| name == id);
+        let known = self.demand_peer(id);
+        if known.is_err() && !self.enrolled().iter().any(knows) {
+            return known.map(|()| 0);
+        }
+        if self.server().is_some_and(|server| server.is_live(id)) {
+            let said = format!(
+                "{id} is not away, it has a link to here now: stop it first; to end the exchange alone, remove the peer"
+            );
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        // Its waiting records are dropped before it stops being a member: they may be older than the tombstones that
+        // are removed from then on.
+        if let Some(server) = self.server() {
+            server.seal(id).await;
+        }
+        let note = self.note(id);
+        if let Err(error) = self.remember(id, Note { sealed: true, ..note }).await {
+            if let Some(server) = self.server() {
+                server.unseal(id);
+            }
+            if known.is_ok() {
+                self.let_in(id).await?;
+            }
+            return Err(error);
+        }
+        self.end_shippers(id).await;
+        let freed = self.release_all(id).await?;
+        self.withdraw_seeds().await?;
+        tracing::warn!(peer = %id, bytes = freed, "sealed out: nothing is held for it, and nothing of it is taken until it is resumed");
+        Ok(freed)
+    }
+
+    /// Releases what is held for clusters that are sent to no more. Answers how many bytes of logs only they held.
+    pub(in crate::cluster) async fn release_unlisted(&self) -> Result<u64, Error> {
+        let _one = self.changing.lock().await;
+        let mut freed = 0;
+        for enrolled in self.enrolled() {
+            let tree = &enrolled.tree.identity().tree;
+            let _turn = enrolled.collecting.lock().await;
+            for known in enrolled.cursors.consumers() {
+                let Some(peer) = known.name.strip_prefix(PEER) else { continue };
+                let needed = |id: ClusterId| self.state.lock().roll.sends(&id, tree);
+                if ClusterId::new(peer).is_ok_and(needed) {
+                    continue;
+                }
+                let bytes = release(&enrolled.tree, &enrolled.cursors, &known.name).await?;
+                tracing::info!(consumer = known.name, %tree, bytes, "peer is not listed any more; these bytes of the log are no longer held for it");
+                freed += bytes;
+            }
+        }
+        self.withdraw_seeds().await?;
+        Ok(freed)
+    }
+
+    /// Starts what is missing.
+    pub(in crate::cluster) async fn connect(&self, random: &Random) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        self.start_missing(random).await
+    }
+
+    /// All clusters on the roll.
+    pub(super) fn members(&self) -> Vec<Member> {
+        self.state.lock().roll.show()
+    }
+
+    /// How a peer is listed, if it is.
+    pub(in crate::cluster) fn listed(&self, id: &ClusterId) -> Option<Peer> {
+        self.entry(id)?.listed
+    }
+
+    fn entry(&self, id: &ClusterId) -> Option<RollEntry> {
+        self.state.lock().roll.get(id).cloned()
+    }
+
+    pub(super) fn note(&self, id: &ClusterId) -> Note {
+        self.state.lock().roll.note(id)
+    }
+
+    pub(in crate::cluster) fn enrolled(&self) -> Vec<Enrolled> {
+        self.state.lock().trees.values().cloned().collect()
+    }
+
+    fn demand_peer(&self, id: &ClusterId) -> Result<(), Error> {
+        self.state.lock().roll.peer(id).map(drop)
+    }
+
+    fn active_peer(&self, id: &ClusterId) -> Result<(), Error> {
+        self.demand_peer(id)?;
+        if self.note(id).sealed {
+            let said = format!("peer {id} was sealed out; resume lets it return");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        Ok(())
+    }
+
+    fn check_room(&self, id: &ClusterId) -> Result<(), Error> {
+        let state = self.state.lock();
+        let others = state.roll.peers().filter(|(other, _)| *other != id).count();
+        if others + 1 >= MAX_KNOWN_CLUSTERS {
+            let said = format!("{others} peers are known; at most {} are allowed", MAX_KNOWN_CLUSTERS - 1);
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        Ok(())
+    }
+
+    pub(super) async fn remember(&self, id: &ClusterId, note: Note) -> Result<(), Error> {
+        let doubted = self.entry(id).is_some_and(|entry| entry.bad.is_some());
+        if note != self.note(id) || doubted {
+            store(&self.meta, id, &note).await?;
+            let mut state = self.state.lock();
+            state.roll.set_note(id, note);
+            state.declare();
+        }
+        Ok(())
+    }
+
+    async fn forget_kept(&self, id: &ClusterId) -> Result<(), Error> {
+        let note = self.note(id);
+        if note.kept.is_none() {
+            return Ok(());
+        }
+        tracing::info!(peer = %id, "the configuration lists this peer now, and replaces the settings that were added at run time");
+        self.remember(id, Note { kept: None, ..note }).await
+    }
+
+    /// Opens the door for a peer as the roll has it.
+    pub(super) async fn let_in(&self, id: &ClusterId) -> Result<(), Error> {
+        let Some(entry) = self.entry(id) else { return Ok(()) };
+        let Some(peer) = entry.active() else {
+            tracing::warn!(peer = %id, "the peer is sealed out, or its stored settings are not valid: nothing is exchanged with it");
+            return Ok(());
+        };
+        self.grant(std::slice::from_ref(peer)).await?;
+        if let Some(server) = self.server() {
+            self.expect_certificates(&server);
+            server.allow(id, peer.shipped());
+            if entry.note.paused {
+                server.pause(id);
+            } else {
+                server.resume(id);
+            }
+        }
+        Ok(())
+    }
+
+    fn shippers_of(&self, id: &ClusterId) -> Vec<(ShipperHandle, TreeName)> {
+        let state = self.state.lock();
+        let of_peer = state.shippers.iter().filter(|((peer, _), _)| peer == id);
+        of_peer.map(|((_, tree), shipper)| (shipper.clone(), tree.clone())).collect()
+    }
+
+    /// Stops every shipper to a peer and forgets it.
+    async fn end_shippers(&self, id: &ClusterId) {
+        let ended = self.shippers_of(id);
+        futures::future::join_all(ended.iter().map(|(shipper, _)| shipper.stop())).await;
+        self.state.lock().shippers.retain(|(peer, _), _| peer != id);
+        for (_, tree) in ended {
+            self.shipper_metrics.forget(&tree, id);
+        }
+    }
+
+    /// Waits no more for seeds that were ordered from clusters with which the tree is not exchanged any more.
+    async fn withdraw_seeds(&self) -> Result<(), Error> {
+        for Enrolled { tree, .. } in self.enrolled() {
+            let name = &tree.identity().tree;
+            let gives =
+                |from: &ClusterId| self.active_peer(from).is_ok() && self.brings(from, name).unwrap_or(false);
+            let from = tree.seed_wish().and_then(|wish| wish.from);
+            if let Some(from) = from.filter(|from| !gives(from)) {
+                tree.withdraw_seed(&from).await?;
+                tracing::warn!(tree = %name, peer = %from, "the snapshot that was to come from this peer is not waited for any more");
+            }
+        }
+        Ok(())
+    }
+
+    async fn release_all(&self, id: &ClusterId) -> Result<u64, Error> {
+        let mut freed = 0;
+        for enrolled in self.enrolled() {
+            // A pass of the collector that is going on counts on those that it has found.
+            let _turn = enrolled.collecting.lock().await;
+            freed += release(&enrolled.tree, &enrolled.cursors, &consumer(id)).await?;
+        }
+        Ok(freed)
+    }
+}

@@ -1,0 +1,87 @@
+//! Lists, shows, replays and drops the dead letters of sinks.
+//!
+//! A sink takes over a log in its order, and one position says how far it is durable. A parked record lies below that
+//! position; delivered afterwards it would come behind newer changes of its key. So a replay sends what the key holds now.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use tidewire_connectors::json::text_or_base64;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::record::Kind;
+use tidewire_core::sink::DeadLetter;
+use tidewire_core::tree::Tree;
+
+use super::resend::dot_text;
+use crate::cluster::handle::Cluster;
+use crate::http::LetterAction;
+
+impl Cluster {
+    pub(in crate::cluster) async fn carry_out_sink_letters(
+        &self,
+        tree: &str,
+        name: &str,
+        action: LetterAction,
+    ) -> Result<Value, Error> {
+        let letters = self.dead_letters(tree, name).await?;
+        let names = self.find_tree(tree);
+        let find = |dot: &str| {
+            let found = letters.iter().find(|letter| dot_text(names.as_ref(), letter) == dot);
+            found.ok_or_else(|| {
+                let said =
+                    format!("nothing of sink {name} is parked as {dot}; see `tidewire dead-letters list {tree} --sink {name}`");
+                Error::new(ErrorKind::NotFound, said)
+            })
+        };
+        match action {
+            LetterAction::List => {
+                let lines = letters.iter().map(|letter| letter_json(names.as_ref(), letter));
+                Ok(json!({"dead_letters": lines.collect::<Vec<_>>()}))
+            }
+            LetterAction::Show(dot) => {
+                let letter = find(&dot)?;
+                let mut shown = letter_json(names.as_ref(), letter);
+                shown["value_base64"] = json!(STANDARD.encode(&letter.value));
+                Ok(shown)
+            }
+            LetterAction::Replay(dot) => {
+                let keys = self.replay_dead_letter(tree, name, find(&dot)?).await?;
+                Ok(json!({"dot": dot, "replayed": 1, "keys": keys}))
+            }
+            LetterAction::Drop(dot) => {
+                self.drop_dead_letter(tree, name, find(&dot)?).await?;
+                tracing::warn!(
+                    tree,
+                    sink = name,
+                    dot,
+                    "a dead letter was dropped: this record is never delivered"
+                );
+                Ok(json!({"dot": dot, "dropped": 1}))
+            }
+        }
+    }
+}
+
+/// A dead letter without its value.
+fn letter_json(tree: Option<&Tree>, letter: &DeadLetter) -> Value {
+    let dot = dot_text(tree, letter);
+    let origin = dot.split('/').next().unwrap_or_default();
+    let (key, key_base64) = text_or_base64(&letter.key);
+    let op = match letter.kind {
+        Kind::Set => "set",
+        Kind::Delete => "delete",
+        Kind::DeleteRange => "delete_range",
+        Kind::Mark => "mark",
+    };
+    json!({
+        "cursor": letter.at.to_string(),
+        "op": op,
+        "key": key,
+        "key_base64": key_base64,
+        "value_bytes": letter.value.len(),
+        "version": format!("{}@{origin}", letter.version.hlc),
+        "dot": dot,
+        "error": letter.error,
+        "parked_ms": letter.parked_ms,
+    })
+}

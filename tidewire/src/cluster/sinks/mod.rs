@@ -1,0 +1,414 @@
+//! [`Sinks`]: the destinations that the trees of a cluster feed.
+
+mod api;
+#[cfg(feature = "server")]
+mod dead_letters;
+mod registry;
+mod resend;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::clock::WallClock;
+use tidewire_core::cursors::{Registry, SINK, consumer_of};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{BootId, SinkName, TreeName};
+use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::random::Random;
+use tidewire_core::sink::{
+    DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkMetrics, SinkRunner, SinkSettings,
+    SinkState, restored_key,
+};
+use tidewire_core::tasks::Tasks;
+use tidewire_core::tree::Tree;
+
+use self::registry::kept_key;
+use super::trees::gc::release;
+use crate::status::{Lag, SinkStatus};
+
+/// How long a stopping cluster waits for destinations to take what is in the log.
+const FAREWELL: Duration = Duration::from_secs(5);
+
+/// Options of a sink of the library, beside its own settings.
+#[derive(Clone, Debug)]
+pub struct SinkOptions {
+    /// How it is run: where it starts, what becomes of a record that is never taken, bounds and waits.
+    pub settings: SinkSettings,
+    /// Bytes that its dead letters may take. Default 16 MiB.
+    pub dead_letter_bytes: u64,
+}
+
+impl Default for SinkOptions {
+    fn default() -> Self {
+        Self { settings: SinkSettings::default(), dead_letter_bytes: 16 * 1024 * 1024 }
+    }
+}
+
+type Place = (TreeName, SinkName);
+
+/// Has a sink go on that is paused for a moment, also when the caller is gone.
+struct Resumes(Option<SinkHandle>);
+
+impl Drop for Resumes {
+    fn drop(&mut self) {
+        self.0.iter().for_each(SinkHandle::resume);
+    }
+}
+
+/// The sinks of a cluster.
+pub(super) struct Sinks {
+    meta: Arc<dyn MetaStore>,
+    leases: Leases,
+    wall: Arc<dyn WallClock>,
+    metrics: SinkMetrics,
+    running: Mutex<BTreeMap<Place, SinkHandle>>,
+    /// Those that were added by an order and cannot be started: type and reason.
+    unstarted: Mutex<BTreeMap<Place, (String, String)>>,
+    /// One addition, removal or change at a time.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl Sinks {
+    pub(super) fn new(
+        meta: Arc<dyn MetaStore>,
+        boot: BootId,
+        wall: Arc<dyn WallClock>,
+        lease_ttl: Duration,
+        metrics: &Metrics,
+    ) -> Self {
+        Self {
+            // The lock of the data directory keeps other processes out: who held a lease before is gone.
+            leases: Leases::new(meta.clone(), boot, Others::Gone, lease_ttl),
+            meta,
+            wall,
+            metrics: SinkMetrics::new(metrics),
+            running: Mutex::default(),
+            unstarted: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+        }
+    }
+
+    pub(super) async fn add(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        name: &str,
+        sink: Box<dyn Sink>,
+        options: SinkOptions,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), SinkName::new(name)?);
+        if self.running.lock().contains_key(&place) {
+            let said = format!("sink {name} of tree {} is there already; remove it first", place.0);
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        let (runner, paused) = self.prepare(random, (tree, cursors), &place, options).await?;
+        self.run(tree.tasks(), runner, sink, paused);
+        Ok(())
+    }
+
+    /// Runs a sink with other settings, which `store` makes durable. It goes on at its position. If anything fails, the one
+    /// that was there goes on.
+    pub(super) async fn replace(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        name: &str,
+        sink: Box<dyn Sink>,
+        options: SinkOptions,
+        store: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), SinkName::new(name)?);
+        let before = self.running.lock().get(&place).cloned();
+        let is_paused = self.meta.get(&paused_key(&place)).await?.is_some();
+        let mut resumes = Resumes(before.clone().filter(|_| !is_paused));
+        if let Some(before) = &before {
+            before.pause().await;
+        }
+        let (runner, paused) = self.prepare(random, (tree, cursors), &place, options).await?;
+        store.await?;
+        // Nothing can fail from here on.
+        resumes.0 = None;
+        if let Some(before) = before {
+            before.stop().await;
+        }
+        self.run(tree.tasks(), runner, sink, paused);
+        Ok(())
+    }
+
+    /// Everything that a sink needs to run, and whether it is paused.
+    async fn prepare(
+        &self,
+        random: &Random,
+        (tree, cursors): (&Tree, Arc<Registry>),
+        place: &Place,
+        options: SinkOptions,
+    ) -> Result<(SinkRunner, bool), Error> {
+        let letters =
+            DeadLetters::open(self.meta.clone(), &place.0, &place.1, options.dead_letter_bytes).await?;
+        let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);
+        let gone = letters.forget_behind(incarnation, end).await?;
+        if gone > 0 {
+            tracing::warn!(tree = %place.0, sink = %place.1, gone, "the log went back, and dead letters behind its end are forgotten");
+        }
+        let paused = self.meta.get(&paused_key(place)).await?.is_some();
+        // Before the sink is visible: from here on the log keeps the entries that it needs.
+        cursors.register(&consumer_of(&place.1)).await?;
+        let runner = SinkRunner {
+            tree: place.0.clone(),
+            name: place.1.clone(),
+            log: Arc::new(tree.clone()),
+            cursors,
+            leases: self.leases.clone(),
+            letters: Arc::new(letters),
+            settings: options.settings,
+            wall: self.wall.clone(),
+            random: random.fork(),
+            metrics: self.metrics.clone(),
+        };
+        Ok((runner, paused))
+    }
+
+    fn run(&self, tasks: &Tasks, runner: SinkRunner, sink: Box<dyn Sink>, paused: bool) {
+        let place = (runner.tree.clone(), runner.name.clone());
+        let handle = runner.spawn(tasks, sink, paused);
+        self.unstarted.lock().remove(&place);
+        self.running.lock().insert(place, handle);
+    }
+
+    /// Ends a sink, and frees what it holds: its position, its dead letters. Also one that is registered and does not run.
+    /// Answers how many bytes of the log only it held.
+    pub(super) async fn remove(
+        &self,
+        tree: &Tree,
+        name: &SinkName,
+        cursors: &Registry,
+    ) -> Result<u64, Error> {
+        let _one = self.changing.lock().await;
+        let place = (tree.identity().tree.clone(), name.clone());
+        let handle = self.running.lock().get(&place).cloned();
+        let consumer = consumer_of(name);
+        let is_registered = cursors.stored().iter().any(|(registered, _)| *registered == consumer);
+        if handle.is_none() && !is_registered && !self.unstarted.lock().contains_key(&place) {
+            return Err(self.nothing(&place.0, name));
+        }
+        // First of all: with its settings and without its position it would deliver everything again after a crash.
+        let kept = kept_key(place.0.as_str(), place.1.as_str());
+        self.meta.commit(vec![MetaChange::delete(kept)]).await?;
+        self.unstarted.lock().remove(&place);
+        if let Some(handle) = &handle {
+            handle.stop().await;
+        }
+        let freed = release(tree, cursors, &consumer).await?;
+        DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
+        let rest = [paused_key(&place), restored_key(&place.0, name)];
+        self.meta.commit(rest.map(MetaChange::delete).into()).await?;
+        self.running.lock().remove(&place);
+        if let Some(handle) = handle {
+            handle.forget();
+        }
+        Ok(freed)
+    }
+
+    /// The sinks of a tree.
+    pub(super) fn of_tree(&self, tree: &TreeName) -> Vec<SinkName> {
+        let running = self.running.lock();
+        running.keys().filter(|(of, _)| of == tree).map(|(_, sink)| sink.clone()).collect()
+    }
+
+    /// Ends every sink of a tree that is deleted; what is stored of them goes with the tree.
+    pub(super) async fn end_all(&self, tree: &TreeName) {
+        let _one = self.changing.lock().await;
+        for name in self.of_tree(tree) {
+            let Some(handle) = self.running.lock().remove(&(tree.clone(), name)) else { continue };
+            handle.stop().await;
+            handle.forget();
+        }
+    }
+
+    /// Pauses a sink, durably: it stays so over a restart.
+    pub(super) async fn pause(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        let key = paused_key(&(tree.clone(), name.clone()));
+        self.meta.commit(vec![MetaChange::put(key, "")]).await?;
+        handle.pause().await;
+        Ok(())
+    }
+
+    /// Ends a pause.
+    pub(super) async fn resume(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        let key = paused_key(&(tree.clone(), name.clone()));
+        self.meta.commit(vec![MetaChange::delete(key)]).await?;
+        handle.resume();
+        Ok(())
+    }
+
+    /// Changes what is stored of a sink while it does not run.
+    pub(super) async fn while_paused(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+        change: impl Future<Output = Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let _one = self.changing.lock().await;
+        let handle = self.handle(tree, name)?;
+        let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
+        let _resumes = Resumes(Some(handle.clone()).filter(|_| !is_paused));
+        handle.pause().await;
+        change.await
+    }
+
+    /// Has a sink begin anew at once. A paused one stays paused.
+    pub(super) fn restart(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
+        let handle = self.handle(tree, name)?;
+        if handle.status().state != SinkState::Paused {
+            handle.restart();
+        }
+        Ok(())
+    }
+
+    /// The places of every sink of this name.
+    pub(super) fn named(&self, name: &SinkName) -> Vec<TreeName> {
+        let (running, unstarted) = (self.running.lock(), self.unstarted.lock());
+        let all = running.keys().chain(unstarted.keys());
+        all.filter(|(_, sink)| sink == name).map(|(tree, _)| tree.clone()).collect()
+    }
+
+    /// The dead letters of a sink.
+    pub(super) async fn dead_letters(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+    ) -> Result<Vec<DeadLetter>, Error> {
+        let handle = self.handle(tree, name)?;
+        handle.dead_letters().list().await
+    }
+
+    /// Gives up one of them.
+    pub(super) async fn drop_letter(
+        &self,
+        tree: &TreeName,
+        name: &SinkName,
+        letter: &DeadLetter,
+    ) -> Result<(), Error> {
+        self.handle(tree, name)?.dead_letters().give_up(letter).await
+    }
+
+    pub(super) fn handle(&self, tree: &TreeName, name: &SinkName) -> Result<SinkHandle, Error> {
+        let found = self.running.lock().get(&(tree.clone(), name.clone())).cloned();
+        found.ok_or_else(|| self.nothing(tree, name))
+    }
+
+    fn nothing(&self, tree: &TreeName, name: &SinkName) -> Error {
+        let running = self.running.lock();
+        let names: Vec<String> = running.keys().map(|(tree, sink)| format!("{sink} of {tree}")).collect();
+        let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Error::new(ErrorKind::NotFound, format!("there is no sink {name} of tree {tree}; there are: {there}"))
+    }
+
+    /// Delivers the rest of the log as far as destinations take it within a budget, then closes every sink cleanly.
+    pub(super) async fn stop(&self, budget: Duration) {
+        let handles: Vec<SinkHandle> = self.running.lock().values().cloned().collect();
+        let budget = FAREWELL.min(budget);
+        futures::future::join_all(handles.iter().map(|handle| handle.drain(budget))).await;
+    }
+
+    /// Every sink at one moment; brings the gauges up to date.
+    pub(super) fn status(&self) -> Vec<SinkStatus> {
+        let running: Vec<(Place, SinkHandle)> =
+            self.running.lock().iter().map(|(place, handle)| (place.clone(), handle.clone())).collect();
+        let mut all: Vec<SinkStatus> =
+            running.iter().map(|((tree, name), handle)| status_of(tree, name, handle)).collect();
+        all.extend(self.unstarted.lock().iter().map(|((tree, name), (kind, reason))| SinkStatus {
+            name: name.to_string(),
+            tree: tree.to_string(),
+            kind: kind.clone(),
+            state: SinkState::Halted.name().to_owned(),
+            reason: Some(reason.clone()),
+            lag: Lag::default(),
+            checkpoint: None,
+            delivered: 0,
+            failures: 0,
+            next_try_ms: None,
+            dead_letters: 0,
+        }));
+        all
+    }
+
+    /// Shows what is handed over and not durable.
+    pub(super) fn show_buffers(&self, buffers: &BufferMetrics) {
+        for ((tree, name), handle) in &*self.running.lock() {
+            let status = handle.status();
+            buffers.show(tree.as_str(), &consumer_of(name), status.buffered, status.buffer_budget);
+        }
+    }
+
+    /// One sentence for each sink that does not deliver.
+    pub(super) fn troubles(&self) -> Vec<String> {
+        let mut troubles = Vec::new();
+        for ((tree, name), handle) in &*self.running.lock() {
+            let status = handle.status();
+            let bad = matches!(
+                status.state,
+                SinkState::BackingOff | SinkState::Stalled | SinkState::Halted | SinkState::Stopped
+            );
+            let lost = status.state == SinkState::Starting && status.reason.is_some();
+            if bad || lost {
+                let reason = status.reason.unwrap_or_default();
+                troubles.push(format!("sink {name} ({tree}) is {}: {reason}", status.state.name()));
+            }
+        }
+        for ((tree, name), (_, reason)) in &*self.unstarted.lock() {
+            troubles.push(format!("sink {name} ({tree}) is halted: {reason}"));
+        }
+        troubles
+    }
+
+    /// Shows a sink that was added by an order and cannot be started.
+    pub(super) fn show_unstarted(&self, tree: TreeName, name: SinkName, kind: &str, reason: String) {
+        self.unstarted.lock().insert((tree, name), (kind.to_owned(), reason));
+    }
+
+    /// Sinks that are registered with a tree's log and do not run.
+    pub(super) fn idle_consumers(&self, tree: &TreeName, cursors: &Registry) -> Vec<String> {
+        let running = self.running.lock();
+        let registered = cursors
+            .stored()
+            .into_iter()
+            .filter_map(|(consumer, _)| consumer.strip_prefix(SINK).map(str::to_owned));
+        registered
+            .filter(|name| {
+                let name = SinkName::new(name);
+                name.is_ok_and(|name| !running.contains_key(&(tree.clone(), name)))
+            })
+            .collect()
+    }
+}
+
+fn paused_key((tree, sink): &Place) -> String {
+    format!("paused/{tree}/{sink}")
+}
+
+fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> SinkStatus {
+    let status = handle.status();
+    SinkStatus {
+        name: name.to_string(),
+        tree: tree.to_string(),
+        kind: status.kind.to_owned(),
+        state: status.state.name().to_owned(),
+        reason: status.reason,
+        lag: Lag { entries: status.lag_entries, bytes: status.lag_bytes, seconds: status.lag_seconds },
+        checkpoint: status.checkpoint.map(|checkpoint| checkpoint.to_string()),
+        delivered: status.delivered,
+        failures: status.failures,
+        next_try_ms: status.next_try_ms,
+        dead_letters: status.dead_letters,
+    }
+}

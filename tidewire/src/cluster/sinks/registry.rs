@@ -1,0 +1,236 @@
+//! Sinks that are added and changed while the cluster runs.
+//!
+//! A sink is either listed, by the configuration, or kept: added by an order and stored in the metadata with its settings, as
+//! the order gave them. If both have it, the list counts. A sink that gets other settings is closed, and goes on at its
+//! position if the destination is the one that it knows.
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{SinkName, TreeName};
+use tidewire_core::meta::MetaChange;
+
+use crate::cluster::handle::Cluster;
+use crate::cluster::reload::Reloaded;
+use crate::config::{ClusterConfig, SinkConfig};
+
+const PREFIX: &str = "sink/";
+
+/// The key of what is stored of a sink that was added by an order.
+pub(super) fn kept_key(tree: &str, name: &str) -> String {
+    format!("{PREFIX}{tree}/{name}")
+}
+
+impl Cluster {
+    /// Starts the sinks that are new in the configuration, and gives others their new settings.
+    pub(in crate::cluster) async fn reload_sinks(
+        &self,
+        wanted: &[SinkConfig],
+        next: &mut ClusterConfig,
+        done: &mut Reloaded,
+    ) -> Result<(), Error> {
+        for sink in wanted {
+            let same = |known: &SinkConfig| (&known.tree, &known.name) == (&sink.tree, &sink.name);
+            let known = next.sinks.iter().position(same);
+            if known.is_some_and(|at| next.sinks[at] == *sink) {
+                continue;
+            }
+            let kept = self.0.meta.store().get(&kept_key(&sink.tree, &sink.name)).await?;
+            if known.is_some() || kept.is_some() {
+                let forget = async { self.forget_kept_sink(&sink.tree, &sink.name).await };
+                self.replace_sink(sink, forget).await?;
+            } else {
+                self.start_sink(sink).await?;
+            }
+            match known {
+                Some(at) => next.sinks[at] = sink.clone(),
+                None => next.sinks.push(sink.clone()),
+            }
+            done.sinks.push(format!("{}/{}", sink.tree, sink.name));
+            self.0.set_config(next.clone());
+        }
+        Ok(())
+    }
+
+    /// The configuration lists a sink from now on, whether or not it was added by an order before.
+    pub(super) async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
+        let (meta, key) = (self.0.meta.store(), kept_key(tree, name));
+        if meta.get(&key).await?.is_some() {
+            tracing::info!(
+                tree,
+                sink = name,
+                "the configuration lists this sink now, and replaces the settings that were given at run time"
+            );
+            meta.commit(vec![MetaChange::delete(key)]).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts what was added by orders before this start. One that cannot be started holds its part of the log, and stops
+    /// nothing else.
+    pub(super) async fn recall_sinks(&self) -> Result<(), Error> {
+        for (key, value) in self.0.meta.store().list(PREFIX).await? {
+            let (place, sink) = (&key[PREFIX.len()..], stored(&value));
+            let started = match &sink {
+                Some(sink) => self.start_kept(sink).await,
+                None => Err(Error::new(ErrorKind::Corrupt, "its settings cannot be read")),
+            };
+            let Err(error) = started else { continue };
+            tracing::error!(sink = place, %error, "a sink that was added by command is not started; change or remove it");
+            let names = place
+                .split_once('/')
+                .and_then(|(tree, name)| Some((TreeName::new(tree).ok()?, SinkName::new(name).ok()?)));
+            if let Some((tree, name)) = names {
+                let kind = sink.as_ref().map_or("unknown", |sink| sink.kind.as_str());
+                let reason = format!("it is not started: {error}; change or remove it");
+                self.0.sinks.show_unstarted(tree, name, kind, reason);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn stored(bytes: &[u8]) -> Option<SinkConfig> {
+    toml::from_str(std::str::from_utf8(bytes).ok()?).ok()
+}
+
+/// Orders, which come over HTTP.
+#[cfg(feature = "server")]
+mod orders {
+    use std::collections::BTreeMap;
+
+    use serde_json::Value;
+
+    use super::*;
+    use crate::config::{ConfigError, sink_of, sink_with, with_secrets};
+
+    impl Cluster {
+        /// Adds a sink, also for after a restart.
+        pub(in crate::cluster) async fn keep_sink(
+            &self,
+            settings: BTreeMap<String, Value>,
+        ) -> Result<SinkConfig, Error> {
+            let cluster = self.clone();
+            let work = async move { cluster.keep_now(settings).await };
+            self.0.tasks.finish("adding a sink", work).await
+        }
+
+        async fn keep_now(&self, settings: BTreeMap<String, Value>) -> Result<SinkConfig, Error> {
+            let _one = self.0.lock_settings().await?;
+            let sink = sink_of(settings).map_err(|error| unfit("", &error))?;
+            let whole = self.checked(&sink)?;
+            if self.sink_is_there(&sink) {
+                let said =
+                    format!("sink {} of tree {} is there already; change or remove it", sink.name, sink.tree);
+                return Err(Error::new(ErrorKind::Conflict, said));
+            }
+            self.store_kept(&sink).await?;
+            if let Err(error) = self.start_sink(&whole).await {
+                let key = kept_key(&sink.tree, &sink.name);
+                if self.0.meta.store().commit(vec![MetaChange::delete(key)]).await.is_err() {
+                    // The next start finds it: it must not come out of nowhere.
+                    let reason = format!("it is not started: {error}; change or remove it");
+                    let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
+                    self.0.sinks.show_unstarted(tree, name, &sink.kind, reason);
+                }
+                return Err(error);
+            }
+            tracing::info!(tree = sink.tree, sink = sink.name, kind = sink.kind, "sink added by command");
+            Ok(sink)
+        }
+
+        /// Gives a sink that was added by an order other settings.
+        pub(in crate::cluster) async fn change_sink(
+            &self,
+            tree: &str,
+            name: &str,
+            settings: BTreeMap<String, Value>,
+        ) -> Result<(), Error> {
+            let (cluster, tree, name) = (self.clone(), tree.to_owned(), name.to_owned());
+            let what = format!("changing sink {name}");
+            // To its end, also if the caller is gone: between two runs the sink does not exist.
+            let work = async move { cluster.change_now(&tree, &name, settings).await };
+            self.0.tasks.finish(what, work).await
+        }
+
+        async fn change_now(
+            &self,
+            tree: &str,
+            name: &str,
+            settings: BTreeMap<String, Value>,
+        ) -> Result<(), Error> {
+            let _one = self.0.lock_settings().await?;
+            let kept = self.0.meta.store().get(&kept_key(tree, name)).await?;
+            let Some(kept) = kept else {
+                self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)?;
+                let said = format!(
+                    "sink {name} of tree {tree} was not added by command: change it in the configuration file and send SIGHUP"
+                );
+                return Err(Error::new(ErrorKind::Conflict, said));
+            };
+            let kept = stored(&kept).ok_or_else(|| {
+                Error::new(
+                    ErrorKind::Corrupt,
+                    format!("the settings of sink {name} cannot be read: remove it"),
+                )
+            })?;
+            let sink = sink_with(&kept, settings).map_err(|error| unfit(name, &error))?;
+            let whole = self.checked(&sink)?;
+            self.replace_sink(&whole, self.store_kept(&sink)).await?;
+            tracing::info!(tree, sink = name, "sink changed by command");
+            Ok(())
+        }
+
+        pub(super) async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+            self.start_sink(&self.checked(sink)?).await
+        }
+
+        fn sink_is_there(&self, sink: &SinkConfig) -> bool {
+            let running = self.status().sinks;
+            running.iter().any(|known| known.tree == sink.tree && known.name == sink.name)
+        }
+
+        /// The sink with the paths of its files, if it keeps the rules of the configuration beside those that are listed.
+        fn checked(&self, sink: &SinkConfig) -> Result<SinkConfig, Error> {
+            self.0.types.check_order(sink)?;
+            let mut config = ClusterConfig::clone(&self.0.config());
+            let secrets = config.cluster.secrets_dir.as_deref();
+            let whole = with_secrets(sink, secrets).map_err(|error| unfit(&sink.name, &error))?;
+            config.sinks.retain(|known| (&known.tree, &known.name) != (&sink.tree, &sink.name));
+            let place = format!("sinks[{}].", config.sinks.len());
+            config.sinks.push(whole.clone());
+            let Err(error) = config.validate_with(&self.0.types) else { return Ok(whole) };
+            let told = error.problems().iter().map(|problem| {
+                let key = problem.key.strip_prefix(&place).unwrap_or(&problem.key);
+                format!("{key}: {}", problem.message)
+            });
+            let said = format!("sink {}: {}", sink.name, told.collect::<Vec<_>>().join("; "));
+            Err(Error::new(ErrorKind::Invalid, said))
+        }
+
+        async fn store_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+            let text = toml::to_string(sink).map_err(|error| {
+                Error::new(ErrorKind::Invalid, format!("sink {} cannot be remembered", sink.name))
+                    .with_source(error)
+            })?;
+            let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
+            Ok(self.0.meta.store().commit(vec![put]).await?)
+        }
+    }
+
+    fn unfit(sink: &str, error: &ConfigError) -> Error {
+        let said: Vec<String> = error.problems().iter().map(ToString::to_string).collect();
+        let at = if sink.is_empty() { String::new() } else { format!(" {sink}") };
+        Error::new(ErrorKind::Invalid, format!("sink{at}: {}", said.join("; ")))
+    }
+}
+
+#[cfg(not(feature = "server"))]
+impl Cluster {
+    /// Without orders there are none to recall.
+    async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
+        self.start_sink(sink).await
+    }
+}
+
+#[cfg(all(test, feature = "server", feature = "http"))]
+#[path = "registry_tests.rs"]
+mod tests;

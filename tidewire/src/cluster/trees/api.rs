@@ -1,0 +1,193 @@
+//! The calls of [`Cluster`] that create and change trees while it runs.
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::record::Interest;
+use tidewire_core::tree::Tree;
+
+use super::registry::{TreeNote, store};
+use crate::cluster::handle::Cluster;
+use crate::config::{ClusterConfig, Problem, TreeConfig};
+use crate::status::{TreeMember, TreeSource};
+
+impl Cluster {
+    /// Creates a tree that is there after a restart too, until it is [deleted](Self::delete_tree): its settings are kept in the
+    /// data directory. Links with peers that exchange it begin at once. Files that a tree of this name left here are taken
+    /// over.
+    ///
+    /// # Errors
+    /// `Invalid` for settings that cannot be, `Conflict` when the configuration lists it or it was created before, `Refused`
+    /// when files of that name have other pinned settings, `Unavailable` when it cannot be stored, `Busy` while another change of
+    /// the settings takes long.
+    pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
+        let _one = self.0.lock_settings().await?;
+        let name = settings.name.clone();
+        if self.0.source_of(&name) != TreeSource::None {
+            let said = format!("tree {name} is there already; change it with `tidewire trees set`");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        self.check_tree(&settings)?;
+        let before = self.0.config();
+        self.0.change_config(|config| {
+            config.trees.retain(|tree| tree.name != name);
+            config.trees.push(settings.clone());
+        });
+        self.0.links.flows.know(&settings);
+        let created = async {
+            let tree = self.tree(&name).await?;
+            check_pinned(&tree, &settings)?;
+            if let Ok(wanted) = settings.interest() {
+                check_kept(&tree, &wanted)?;
+            }
+            let note = TreeNote { deleting: false, kept: Some(settings) };
+            store(&self.0.meta.store(), &name, &note).await?;
+            Ok(tree)
+        };
+        let tree = match created.await {
+            Ok(tree) => tree,
+            Err(error) => {
+                self.0.change_config(|config| config.trees.clone_from(&before.trees));
+                return Err(error);
+            }
+        };
+        let mut roll = self.0.tree_roll.lock();
+        roll.unlisted.remove(&name);
+        roll.kept.insert(name.clone());
+        drop(roll);
+        self.0.bound_logs();
+        tracing::info!(tree = name, "tree created");
+        Ok(tree)
+    }
+
+    /// Changes the settings of a tree that was [created](Self::create_tree) at run time, for good. The bounds of its log, its
+    /// `interest` and `canary` hold at once; answers the names of those that hold from the next start on.
+    ///
+    /// # Errors
+    /// `NotFound` without such a tree, `Conflict` for one that the configuration lists: change it there and
+    /// [reload](Self::reload); `Conflict` also, unless `force` is set, for an `interest` that removes keys from this cluster. `Refused` for another value of what is pinned. `Invalid` for settings that cannot be, `Busy` while another change takes long. As
+    /// [`reload`](Self::reload) for `interest`; everything else is done then.
+    pub async fn set_tree(&self, settings: TreeConfig, force: bool) -> Result<Vec<String>, Error> {
+        let _one = self.0.lock_settings().await?;
+        let before = self.tree_settings(&settings.name)?;
+        self.check_tree(&settings)?;
+        if let Some(tree) = self.find_tree(&settings.name) {
+            check_pinned(&tree, &settings)?;
+            if let (false, Ok(wanted)) = (force, settings.interest()) {
+                check_kept(&tree, &wanted)?;
+            }
+        }
+        let note = TreeNote { deleting: false, kept: Some(settings.clone()) };
+        store(&self.0.meta.store(), &settings.name, &note).await?;
+        self.0.change_config(|config| {
+            let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);
+            of_name.into_iter().for_each(|tree| tree.clone_from(&settings));
+        });
+        self.0.bound_logs();
+        if before.canary != settings.canary {
+            self.0.links.probe(&settings, &self.0.random).await?;
+        }
+        self.hold(&settings).await?;
+        Ok(before.waits_for_restart(&settings))
+    }
+
+    /// The settings of a tree that an order may change.
+    pub(crate) fn tree_settings(&self, name: &str) -> Result<TreeConfig, Error> {
+        let config = self.0.config();
+        let known = config.trees.iter().find(|tree| tree.name == name);
+        match (self.0.source_of(name), known) {
+            (TreeSource::Kept, Some(known)) => Ok(known.clone()),
+            (TreeSource::Listed, _) => Err(Error::new(
+                ErrorKind::Conflict,
+                format!(
+                    "tree {name} is listed in the configuration: change it there and send SIGHUP; its wal_retention, \
+                     wal_max_bytes, interest and canary hold at once"
+                ),
+            )),
+            _ if self.find_tree(name).is_some() => Err(Error::new(
+                ErrorKind::Conflict,
+                format!("tree {name} is open and not kept: `tidewire trees create {name}` keeps it"),
+            )),
+            _ => Err(self.no_tree(name)),
+        }
+    }
+
+    pub(super) fn no_tree(&self, name: &str) -> Error {
+        let names: Vec<String> = self.tree_members().into_iter().map(|tree| tree.name).collect();
+        let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        Error::new(
+            ErrorKind::NotFound,
+            format!("there is no tree {name} on {}; there are: {there}", self.id()),
+        )
+    }
+
+    /// Every tree that is open or has files here, with where it comes from.
+    pub fn tree_members(&self) -> Vec<TreeMember> {
+        let config = self.0.config();
+        let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
+        let mut names: Vec<String> = open.chain(self.0.stored_trees()).collect();
+        names.sort();
+        names.dedup();
+        let member = |name: String| TreeMember {
+            source: self.0.source_of(&name),
+            open: self.find_tree(&name).is_some(),
+            settings: config.trees.iter().find(|tree| tree.name == name).cloned(),
+            name,
+        };
+        names.into_iter().map(member).collect()
+    }
+
+    /// Whether a tree keeps the rules of the configuration.
+    fn check_tree(&self, tree: &TreeConfig) -> Result<(), Error> {
+        let mut config = ClusterConfig::clone(&self.0.config());
+        config.trees.retain(|known| known.name != tree.name);
+        config.trees.insert(0, tree.clone());
+        let Err(error) = config.validate_with(&self.0.types) else { return Ok(()) };
+        let own = |problem: &Problem| {
+            let key = problem.key.strip_prefix("trees[0].")?;
+            Some(format!("{key}: {}", problem.message))
+        };
+        let said: Vec<String> = error.problems().iter().filter_map(own).collect();
+        if said.is_empty() {
+            return Ok(());
+        }
+        Err(Error::new(ErrorKind::Invalid, format!("tree {}: {}", tree.name, said.join("; "))))
+    }
+}
+
+/// Refuses another value of what a tree was created with.
+fn check_pinned(tree: &Tree, wanted: &TreeConfig) -> Result<(), Error> {
+    let (name, pinned) = (&wanted.name, tree.identity().partitions);
+    if wanted.partitions == pinned {
+        return Ok(());
+    }
+    let said = format!(
+        "partitions of tree {name} is {pinned} for as long as the tree exists, not {}; delete the tree and create it anew",
+        wanted.partitions
+    );
+    Err(Error::new(ErrorKind::Refused, said))
+}
+
+/// Refuses to remove keys that may be nowhere else.
+fn check_kept(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
+    let name = &tree.identity().tree;
+    if wanted.includes(&tree.interest()) || tree.size().entries == 0 {
+        return Ok(());
+    }
+    let said = format!(
+        "interest of tree {name}: every key and stream but {wanted} would be removed from this cluster at once, and is lost if no \
+         peer holds it; if that is meant: tidewire trees set {name} interest=... --force (force=true)"
+    );
+    Err(Error::new(ErrorKind::Conflict, said))
+}
+
+impl TreeConfig {
+    /// The names of the settings that differ and that an open tree cannot take over.
+    fn waits_for_restart(&self, wanted: &Self) -> Vec<String> {
+        let differs = [
+            ("consistency", self.consistency != wanted.consistency),
+            ("on_stall", self.on_stall != wanted.on_stall),
+            ("apply_after", self.apply_after != wanted.apply_after),
+            ("dead_letter_bytes", self.dead_letter_bytes != wanted.dead_letter_bytes),
+        ];
+        differs.into_iter().filter(|(_, differs)| *differs).map(|(key, _)| key.to_owned()).collect()
+    }
+}

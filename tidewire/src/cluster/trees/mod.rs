@@ -1,0 +1,19 @@
+//! The trees of a cluster: creating, changing and deleting them, and maintaining their logs and readers.
+
+mod api;
+#[cfg(feature = "server")]
+mod dead_letters;
+pub(super) mod gc;
+mod interest;
+pub(super) mod log_maintenance;
+pub(super) mod log_providers;
+#[cfg(feature = "server")]
+mod reader_commands;
+mod readers;
+pub(super) mod registry;
+mod removal;
+mod reseed;
+mod stream_homes;
+mod verification;
+#[cfg(feature = "server")]
+mod verification_json;

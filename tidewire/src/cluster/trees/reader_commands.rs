@@ -1,0 +1,35 @@
+//! Lists and removes named readers for operators.
+
+use serde_json::{Value, json};
+use tidewire_core::error::{Error, ErrorKind};
+
+use crate::cluster::handle::Cluster;
+
+impl Cluster {
+    /// Every reader, with what it holds of the log.
+    pub(in crate::cluster) fn readers_as_json(&self) -> Value {
+        let readers: Vec<_> = self.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
+        json!({"readers": readers})
+    }
+
+    /// The tree that an order names, or else that of the only reader of this name.
+    pub(in crate::cluster) fn tree_or_that_of_reader(
+        &self,
+        tree: Option<String>,
+        name: &str,
+    ) -> Result<String, Error> {
+        if let Some(tree) = tree {
+            return Ok(tree);
+        }
+        let named = self.readers().into_iter().filter(|(_, reader)| reader.name.as_str() == name);
+        let trees: Vec<String> = named.map(|(tree, _)| tree).collect();
+        match trees.as_slice() {
+            [tree] => Ok(tree.clone()),
+            [] => Err(Error::new(ErrorKind::NotFound, format!("there is no reader {name}"))),
+            trees => {
+                let said = format!("trees {} have a reader {name} each; say which", trees.join(", "));
+                Err(Error::new(ErrorKind::Conflict, said))
+            }
+        }
+    }
+}

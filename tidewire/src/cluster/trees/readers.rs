@@ -1,0 +1,106 @@
+//! The named readers of changes: who they are, and the end of those that were silent for too long.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::cursors::{ReaderInfo, Readers, Registry, consumer_of_reader};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ReaderName;
+use tidewire_core::tree::Tree;
+
+use super::gc::release;
+use crate::cluster::handle::Cluster;
+
+/// The wait after an end that failed.
+const AGAIN: Duration = Duration::from_secs(10);
+
+/// Ends readers of one tree.
+struct Keeper {
+    tree: Tree,
+    readers: Arc<Readers>,
+    cursors: Arc<Registry>,
+    /// Held by a pass of the collector, which counts on the consumers that it has found.
+    collecting: Arc<tokio::sync::Mutex<()>>,
+}
+
+impl Keeper {
+    /// Other readers are held up only once the collector has ended its pass.
+    async fn end(&self, name: &ReaderName) -> Result<Option<u64>, Error> {
+        let _turn = self.collecting.lock().await;
+        let consumer = consumer_of_reader(name);
+        self.readers.end(name, release(&self.tree, &self.cursors, &consumer)).await
+    }
+
+    async fn forget(&self, name: &ReaderName) -> Result<u64, Error> {
+        let _turn = self.collecting.lock().await;
+        let consumer = consumer_of_reader(name);
+        self.readers.forget(name, release(&self.tree, &self.cursors, &consumer)).await
+    }
+}
+
+impl Cluster {
+    /// Keeps the log of a tree for its named readers, and ends those that are silent for too long.
+    pub(in crate::cluster) async fn keep_readers(&self, tree: &Tree) -> Result<(), Error> {
+        let name = tree.identity().tree.clone();
+        let cursors = self.0.links.cursors(&name)?;
+        let readers = Arc::new(Readers::open(self.0.meta.store(), &name, cursors.clone()).await?);
+        if !tree.know_readers(&readers) {
+            return Ok(());
+        }
+        let help =
+            "Named readers that were silent for their time to live: the log is not kept for them any more";
+        let ended = self.0.metrics.counters("tidewire_readers_fell_off", help);
+        let ended = ended.get_or_create(&vec![("tree", name.to_string())]).clone();
+        let keeper = Keeper { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
+        let stop = tree.tasks().stop_token();
+        tree.tasks().spawn(format!("readers of {name}"), async move {
+            loop {
+                let reader = tokio::select! { biased;
+                    () = stop.cancelled() => return,
+                    reader = keeper.readers.overdue() => reader,
+                };
+                match keeper.end(&reader).await {
+                    Ok(Some(bytes)) => {
+                        ended.inc();
+                        tracing::warn!(tree = %name, %reader, bytes, "a reader was silent for its time to live; the log is not kept for it any more");
+                    }
+                    Ok(None) => {}
+                    Err(error) => {
+                        tracing::warn!(tree = %name, %reader, %error, "a reader whose time to live is over still holds the log; tried again in a moment");
+                        tokio::select! { biased;
+                            () = stop.cancelled() => return,
+                            () = tokio::time::sleep(AGAIN) => {}
+                        }
+                    }
+                }
+            }
+        });
+        Ok(())
+    }
+
+    /// The named readers of changes, with their trees.
+    pub fn readers(&self) -> Vec<(String, ReaderInfo)> {
+        let of = |tree: &Tree| {
+            let name = tree.identity().tree.to_string();
+            tree.named_readers().into_iter().map(move |reader| (name.clone(), reader)).collect::<Vec<_>>()
+        };
+        self.trees().iter().flat_map(of).collect()
+    }
+
+    /// Forgets a named reader, and keeps the log for it no more. Answers how many bytes of the log only it held.
+    ///
+    /// # Errors
+    /// `NotFound` when there is no such reader.
+    pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
+        let name = ReaderName::new(name)?;
+        let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
+        let tree = self.find_tree(tree).ok_or_else(nothing)?;
+        let cursors = self.0.links.cursors(&tree.identity().tree)?;
+        let collecting = self.collecting(&tree);
+        let keeper = Keeper { readers: tree.readers()?, tree, cursors, collecting };
+        self.0
+            .tasks
+            .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })
+            .await
+    }
+}

@@ -1,0 +1,224 @@
+//! [`TreeRoll`]: where the trees of a cluster come from that the configuration does not list, and what is stored of them.
+//!
+//! A tree is either listed, by the configuration file or the program, or kept: created by an order at run time and stored in
+//! the metadata with its settings. If both have it, the list counts. The configuration that runs names them all.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tidewire_core::disk::FencedDisk;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::gc::LogBounds;
+use tidewire_core::meta::{MetaChange, MetaStore};
+
+use crate::cluster::handle::{Cluster, Inner};
+use crate::config::TreeConfig;
+use crate::status::TreeSource;
+
+const PREFIX: &str = "tree/";
+
+/// The stored facts about one tree, as TOML.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields, default)]
+pub(in crate::cluster) struct TreeNote {
+    /// It is being deleted: whatever is left of it has to go before anything else happens to its name.
+    pub(super) deleting: bool,
+    /// Created at run time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(in crate::cluster) kept: Option<TreeConfig>,
+}
+
+/// The sources of the trees.
+#[derive(Default)]
+pub(in crate::cluster) struct TreeRoll {
+    /// Created at run time.
+    pub(in crate::cluster) kept: BTreeSet<String>,
+    /// The configuration listed them when the cluster started, and does no more.
+    pub(in crate::cluster) unlisted: BTreeSet<String>,
+    /// The files of each open tree as it sees them.
+    pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
+}
+
+impl TreeRoll {
+    /// Knows nothing of a tree any more.
+    pub(in crate::cluster) fn forget(&mut self, tree: &str) {
+        self.kept.remove(tree);
+        self.unlisted.remove(tree);
+    }
+}
+
+/// The key of what is stored of a tree.
+pub(in crate::cluster) fn note_key(tree: &str) -> String {
+    format!("{PREFIX}{tree}")
+}
+
+/// Remembers a note, durably.
+///
+/// # Errors
+/// When it cannot be stored; then what was remembered before still is.
+pub(in crate::cluster) async fn store(
+    meta: &Arc<dyn MetaStore>,
+    tree: &str,
+    note: &TreeNote,
+) -> Result<(), Error> {
+    let change = if *note == TreeNote::default() {
+        MetaChange::delete(note_key(tree))
+    } else {
+        let text = toml::to_string(note).map_err(|error| {
+            Error::new(ErrorKind::Invalid, format!("tree {tree} cannot be remembered")).with_source(error)
+        })?;
+        MetaChange::put(note_key(tree), text.into_bytes())
+    };
+    Ok(meta.commit(vec![change]).await?)
+}
+
+impl Cluster {
+    /// Removes what is left of a deleted tree of this name: a new one must not be taken for it.
+    pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
+        let Some(note) = self.0.meta.store().get(&note_key(name)).await? else { return Ok(()) };
+        let note = std::str::from_utf8(&note).ok().and_then(|text| toml::from_str::<TreeNote>(text).ok());
+        if note.is_some_and(|note| note.deleting) {
+            self.remove_remains(name).await?;
+        }
+        Ok(())
+    }
+
+    /// Finishes what a crash left of deleted trees, and adds those that were created at run time to the configuration.
+    pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
+        let listed = self.0.config();
+        for (key, value) in self.0.meta.store().list(PREFIX).await? {
+            let name = &key[PREFIX.len()..];
+            let read =
+                std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<TreeNote>(text).ok());
+            match read {
+                None => {
+                    tracing::error!(
+                        tree = name,
+                        "the metadata has settings of a tree that cannot be read: was it written by a newer program? Its files stay, nothing serves it"
+                    );
+                }
+                Some(TreeNote { deleting: true, .. }) => {
+                    // Who opens a tree of this name tries it again before.
+                    match self.remove_remains(name).await {
+                        Ok(()) => tracing::info!(tree = name, "the deletion of a tree is finished"),
+                        Err(error) => {
+                            tracing::error!(tree = name, %error, "the deletion of a tree is not finished");
+                        }
+                    }
+                }
+                Some(TreeNote { kept: Some(_), .. }) if listed.trees.iter().any(|tree| tree.name == name) => {
+                    self.forget_kept_tree(name).await?;
+                }
+                Some(TreeNote { kept: Some(kept), .. }) => {
+                    self.0.tree_roll.lock().kept.insert(name.to_owned());
+                    self.0.links.flows.know(&kept);
+                    self.0.change_config(|config| config.trees.push(kept));
+                }
+                Some(TreeNote { kept: None, .. }) => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// The list counts from now on.
+    pub(in crate::cluster) async fn forget_kept_tree(&self, name: &str) -> Result<(), Error> {
+        tracing::info!(
+            tree = name,
+            "the configuration lists this tree now, and replaces the settings that were given at run time"
+        );
+        store(&self.0.meta.store(), name, &TreeNote::default()).await?;
+        self.0.tree_roll.lock().kept.remove(name);
+        Ok(())
+    }
+}
+
+impl Inner {
+    /// Names of the trees that have something stored here, or a log elsewhere.
+    pub(in crate::cluster) fn stored_trees(&self) -> Vec<String> {
+        let mut names = self.directory.trees_on_disk(&self.disk);
+        names.extend(self.logs.trees());
+        names.sort();
+        names.dedup();
+        names
+    }
+
+    /// Where a tree comes from.
+    pub(in crate::cluster) fn source_of(&self, tree: &str) -> TreeSource {
+        let roll = self.tree_roll.lock();
+        if roll.kept.contains(tree) {
+            TreeSource::Kept
+        } else if !roll.unlisted.contains(tree) && self.config().trees.iter().any(|known| known.name == tree)
+        {
+            TreeSource::Listed
+        } else {
+            TreeSource::None
+        }
+    }
+
+    /// The bounds of a tree's log.
+    pub(in crate::cluster) fn log_bounds_of(&self, tree: &str) -> LogBounds {
+        let (config, all) = (self.config(), *self.log_bounds.lock());
+        let own = config.trees.iter().find(|settings| settings.name == tree);
+        LogBounds {
+            wal_retention: own
+                .and_then(|own| own.wal_retention)
+                .map_or(all.wal_retention, |retention| retention.get()),
+            wal_max_bytes: own.and_then(|own| own.wal_max_bytes).map_or(all.wal_max_bytes, |most| most.get()),
+        }
+    }
+
+    /// Has every log keep to its bounds as they are configured now.
+    pub(in crate::cluster) fn bound_logs(&self) {
+        for enrolled in self.links.enrolled() {
+            let wanted = self.log_bounds_of(enrolled.tree.identity().tree.as_str());
+            if enrolled.bounds.get() != wanted {
+                enrolled.bounds.set(wanted);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use tidewire_core::disk::MemDisk;
+    use tidewire_core::id::ClusterId;
+    use tidewire_core::meta::MemMeta;
+    use tidewire_core::random::Random;
+    use tidewire_core::transport::MemNetwork;
+
+    use super::*;
+    use crate::config::ClusterConfig;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_half_deleted_tree_is_removed_before_its_name_is_used_again() {
+        let (disk, meta) = (MemDisk::new(), MemMeta::new());
+        let (id, random) = (ClusterId::new("a").expect("a name"), Random::from_seed(1));
+        let open = || {
+            let builder = Cluster::builder(ClusterConfig::new("a", "/data")).disk(Arc::new(disk.clone()));
+            let transport = MemNetwork::new(&random).endpoint(&id);
+            let builder = builder.meta(Arc::new(meta.clone())).transport(Arc::new(transport));
+            builder.simulated(Duration::from_millis(3)).open()
+        };
+        let cluster = open().await.expect("opens");
+        cluster.tree("t").await.expect("created").put("old", "1").await.expect("written");
+        cluster.shutdown().await.expect("a clean stop");
+        drop(cluster);
+
+        let cluster = open().await.expect("opens");
+        let half = TreeNote { deleting: true, kept: None };
+        store(&cluster.0.meta.store(), "t", &half).await.expect("stored");
+        let tree = cluster.tree("t").await.expect("created");
+        assert!(tree.get("old").is_none(), "it was deleted");
+        tree.put("new", "1").await.expect("written");
+        drop(tree);
+        cluster.shutdown().await.expect("a clean stop");
+        drop(cluster);
+
+        let cluster = open().await.expect("opens");
+        assert!(cluster.tree("t").await.expect("opens").get("new").is_some());
+        cluster.shutdown().await.expect("a clean stop");
+    }
+}

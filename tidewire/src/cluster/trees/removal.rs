@@ -1,0 +1,187 @@
+//! Deletes a tree while the cluster runs.
+//!
+//! First it is noted durably that the tree is being deleted. From then on it is gone: what a crash leaves is removed by the
+//! next start, before anything is opened. The note goes last, in one transaction with everything that is stored of the tree.
+
+use tidewire_core::cursors::{Registry, SINK};
+use tidewire_core::disk::remove_all;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::gc::{Claim, Retention};
+use tidewire_core::id::TreeName;
+use tidewire_core::meta::MetaChange;
+use tidewire_core::random::Random;
+use tidewire_core::tree::{LogView, Tree};
+
+use super::registry::{TreeNote, note_key, store};
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::{Links, PEER};
+use crate::config::TreeConfig;
+use crate::status::TreeSource;
+
+impl Cluster {
+    /// Deletes a tree with its files, its sinks, and what is stored of it; also one that is not open and has files here.
+    /// Peers keep what they have. A tree that is created under this name later has another log, and peers know the two apart.
+    /// Answers how many bytes its log occupied.
+    ///
+    /// # Errors
+    /// `NotFound` without such a tree; `Conflict` for one that the configuration lists, and, unless `force` is set, while it has
+    /// a sink or a peer lacks some of its log; `Unavailable` when that cannot be stored, `Busy` while another change takes long: then it is still there. If files
+    /// cannot be removed, the next start or another call finishes it.
+    pub async fn delete_tree(&self, name: &str, force: bool) -> Result<u64, Error> {
+        let (cluster, tree) = (self.clone(), TreeName::new(name)?);
+        // To its end, also if the caller is gone.
+        let work = async move { cluster.delete(&tree, force).await };
+        self.0.tasks.finish(format!("deleting tree {name}"), work).await
+    }
+
+    async fn delete(&self, name: &TreeName, force: bool) -> Result<u64, Error> {
+        let _one = self.0.lock_settings().await?;
+        let text = name.as_str();
+        if self.0.source_of(text) == TreeSource::Listed {
+            let said = format!(
+                "tree {name} is listed in the configuration, which would create it anew: take it out of the file, send SIGHUP, then delete it"
+            );
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        if !self.tree_members().iter().any(|member| member.name == text)
+            && !self.is_half_deleted(text).await?
+        {
+            return Err(self.no_tree(text));
+        }
+        let needs = self.needs_of(name).await?;
+        if !force && !needs.is_empty() {
+            let said = format!(
+                "tree {name} is still needed: {}; wait for them or remove them, or delete it all the same with --force (force=true)",
+                needs.join(", ")
+            );
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        // Nobody opens it meanwhile.
+        let _closed = self.0.opening.lock().await;
+        store(&self.0.meta.store(), text, &TreeNote { deleting: true, kept: None }).await?;
+        self.0.change_config(|config| {
+            config.trees.retain(|tree| tree.name != text);
+            config.sinks.retain(|sink| sink.tree != text);
+        });
+        let freed = match self.0.trees.remove(text) {
+            Some((_, tree)) => self.end_tree(name, &tree).await?,
+            None => 0,
+        };
+        self.0.tree_roll.lock().forget(text);
+        self.remove_remains(text).await?;
+        tracing::info!(tree = text, bytes = freed, "tree deleted");
+        Ok(freed)
+    }
+
+    async fn is_half_deleted(&self, tree: &str) -> Result<bool, Error> {
+        Ok(self.0.meta.store().get(&note_key(tree)).await?.is_some())
+    }
+
+    /// Ends everything that works with an open tree. Answers how many bytes its log occupies.
+    async fn end_tree(&self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
+        let bytes = tree.bounds().physical_bytes;
+        self.0.sinks.end_all(name).await;
+        self.0.links.close_tree(name).await;
+        tree.end_for_good().await;
+        let disk = self.0.tree_roll.lock().disks.remove(name.as_str());
+        if let Some(disk) = disk {
+            self.0.tasks.blocking(move || disk.close()).await?;
+        }
+        self.0.wal_metrics.forget(name);
+        self.0.tree_metrics.forget(name);
+        for buffer in ["pending", "recent", "apply"] {
+            self.0.buffers.forget(name.as_str(), buffer);
+        }
+        Ok(bytes)
+    }
+
+    /// Removes the files of a deleted tree, then everything that is stored of it, and the note about that last.
+    pub(super) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
+        let (disk, tasks, dir) = (self.0.disk.clone(), self.0.tasks.clone(), self.0.directory.tree(name));
+        let shown = dir.display().to_string();
+        self.0.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {
+            let said = format!(
+                "tree {name} is deleted, and {shown} cannot be removed; the next start tries again, or another `trees delete`"
+            );
+            Error::new(ErrorKind::Unavailable, said).with_source(error)
+        })?;
+        self.0.logs.remove(name).await?;
+        let meta = self.0.meta.store();
+        // Leases stay: their numbers are never given out again.
+        let mut gone =
+            vec![MetaChange::delete(format!("dropped/{name}")), MetaChange::delete(note_key(name))];
+        for room in ["cursor", "seeded", "destination", "restored", "dead", "paused", "reader", "sink"] {
+            let stored = meta.list(&format!("{room}/{name}/")).await?;
+            gone.extend(stored.into_iter().map(|(key, _)| MetaChange::delete(key)));
+        }
+        Ok(meta.commit(gone).await?)
+    }
+
+    /// Who still needs a tree, for people.
+    async fn needs_of(&self, name: &TreeName) -> Result<Vec<String>, Error> {
+        let mut needs: Vec<String> =
+            self.0.sinks.of_tree(name).iter().map(|sink| format!("sink {sink}")).collect();
+        let Some(tree) = self.find_tree(name.as_str()) else {
+            let registry = Registry::open(self.0.meta.store(), name).await?;
+            needs.extend(registry.consumers().into_iter().map(|known| known.name));
+            return Ok(needs);
+        };
+        let registry = self.0.links.cursors(name)?;
+        registry.flush().await?;
+        let bounds = tree.bounds();
+        let all = Retention::of_consumers(registry.consumers(), tree.identity().incarnation, &bounds);
+        for known in all.standings {
+            let lacks = known.claim.lowest(&bounds).map_or(0, |from| tree.bytes_after(from));
+            if known.consumer.starts_with(SINK) {
+                needs.push(known.consumer);
+            } else if known.consumer.starts_with(PEER) && (lacks > 0 || known.claim == Claim::FellOff) {
+                needs.push(format!("{} lacks {lacks} bytes of its log", known.consumer));
+            }
+        }
+        needs.sort();
+        needs.dedup();
+        Ok(needs)
+    }
+}
+
+impl Links {
+    /// Ends all links of a tree, both ways.
+    async fn close_tree(&self, tree: &TreeName) {
+        let _one = self.changing.lock().await;
+        self.end_shippers_of(tree).await;
+        if let Some(server) = self.server() {
+            server.close_tree(tree);
+        }
+        let enrolled = self.state.lock().trees.remove(tree);
+        if let Some(enrolled) = enrolled {
+            enrolled.applier.stop();
+        }
+    }
+
+    /// Stops every shipper of a tree and forgets it.
+    pub(super) async fn end_shippers_of(&self, tree: &TreeName) {
+        let ended: Vec<_> = {
+            let state = self.state.lock();
+            let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
+            of_tree.map(|((peer, _), shipper)| (peer.clone(), shipper.clone())).collect()
+        };
+        futures::future::join_all(ended.iter().map(|(_, shipper)| shipper.stop())).await;
+        self.state.lock().shippers.retain(|(_, name), _| name != tree);
+        for (peer, _) in ended {
+            self.shipper_metrics.forget(tree, &peer);
+        }
+    }
+
+    /// Has the way of a tree to its peers measured as it is configured now.
+    pub(in crate::cluster) async fn probe(
+        &self,
+        settings: &TreeConfig,
+        random: &Random,
+    ) -> Result<(), Error> {
+        let name = TreeName::new(&settings.name)?;
+        let _one = self.changing.lock().await;
+        self.flows.know(settings);
+        self.end_shippers_of(&name).await;
+        self.start_missing(random).await
+    }
+}

@@ -1,0 +1,66 @@
+//! Compares trees with those of peers, and lets peers that may read a tree compare theirs.
+
+use std::sync::{Arc, Weak};
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::tree::{Replica, Tree};
+
+use crate::cluster::handle::{Cluster, Inner};
+use crate::cluster::peers::links::Links;
+
+impl Cluster {
+    /// Lets a tree find those of its peers, and peers ask for it.
+    pub(in crate::cluster) fn let_compare(&self, tree: &Tree) {
+        let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
+        tree.declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
+        let Some(server) = self.0.links.server() else { return };
+        let cluster = Arc::downgrade(&self.0);
+        server.let_compare(Arc::new(move |peer, name| {
+            let cluster = running(&cluster)?;
+            cluster.links.check_reader(peer, name)?;
+            let tree = cluster.trees.get(name.as_str()).map(|tree| tree.value().clone());
+            tree.ok_or_else(|| Error::new(ErrorKind::NotFound, format!("{} has no tree {name}", cluster.id)))
+        }));
+    }
+}
+
+fn running(cluster: &Weak<Inner>) -> Result<Arc<Inner>, Error> {
+    cluster.upgrade().ok_or_else(Error::shutting_down)
+}
+
+impl Links {
+    /// The tree of a peer, as the link to it reaches it.
+    fn replica(&self, peer: &str, tree: &TreeName) -> Result<Arc<dyn Replica>, Error> {
+        let id = ClusterId::new(peer)?;
+        let state = self.state.lock();
+        state.roll.peer(&id)?;
+        let shipper = state.shippers.get(&(id, tree.clone()));
+        let said = || {
+            format!("tree {tree} is not sent to {peer} from here; if it comes from there, compare on {peer}")
+        };
+        Ok(shipper.ok_or_else(|| Error::new(ErrorKind::NotFound, said()))?.replica())
+    }
+
+    /// Whether a peer gets a tree from here.
+    pub(in crate::cluster) fn sends(&self, peer: &ClusterId, tree: &TreeName) -> bool {
+        self.state.lock().roll.sends(peer, tree)
+    }
+
+    /// Whether a cluster was sealed out.
+    pub(super) fn is_sealed(&self, cluster: &str) -> bool {
+        self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
+    }
+
+    /// Checks that a peer may read a tree.
+    fn check_reader(&self, peer: &ClusterId, tree: &TreeName) -> Result<(), Error> {
+        if self.state.lock().roll.sends(peer, tree) {
+            return Ok(());
+        }
+        let said = format!(
+            "{peer} may not read tree {tree} on {}: change its rights there, or let it return",
+            self.id
+        );
+        Err(Error::new(ErrorKind::Refused, said))
+    }
+}
