@@ -20,11 +20,11 @@ use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
 use tokio::time::Instant;
 
 #[cfg(feature = "server")]
-use super::backup::Backups;
-use super::backup::Restored;
-use super::directory::Directory;
+use super::backup::BackupJobs;
+use super::backup::RestoreState;
+use super::directory::DataDirectory;
 use super::handle::{Cluster, Inner, Meta};
-use super::peers::flow_control::{Flows, Freshness};
+use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
 use super::peers::transports::Transports;
 use super::sinks::Sinks;
@@ -178,7 +178,7 @@ impl ClusterBuilder {
         let tasks = Tasks::new(if self.commit_latency.is_some() { Threads::Inline } else { Threads::Spawn });
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
-        let directory = tasks.blocking(move || Directory::open(&lock_disk, &root)).await??;
+        let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root)).await??;
         let meta = match self.meta {
             Some(meta) => Meta::Given(meta),
             None => Meta::open(&tasks, directory.root.join("meta.redb")).await?,
@@ -200,14 +200,14 @@ impl ClusterBuilder {
         let boot = BootId::new(random.id());
         let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl, &metrics);
         let links =
-            Links::new(&id, boot, meta.store(), transports, wall, &metrics, Flows::new(&config.trees))
+            Links::new(&id, boot, meta.store(), transports, wall, &metrics, FlowControl::new(&config.trees))
                 .dialling_urls(dials_urls)
                 .declaring_peers_to(clock.clone());
         let inner = Inner {
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: TreeMetrics::new(&metrics),
             buffers: BufferMetrics::new(&metrics),
-            freshness: Freshness::new(&metrics),
+            freshness: PeerFreshness::new(&metrics),
             config: Mutex::new(Arc::new(config)),
             reloading: tokio::sync::Mutex::default(),
             id,
@@ -230,8 +230,8 @@ impl ClusterBuilder {
             links,
             sinks,
             #[cfg(feature = "server")]
-            backups: Backups::default(),
-            restored: Restored::default(),
+            backups: BackupJobs::default(),
+            restored: RestoreState::default(),
             started: Instant::now(),
         };
         Cluster::start(inner).await

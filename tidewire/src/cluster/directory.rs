@@ -13,7 +13,7 @@ use tidewire_core::meta::{MetaChange, MetaStore};
 const VERSION: &str = "1";
 
 /// An open data directory.
-pub(super) struct Directory {
+pub(super) struct DataDirectory {
     pub(super) root: PathBuf,
     /// It had no version before: nothing in it is known to belong together.
     fresh: bool,
@@ -25,7 +25,7 @@ fn io(what: &str, path: &Path, error: std::io::Error) -> Error {
     Error::new(ErrorKind::Unavailable, format!("data_dir {}: {what}", path.display())).with_source(error)
 }
 
-impl Directory {
+impl DataDirectory {
     /// Creates it if it is not there, locks it and checks its version; one that has none gets it with
     /// [`pin_cluster`](Self::pin_cluster).
     pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path) -> Result<Self, Error> {

@@ -24,15 +24,15 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 #[cfg(feature = "server")]
-use super::backup::Backups;
-use super::backup::Restored;
+use super::backup::BackupJobs;
+use super::backup::RestoreState;
 use super::builder::ClusterBuilder;
-use super::directory::Directory;
-use super::peers::flow_control::Freshness;
+use super::directory::DataDirectory;
+use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::sinks::Sinks;
 use super::trees::log_providers::LogProviders;
-use super::trees::registry::TreeRoll;
+use super::trees::registry::TreeRegistry;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
 
@@ -74,19 +74,19 @@ pub(super) struct Inner {
     pub(super) limits: Limits,
     pub(super) tasks: Tasks,
     pub(super) disk: Arc<dyn Disk>,
-    pub(super) directory: Directory,
+    pub(super) directory: DataDirectory,
     pub(super) meta: Meta,
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
     pub(super) metrics: Metrics,
     pub(super) buffers: BufferMetrics,
-    pub(super) freshness: Freshness,
+    pub(super) freshness: PeerFreshness,
     pub(super) wal_metrics: WalMetrics,
     pub(super) tree_metrics: TreeMetrics,
     pub(super) trees: DashMap<String, Tree>,
     pub(super) opening: tokio::sync::Mutex<()>,
     /// Where trees come from that the configuration does not list.
-    pub(super) tree_roll: Mutex<TreeRoll>,
+    pub(super) tree_roll: Mutex<TreeRegistry>,
     /// The bounds of the logs of trees that have none of their own.
     pub(super) log_bounds: Mutex<LogBounds>,
     pub(super) logs: LogProviders,
@@ -94,8 +94,8 @@ pub(super) struct Inner {
     pub(super) links: Links,
     pub(super) sinks: Sinks,
     #[cfg(feature = "server")]
-    pub(super) backups: Backups,
-    pub(super) restored: Restored,
+    pub(super) backups: BackupJobs,
+    pub(super) restored: RestoreState,
     pub(super) started: Instant,
 }
 

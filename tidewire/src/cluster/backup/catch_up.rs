@@ -21,7 +21,7 @@ use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 
 /// The trees that were seeded, and when their peers were greeted since.
-type Seeded = BTreeMap<TreeName, Option<Instant>>;
+type SeededTrees = BTreeMap<TreeName, Option<Instant>>;
 
 /// A peer that can be reached has answered by then.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -30,11 +30,11 @@ const LOOK: Duration = Duration::from_millis(500);
 
 /// What a restored cluster waits for; None: it was not restored, or has caught up.
 #[derive(Debug, Default)]
-pub(in crate::cluster) struct Restored(Mutex<Option<String>>);
+pub(in crate::cluster) struct RestoreState(Mutex<Option<String>>);
 
 /// Whom a tree waits for.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Missing {
+struct AwaitedPeers {
     /// Peers that were not heard yet.
     unheard: BTreeSet<ClusterId>,
     /// Peers that hold more of what was written here.
@@ -72,7 +72,7 @@ impl Cluster {
         );
         let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
         self.0.tasks.spawn("catch up after a restore", async move {
-            let mut seeded = Seeded::default();
+            let mut seeded = SeededTrees::default();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 match cluster.look_who_is_missing(&mut seeded).await {
@@ -92,7 +92,7 @@ impl Cluster {
     }
 
     /// Asks peers for what is missing. True: nothing is.
-    async fn look_who_is_missing(&self, seeded: &mut Seeded) -> Result<bool, Error> {
+    async fn look_who_is_missing(&self, seeded: &mut SeededTrees) -> Result<bool, Error> {
         let mut waits = Vec::new();
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
@@ -156,8 +156,8 @@ impl Links {
         of_tree.for_each(|(_, shipper)| shipper.restart());
     }
 
-    fn missing_of(&self, tree: &TreeName) -> Missing {
-        let (state, mut missing) = (self.state.lock(), Missing::default());
+    fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {
+        let (state, mut missing) = (self.state.lock(), AwaitedPeers::default());
         // A program may list its peers after the start. The log is held for them by name until then.
         let held = state.trees.get(tree).map(|enrolled| enrolled.cursors.consumers()).unwrap_or_default();
         let peer_of = |consumer: &Consumer| ClusterId::new(consumer.name.strip_prefix(PEER)?).ok();

@@ -11,7 +11,7 @@ const FIRST_LINE: &str = "tidewire backup 1";
 
 /// A file of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stored {
+pub(crate) struct BackupFile {
     /// Its place in the data directory, with slashes.
     pub(crate) place: String,
     /// Its number in the backup.
@@ -22,7 +22,7 @@ pub(crate) struct Stored {
     pub(crate) sum: u128,
 }
 
-impl Stored {
+impl BackupFile {
     /// Where it lies in a backup.
     pub(crate) fn path(&self, backup: &Path) -> PathBuf {
         path_of(backup, self.number)
@@ -42,13 +42,13 @@ pub(crate) struct BackupList {
     /// When it was made, in milliseconds since 1970.
     pub(crate) written_ms: u64,
     /// The files.
-    pub(crate) files: Vec<Stored>,
+    pub(crate) files: Vec<BackupFile>,
 }
 
 impl BackupList {
     pub(crate) fn encode(&self) -> String {
         let mut text = format!("{FIRST_LINE}\ncluster {}\nwritten_ms {}\n", self.cluster, self.written_ms);
-        for Stored { place, number, bytes, sum } in &self.files {
+        for BackupFile { place, number, bytes, sum } in &self.files {
             // Writing into a text does not fail.
             let _ = writeln!(text, "file {number} {bytes} {sum:032x} {place}");
         }
@@ -84,7 +84,7 @@ impl BackupList {
     }
 }
 
-fn stored(line: &str) -> Option<Stored> {
+fn stored(line: &str) -> Option<BackupFile> {
     let mut words = line.splitn(4, ' ');
     let (number, bytes) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
     let sum = u128::from_str_radix(words.next()?, 16).ok()?;
@@ -94,7 +94,7 @@ fn stored(line: &str) -> Option<Stored> {
         let known = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
         name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(known)
     };
-    place.split('/').all(is_name).then_some(Stored { place, number, bytes, sum })
+    place.split('/').all(is_name).then_some(BackupFile { place, number, bytes, sum })
 }
 
 #[cfg(test)]
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     fn list(place: &str) -> BackupList {
-        let file = Stored { place: place.to_owned(), number: 7, bytes: 9, sum: 11 };
+        let file = BackupFile { place: place.to_owned(), number: 7, bytes: 9, sum: 11 };
         BackupList { cluster: "eu-west".to_owned(), written_ms: 5, files: vec![file] }
     }
 

@@ -16,13 +16,13 @@ mod tests;
 #[cfg(feature = "server")]
 mod writer;
 
-pub(super) use catch_up::Restored;
+pub(super) use catch_up::RestoreState;
 #[cfg(feature = "server")]
 pub(crate) use list::BackupList;
 #[cfg(feature = "server")]
 pub(crate) use restore::{check, restore};
 #[cfg(feature = "server")]
-pub(super) use writer::Backups;
+pub(super) use writer::BackupJobs;
 
 /// The key in the metadata of a cluster that was restored and has not caught up yet.
 const RESTORED: &str = "restored";

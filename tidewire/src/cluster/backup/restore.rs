@@ -17,7 +17,7 @@ use tidewire_core::wal::file::LogFiles;
 
 use super::RESTORED;
 use super::chunks::in_pieces;
-use super::list::{BackupList, LIST, Stored};
+use super::list::{BackupFile, BackupList, LIST};
 
 impl BackupList {
     /// Reads the list of a backup.
@@ -50,7 +50,7 @@ pub(crate) fn check(disk: &dyn Disk, backup: &Path, list: &BackupList) -> Result
 ///
 /// # Errors
 /// As [`check`].
-pub(super) fn check_file(disk: &dyn Disk, backup: &Path, file: &Stored) -> Result<(), Error> {
+pub(super) fn check_file(disk: &dyn Disk, backup: &Path, file: &BackupFile) -> Result<(), Error> {
     read(disk, backup, file, |_, _| Ok(()))
 }
 
@@ -58,7 +58,7 @@ pub(super) fn check_file(disk: &dyn Disk, backup: &Path, file: &Stored) -> Resul
 fn read(
     disk: &dyn Disk,
     backup: &Path,
-    stored: &Stored,
+    stored: &BackupFile,
     mut take: impl FnMut(&[u8], u64) -> io::Result<()>,
 ) -> Result<(), Error> {
     let path = stored.path(backup);

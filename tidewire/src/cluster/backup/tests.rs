@@ -20,13 +20,13 @@ use tokio::time::{Instant, sleep};
 
 use super::list::BackupList;
 use super::restore::{check, decode_meta, restore};
-use super::writer::{Backups, Writing};
+use super::writer::{BackupJobs, BackupWriter};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
 
 #[tokio::test(start_paused = true)]
 async fn a_backup_that_ended_long_ago_is_no_answer() {
-    let backups = Backups::default();
+    let backups = BackupJobs::default();
     let (first, begins) = backups.join("daily");
     assert!(begins && !backups.join("daily").1, "one at a time");
     first.set(Some((Instant::now(), Ok(json!({"done": true})))));
@@ -48,7 +48,7 @@ fn a_file_of_the_backup_before_is_taken_over_only_if_it_is_the_same_and_whole() 
         file.write_all_at(&mut [IoSlice::new(content.as_bytes())], 0).expect("written");
         let bytes = content.len() as u64;
         let file = CopiedFile { place: "1.seg".to_owned(), file, bytes, is_fixed: true };
-        let mut writing = Writing::begin(disk.clone(), path).expect("begun");
+        let mut writing = BackupWriter::begin(disk.clone(), path).expect("begun");
         writing.copy("trees/t/1.seg".to_owned(), &file).expect("copied");
         let list = BackupList { files: writing.files.clone(), ..BackupList::default() };
         writing.finish(&list).expect("whole");

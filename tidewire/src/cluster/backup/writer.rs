@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::RESTORED;
 use super::chunks::in_pieces;
-use super::list::{BackupList, LIST, Stored, path_of};
+use super::list::{BackupFile, BackupList, LIST, path_of};
 use super::restore::check_file;
 use crate::cluster::handle::Cluster;
 use crate::cluster::trees::registry::note_key;
@@ -32,27 +32,27 @@ const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
 const KEPT: Duration = Duration::from_secs(60);
 
 /// How a backup ended, and when; None: it is being made.
-pub(super) type Outcome = Arc<Latest<Option<(Instant, Result<Value, Error>)>>>;
+pub(super) type BackupOutcome = Arc<Latest<Option<(Instant, Result<Value, Error>)>>>;
 
 /// The backups that are being made, or ended a moment ago, by name.
 #[derive(Default)]
-pub(in crate::cluster) struct Backups(Mutex<BTreeMap<String, Outcome>>);
+pub(in crate::cluster) struct BackupJobs(Mutex<BTreeMap<String, BackupOutcome>>);
 
-impl Backups {
+impl BackupJobs {
     /// The outcome of a backup, and whether the caller has to begin it.
-    pub(super) fn join(&self, name: &str) -> (Outcome, bool) {
+    pub(super) fn join(&self, name: &str) -> (BackupOutcome, bool) {
         let mut backups = self.0.lock();
         backups.retain(|_, outcome| outcome.get().is_none_or(|(ended, _)| ended.elapsed() < KEPT));
         if let Some(outcome) = backups.get(name) {
             return (outcome.clone(), false);
         }
-        let outcome = Outcome::new(Latest::new(None));
+        let outcome = BackupOutcome::new(Latest::new(None));
         backups.insert(name.to_owned(), outcome.clone());
         (outcome, true)
     }
 
     /// A caller has the answer: the next one begins anew.
-    fn told(&self, name: &str, outcome: &Outcome) {
+    fn told(&self, name: &str, outcome: &BackupOutcome) {
         let mut backups = self.0.lock();
         if backups.get(name).is_some_and(|other| Arc::ptr_eq(other, outcome)) {
             backups.remove(name);
@@ -123,7 +123,7 @@ impl Cluster {
         let _kept = disk.keep_strangers_out(path);
         let locked = disk.lock(&path.join("LOCK"));
         let _one = locked.map_err(|error| io_error("another backup is being written there", path, error))?;
-        let mut writing = Writing::begin(disk, path)?;
+        let mut writing = BackupWriter::begin(disk, path)?;
         let copied = self.copy_all(&mut writing).await;
         let list = BackupList {
             cluster: self.id().to_string(),
@@ -151,7 +151,7 @@ impl Cluster {
         }))
     }
 
-    async fn copy_all(&self, writing: &mut Writing) -> Result<(), Error> {
+    async fn copy_all(&self, writing: &mut BackupWriter) -> Result<(), Error> {
         let is_position = |key: &str| POSITIONS.iter().any(|prefix| key.starts_with(prefix));
         let meta = self.0.meta.store();
         let mut entries = meta.list("").await?;
@@ -191,7 +191,7 @@ impl Cluster {
     async fn copy_tree(
         &self,
         tree: &Tree,
-        writing: &mut Writing,
+        writing: &mut BackupWriter,
     ) -> Result<Option<(String, bytes::Bytes)>, Error> {
         let name = tree.identity().tree.clone();
         let consumers = self.0.links.consumers_of(name.as_str()).ok_or_else(Error::shutting_down)?;
@@ -235,19 +235,19 @@ fn sum_of(from: &CopiedFile) -> io::Result<u128> {
 
 /// A backup in the making.
 #[derive(Default)]
-pub(super) struct Writing {
+pub(super) struct BackupWriter {
     disk: Option<Arc<dyn Disk>>,
     path: PathBuf,
     /// The files of the backup before.
-    before: BTreeMap<String, Stored>,
+    before: BTreeMap<String, BackupFile>,
     next: u64,
-    pub(super) files: Vec<Stored>,
+    pub(super) files: Vec<BackupFile>,
     /// The numbers that were written now.
     new: Vec<u64>,
     copied: u64,
 }
 
-impl Writing {
+impl BackupWriter {
     pub(super) fn begin(disk: Arc<dyn Disk>, path: &Path) -> Result<Self, Error> {
         let list = path.join(LIST);
         let failed = |error| io_error("cannot be read", path, error);
@@ -316,7 +316,7 @@ impl Writing {
         };
         let sum = copy().map_err(|error| io_error(&format!("{place} cannot be copied"), &path, error))?;
         self.copied += bytes;
-        self.files.push(Stored { place, number, bytes, sum });
+        self.files.push(BackupFile { place, number, bytes, sum });
         Ok(())
     }
 
@@ -325,7 +325,7 @@ impl Writing {
         let disk = self.disk()?;
         let failed = |error| io_error("cannot be written", &self.path, error);
         disk.sync_dir(&self.path.join("files")).map_err(failed)?;
-        let is_new = |file: &&Stored| self.new.contains(&file.number);
+        let is_new = |file: &&BackupFile| self.new.contains(&file.number);
         list.files.iter().filter(is_new).try_for_each(|file| check_file(disk.as_ref(), &self.path, file))?;
         write_atomically(disk.as_ref(), &self.path.join(LIST), list.encode().as_bytes()).map_err(failed)?;
         let wanted = |number| list.files.iter().any(|file| file.number == number);

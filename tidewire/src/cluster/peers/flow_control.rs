@@ -1,4 +1,4 @@
-//! [`Flows`]: the rate limits and latency probes of the links to each peer; [`Freshness`]: how far the state here lags
+//! [`FlowControl`]: the rate limits and latency probes of the links to each peer; [`PeerFreshness`]: how far the state here lags
 //! behind each peer.
 
 use std::collections::BTreeMap;
@@ -15,13 +15,13 @@ use tidewire_shipper::{RateLimit, Settings};
 use crate::config::{Peer, TreeConfig};
 
 /// The configuration of the flow on links.
-pub(in crate::cluster) struct Flows {
+pub(in crate::cluster) struct FlowControl {
     latency_probes: Mutex<BTreeMap<String, Duration>>,
     /// One limit for each peer, over the links of all trees.
     rates: Mutex<BTreeMap<ClusterId, RateLimit>>,
 }
 
-impl Flows {
+impl FlowControl {
     pub(in crate::cluster) fn new(trees: &[TreeConfig]) -> Self {
         let flows = Self { latency_probes: Mutex::default(), rates: Mutex::default() };
         trees.iter().for_each(|tree| flows.know(tree));
@@ -61,9 +61,9 @@ impl Flows {
 }
 
 /// How old the newest moment is up to which each origin is complete here.
-pub(in crate::cluster) struct Freshness(Family<Labels, Gauge>);
+pub(in crate::cluster) struct PeerFreshness(Family<Labels, Gauge>);
 
-impl Freshness {
+impl PeerFreshness {
     pub(in crate::cluster) fn new(metrics: &Metrics) -> Self {
         Self(metrics.gauges(
             "tidewire_frontier_age_seconds",
@@ -92,8 +92,10 @@ mod tests {
 
     #[test]
     fn the_links_to_one_peer_share_its_limit_and_a_new_limit_replaces_it() {
-        let flows =
-            Flows::new(&[TreeConfig { canary: Duration::from_secs(10).into(), ..TreeConfig::new("t") }]);
+        let flows = FlowControl::new(&[TreeConfig {
+            canary: Duration::from_secs(10).into(),
+            ..TreeConfig::new("t")
+        }]);
         let (b, c) = (ClusterId::new("b").unwrap(), ClusterId::new("c").unwrap());
         let (t, u) = (TreeName::new("t").unwrap(), TreeName::new("u").unwrap());
         let peer = |rate| Peer { rate_limit: ByteSize::new(rate), ..Peer::new("b", "http://127.0.0.1:1") };

@@ -5,7 +5,7 @@ use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::LogView;
 use tidewire_shipper::ShipperStatus;
 
-use super::links::{Enrolled, Links, consumer};
+use super::links::{Links, ReplicatedTree, consumer};
 use crate::status::{
     ComesFrom, Direction, Lag, PeerState, PeerStatus, RefusedStatus, WaitingPins, WaitingStatus, WaitsFor,
 };
@@ -80,7 +80,7 @@ impl Links {
 }
 
 /// Bytes of a log from where a peer needs it, by what is stored.
-fn pinned(enrolled: &Enrolled, peer: &ClusterId) -> u64 {
+fn pinned(enrolled: &ReplicatedTree, peer: &ClusterId) -> u64 {
     let name = consumer(peer);
     let stored = enrolled.cursors.stored().into_iter().find(|(registered, _)| *registered == name);
     stored.map_or(0, |(_, at)| {

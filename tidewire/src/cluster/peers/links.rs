@@ -23,8 +23,8 @@ use tidewire_core::transport::{CertificateNames, DialTarget, PeerIdentity, Trans
 use tidewire_core::tree::Tree;
 use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics, ShipperState};
 
-use super::flow_control::Flows;
-use super::registry::Roll;
+use super::flow_control::FlowControl;
+use super::registry::PeerRegistry;
 use super::transports::Transports;
 use crate::cluster::trees::gc::window;
 use crate::cluster::trees::log_maintenance::{flush, hold, keep_collected, keep_cursors};
@@ -35,7 +35,7 @@ const FAREWELL: Duration = Duration::from_secs(5);
 
 /// A tree that takes part in the exchange.
 #[derive(Clone)]
-pub(in crate::cluster) struct Enrolled {
+pub(in crate::cluster) struct ReplicatedTree {
     pub(in crate::cluster) tree: Tree,
     pub(in crate::cluster) applier: Applier,
     pub(in crate::cluster) cursors: Arc<Registry>,
@@ -46,7 +46,7 @@ pub(in crate::cluster) struct Enrolled {
 }
 
 /// The consumers of a tree's log, for its garbage collection.
-pub(in crate::cluster) struct Consumers {
+pub(in crate::cluster) struct LogConsumers {
     pub(in crate::cluster) tree: Tree,
     pub(in crate::cluster) registry: Arc<Registry>,
     pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
@@ -55,19 +55,19 @@ pub(in crate::cluster) struct Consumers {
 }
 
 /// A shipper that is to be started.
-struct Missing {
+struct PendingShipper {
     peer: ClusterId,
     settings: Peer,
     url: String,
     transport: Arc<dyn Transport>,
     paused: bool,
-    enrolled: Enrolled,
+    enrolled: ReplicatedTree,
 }
 
 #[derive(Default)]
-pub(in crate::cluster) struct State {
-    pub(in crate::cluster) roll: Roll,
-    pub(in crate::cluster) trees: BTreeMap<TreeName, Enrolled>,
+pub(in crate::cluster) struct LinksState {
+    pub(in crate::cluster) roll: PeerRegistry,
+    pub(in crate::cluster) trees: BTreeMap<TreeName, ReplicatedTree>,
     pub(in crate::cluster) shippers: BTreeMap<(ClusterId, TreeName), ShipperHandle>,
     /// The names that prove each peer, as they are now.
     pub(super) proofs: BTreeMap<ClusterId, Arc<Latest<CertificateNames>>>,
@@ -79,7 +79,7 @@ pub(in crate::cluster) struct State {
     clock: Option<Arc<HybridClock>>,
 }
 
-impl State {
+impl LinksState {
     /// Declares its members to each tree, and updates the names of peers for the answers to a Hello.
     pub(super) fn declare(&self) {
         for (name, enrolled) in self.trees.iter().filter(|_| self.complete) {
@@ -106,13 +106,13 @@ pub(in crate::cluster) struct Links {
     pub(in crate::cluster) wall: Arc<dyn WallClock>,
     pub(in crate::cluster) shipper_metrics: ShipperMetrics,
     applier_metrics: ApplierMetrics,
-    pub(in crate::cluster) flows: Flows,
+    pub(in crate::cluster) flows: FlowControl,
     /// Whether peers are dialled by the addresses that are in their urls.
     pub(super) dials_urls: bool,
     /// Signalled when a peer is reached, so that others retry at once.
     news: RetrySignal,
     server: Mutex<Option<Server>>,
-    pub(in crate::cluster) state: Mutex<State>,
+    pub(in crate::cluster) state: Mutex<LinksState>,
     /// One change of the peers at a time.
     pub(in crate::cluster) changing: tokio::sync::Mutex<()>,
     stopping: AtomicBool,
@@ -126,7 +126,7 @@ impl Links {
         transports: Transports,
         wall: Arc<dyn WallClock>,
         metrics: &Metrics,
-        flows: Flows,
+        flows: FlowControl,
     ) -> Self {
         Self {
             id: id.clone(),
@@ -232,7 +232,7 @@ impl Links {
             server.enroll_tree(applier.clone());
         }
         let (collecting, pressure, bounds) = (Arc::default(), Arc::default(), Arc::new(Latest::new(bounds)));
-        let enrolled = Enrolled { tree: tree.clone(), applier, cursors, collecting, pressure, bounds };
+        let enrolled = ReplicatedTree { tree: tree.clone(), applier, cursors, collecting, pressure, bounds };
         let keeper = Keeper {
             tree: enrolled.tree.clone(),
             registry: enrolled.cursors.clone(),
@@ -300,7 +300,7 @@ impl Links {
         Ok(())
     }
 
-    fn missing(&self) -> Result<Vec<Missing>, Error> {
+    fn missing(&self) -> Result<Vec<PendingShipper>, Error> {
         let state = self.state.lock();
         let mut missing = Vec::new();
         for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.send) {
@@ -313,7 +313,7 @@ impl Links {
                 peer.gets(name) && !state.shippers.contains_key(&(id.clone(), name.clone()))
             };
             for (_, enrolled) in state.trees.iter().filter(|(name, _)| wanted(name)) {
-                missing.push(Missing {
+                missing.push(PendingShipper {
                     peer: id.clone(),
                     settings: peer.clone(),
                     url: url.clone(),
@@ -344,10 +344,10 @@ impl Links {
     }
 
     /// The consumers of a tree, if it takes part.
-    pub(in crate::cluster) fn consumers_of(&self, tree: &str) -> Option<Consumers> {
+    pub(in crate::cluster) fn consumers_of(&self, tree: &str) -> Option<LogConsumers> {
         let state = self.state.lock();
         let enrolled = state.trees.get(&TreeName::new(tree).ok()?)?;
-        Some(Consumers {
+        Some(LogConsumers {
             tree: enrolled.tree.clone(),
             registry: enrolled.cursors.clone(),
             collecting: enrolled.collecting.clone(),
@@ -384,7 +384,7 @@ impl Links {
         if let Some(server) = server {
             server.stop().await;
         }
-        let trees: Vec<Enrolled> = self.state.lock().trees.values().cloned().collect();
+        let trees: Vec<ReplicatedTree> = self.state.lock().trees.values().cloned().collect();
         for enrolled in trees {
             enrolled.applier.stop();
             flush(&enrolled.tree.identity().tree, &enrolled.cursors).await;
@@ -401,9 +401,9 @@ impl Links {
 }
 
 /// Registers the consumers of all these links: one transaction for each tree, for each takes a sync.
-async fn register(missing: &[Missing]) -> Result<(), Error> {
+async fn register(missing: &[PendingShipper]) -> Result<(), Error> {
     let mut trees: BTreeMap<&TreeName, (&Registry, Vec<String>)> = BTreeMap::new();
-    for Missing { peer, enrolled, .. } in missing {
+    for PendingShipper { peer, enrolled, .. } in missing {
         let of_tree = trees.entry(&enrolled.tree.identity().tree);
         of_tree.or_insert_with(|| (enrolled.cursors.as_ref(), Vec::new())).1.push(consumer(peer));
     }

@@ -1,4 +1,4 @@
-//! [`Roll`]: the clusters that this one replicates with, where each of them was listed, and the operators' orders about
+//! [`PeerRegistry`]: the clusters that this one replicates with, where each of them was listed, and the operators' orders about
 //! it.
 //!
 //! A peer is either listed, by the configuration file or the program, or kept: added by an operator at run time and
@@ -20,7 +20,7 @@ use crate::status::{Member, PeerSource};
 /// The stored facts about one cluster, as TOML.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
-pub(in crate::cluster) struct Note {
+pub(in crate::cluster) struct StoredPeer {
     /// Its links rest until they are resumed.
     pub(in crate::cluster) paused: bool,
     /// It counts no more, and nothing of it is taken.
@@ -32,16 +32,16 @@ pub(in crate::cluster) struct Note {
 
 /// One cluster on the roll.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct RollEntry {
+pub(in crate::cluster) struct PeerEntry {
     /// As the configuration file or the program lists it.
     pub(super) listed: Option<Peer>,
     /// The stored facts about it.
-    pub(in crate::cluster) note: Note,
+    pub(in crate::cluster) note: StoredPeer,
     /// Why what is remembered cannot be, if so: nothing is exchanged with it, and nothing is given up that is held for it.
     pub(super) bad: Option<String>,
 }
 
-impl RollEntry {
+impl PeerEntry {
     /// How writes are exchanged with it, if it is a peer at all.
     pub(in crate::cluster) fn peer(&self) -> Option<&Peer> {
         self.listed.as_ref().or(self.note.kept.as_ref()).filter(|_| self.bad.is_none())
@@ -55,9 +55,9 @@ impl RollEntry {
 
 /// All known clusters, by name.
 #[derive(Clone, Debug, Default)]
-pub(in crate::cluster) struct Roll(BTreeMap<ClusterId, RollEntry>);
+pub(in crate::cluster) struct PeerRegistry(BTreeMap<ClusterId, PeerEntry>);
 
-impl Roll {
+impl PeerRegistry {
     /// Reads what is remembered.
     ///
     /// # Errors
@@ -65,7 +65,8 @@ impl Roll {
     pub(in crate::cluster) async fn read(meta: &dyn MetaStore) -> Result<Self, Error> {
         let mut roll = BTreeMap::new();
         for (key, value) in meta.list(PREFIX).await? {
-            let read = std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<Note>(text).ok());
+            let read =
+                std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<StoredPeer>(text).ok());
             let Ok(id) = ClusterId::new(&key[PREFIX.len()..]) else {
                 tracing::error!(key, "the metadata has a peer whose name is not valid; it is ignored");
                 continue;
@@ -76,7 +77,7 @@ impl Roll {
                 )
             };
             let bad = read.is_none().then(unread);
-            roll.insert(id, RollEntry { listed: None, note: read.unwrap_or_default(), bad });
+            roll.insert(id, PeerEntry { listed: None, note: read.unwrap_or_default(), bad });
         }
         Ok(Self(roll))
     }
@@ -106,12 +107,12 @@ impl Roll {
         self.0.iter().filter_map(|(id, entry)| Some((id, entry.bad.as_deref()?)))
     }
 
-    pub(in crate::cluster) fn get(&self, id: &ClusterId) -> Option<&RollEntry> {
+    pub(in crate::cluster) fn get(&self, id: &ClusterId) -> Option<&PeerEntry> {
         self.0.get(id)
     }
 
     /// The stored facts about a cluster.
-    pub(super) fn note(&self, id: &ClusterId) -> Note {
+    pub(super) fn note(&self, id: &ClusterId) -> StoredPeer {
         self.0.get(id).map(|entry| entry.note.clone()).unwrap_or_default()
     }
 
@@ -120,7 +121,7 @@ impl Roll {
     /// # Errors
     /// `NotFound`, with who is there.
     pub(in crate::cluster) fn peer(&self, id: &ClusterId) -> Result<&Peer, Error> {
-        self.0.get(id).and_then(RollEntry::peer).ok_or_else(|| {
+        self.0.get(id).and_then(PeerEntry::peer).ok_or_else(|| {
             let names: Vec<&str> = self.peers().map(|(id, _)| id.as_str()).collect();
             let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
             Error::new(ErrorKind::NotFound, format!("there is no peer {id}; there are: {there}"))
@@ -134,7 +135,7 @@ impl Roll {
     }
 
     /// Takes over what is remembered of a cluster from now on.
-    pub(super) fn set_note(&mut self, id: &ClusterId, note: Note) {
+    pub(super) fn set_note(&mut self, id: &ClusterId, note: StoredPeer) {
         let entry = self.0.entry(id.clone()).or_default();
         (entry.note, entry.bad) = (note, None);
         self.tidy(id);
@@ -142,7 +143,7 @@ impl Roll {
 
     fn tidy(&mut self, id: &ClusterId) {
         if self.0.get(id).is_some_and(|entry| {
-            entry.listed.is_none() && entry.note == Note::default() && entry.bad.is_none()
+            entry.listed.is_none() && entry.note == StoredPeer::default() && entry.bad.is_none()
         }) {
             self.0.remove(id);
         }
@@ -190,7 +191,7 @@ impl Roll {
 
     /// All known clusters, for people and programs.
     pub(in crate::cluster) fn show(&self) -> Vec<Member> {
-        let show = |(id, entry): (&ClusterId, &RollEntry)| Member {
+        let show = |(id, entry): (&ClusterId, &PeerEntry)| Member {
             id: id.to_string(),
             source: match (&entry.listed, &entry.note.kept) {
                 (Some(_), _) => PeerSource::Listed,
@@ -214,10 +215,10 @@ const PREFIX: &str = "peer/";
 pub(in crate::cluster) async fn store(
     meta: &Arc<dyn MetaStore>,
     id: &ClusterId,
-    note: &Note,
+    note: &StoredPeer,
 ) -> Result<(), Error> {
     let key = format!("{PREFIX}{id}");
-    let change = if *note == Note::default() {
+    let change = if *note == StoredPeer::default() {
         MetaChange::delete(key)
     } else {
         let text = toml::to_string(note).map_err(|error| {
@@ -242,18 +243,18 @@ mod tests {
     async fn what_is_remembered_is_read_again_and_an_empty_note_is_nothing() {
         let meta: Arc<dyn MetaStore> = Arc::new(MemMeta::new());
         let peer = Peer { trees: vec!["t".into()], ..Peer::new("b", "http://127.0.0.1:1") };
-        let kept = Note { kept: Some(peer.clone()), ..Note::default() };
-        let sealed = Note { sealed: true, paused: true, kept: None };
+        let kept = StoredPeer { kept: Some(peer.clone()), ..StoredPeer::default() };
+        let sealed = StoredPeer { sealed: true, paused: true, kept: None };
         store(&meta, &id("b"), &kept).await.expect("stored");
         store(&meta, &id("c"), &sealed).await.expect("stored");
-        store(&meta, &id("d"), &Note::default()).await.expect("stored");
-        let roll = Roll::read(meta.as_ref()).await.expect("read");
+        store(&meta, &id("d"), &StoredPeer::default()).await.expect("stored");
+        let roll = PeerRegistry::read(meta.as_ref()).await.expect("read");
         assert_eq!(roll.note(&id("b")), kept);
         assert_eq!(roll.note(&id("c")), sealed);
         assert_eq!((roll.show().len(), roll.peers().count()), (2, 1));
         assert_eq!(roll.peer(&id("b")).expect("a peer"), &peer);
-        store(&meta, &id("b"), &Note::default()).await.expect("stored");
-        assert_eq!(Roll::read(meta.as_ref()).await.expect("read").show().len(), 1);
+        store(&meta, &id("b"), &StoredPeer::default()).await.expect("stored");
+        assert_eq!(PeerRegistry::read(meta.as_ref()).await.expect("read").show().len(), 1);
     }
 
     #[tokio::test]
@@ -261,33 +262,33 @@ mod tests {
         let meta: Arc<dyn MetaStore> = Arc::new(MemMeta::new());
         let change = MetaChange::put("peer/b", "paused = true\nsince = 7\n");
         meta.commit(vec![change]).await.expect("stored");
-        let mut roll = Roll::read(meta.as_ref()).await.expect("read");
+        let mut roll = PeerRegistry::read(meta.as_ref()).await.expect("read");
         let (doubtful, tree) = (roll.doubt(|_| Ok(())), TreeName::new("t").expect("a name"));
         assert!(doubtful.len() == 1 && doubtful[0].1.contains("peer/b"), "{doubtful:?}");
         // It may have been paused or sealed: the configuration that lists it does not say.
         roll.list(&id("b"), Some(Peer::new("b", "http://127.0.0.1:1")));
         assert_eq!(roll.active().count(), 0);
         assert!(roll.sends(&id("b"), &tree) && roll.members(&tree).joined.contains(&id("b")));
-        roll.set_note(&id("b"), Note::default());
+        roll.set_note(&id("b"), StoredPeer::default());
         assert_eq!(roll.active().count(), 1);
     }
 
     #[test]
     fn what_is_listed_wins_over_what_is_kept_and_a_sealed_cluster_is_no_member() {
-        let mut roll = Roll::default();
+        let mut roll = PeerRegistry::default();
         let (old, new) = (Peer::new("b", "http://127.0.0.1:1"), Peer::new("b", "http://127.0.0.1:2"));
-        roll.set_note(&id("b"), Note { kept: Some(old.clone()), ..Note::default() });
+        roll.set_note(&id("b"), StoredPeer { kept: Some(old.clone()), ..StoredPeer::default() });
         roll.list(&id("b"), Some(new.clone()));
         assert_eq!(roll.peer(&id("b")).expect("a peer"), &new);
         roll.list(&id("b"), None);
         assert_eq!(roll.peer(&id("b")).expect("a peer"), &old);
         let tree = TreeName::new("t").expect("a name");
         assert!(roll.sends(&id("b"), &tree) && roll.members(&tree).joined.contains(&id("b")));
-        roll.set_note(&id("b"), Note { sealed: true, kept: Some(old), ..Note::default() });
+        roll.set_note(&id("b"), StoredPeer { sealed: true, kept: Some(old), ..StoredPeer::default() });
         assert!(!roll.sends(&id("b"), &tree), "a log holds nothing for a sealed cluster");
         let members = roll.members(&tree);
         assert!(members.joined.is_empty() && members.sealed.contains(&id("b")));
-        roll.set_note(&id("b"), Note::default());
+        roll.set_note(&id("b"), StoredPeer::default());
         assert!(roll.show().is_empty());
     }
 }

@@ -12,8 +12,8 @@ use tidewire_core::random::Random;
 use tidewire_core::tree::LogView;
 use tidewire_shipper::ShipperHandle;
 
-use super::links::{Enrolled, Links, PEER, consumer};
-use super::registry::{Note, Roll, RollEntry, store};
+use super::links::{Links, PEER, ReplicatedTree, consumer};
+use super::registry::{PeerEntry, PeerRegistry, StoredPeer, store};
 use crate::cluster::trees::gc::release;
 use crate::config::Peer;
 use crate::status::Member;
@@ -23,7 +23,7 @@ impl Links {
     /// forgotten, the list counts.
     pub(in crate::cluster) async fn recall(&self, listed: &[Peer]) -> Result<(), Error> {
         let _one = self.changing.lock().await;
-        let mut roll = Roll::read(self.meta.as_ref()).await?;
+        let mut roll = PeerRegistry::read(self.meta.as_ref()).await?;
         let doubtful = roll.doubt(|peer| self.check_peer(peer));
         for (id, why) in &doubtful {
             tracing::error!(peer = %id, why, "a peer that was added at run time breaks a rule of the configuration; nothing is exchanged with it, and logs are still kept for it: remove it, and add it again");
@@ -146,7 +146,7 @@ impl Links {
     /// `NotFound` when nothing is known or held for such a peer.
     pub(in crate::cluster) async fn remove(&self, id: &ClusterId) -> Result<u64, Error> {
         let _one = self.changing.lock().await;
-        let holds = |enrolled: &Enrolled| {
+        let holds = |enrolled: &ReplicatedTree| {
             enrolled.cursors.stored().iter().any(|(registered, _)| *registered == consumer(id))
         };
         let doubted = self.entry(id).is_some_and(|entry| entry.bad.is_some());
@@ -155,7 +155,7 @@ impl Links {
             return known.map(|()| 0);
         }
         let note = self.note(id);
-        self.remember(id, Note { sealed: note.sealed, ..Note::default() }).await?;
+        self.remember(id, StoredPeer { sealed: note.sealed, ..StoredPeer::default() }).await?;
         self.state.lock().roll.list(id, None);
         self.state.lock().declare();
         self.end_shippers(id).await;
@@ -177,7 +177,7 @@ impl Links {
         let _one = self.changing.lock().await;
         self.active_peer(id)?;
         let note = self.note(id);
-        self.remember(id, Note { paused: true, ..note }).await?;
+        self.remember(id, StoredPeer { paused: true, ..note }).await?;
         let resting = self.shippers_of(id);
         futures::future::join_all(resting.iter().map(|(shipper, _)| shipper.stop())).await;
         if let Some(server) = self.server() {
@@ -205,7 +205,7 @@ impl Links {
             }
         }
         let kept = self.note(id).kept;
-        self.remember(id, Note { kept, ..Note::default() }).await?;
+        self.remember(id, StoredPeer { kept, ..StoredPeer::default() }).await?;
         self.end_shippers(id).await;
         if let Some(server) = self.server() {
             server.unseal(id);
@@ -246,7 +246,7 @@ impl Links {
             let said = format!("{id} is this cluster itself; a cluster is sealed by the others");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
-        let knows = |enrolled: &Enrolled| enrolled.tree.origins().iter().any(|(name, _)| name == id);
+        let knows = |enrolled: &ReplicatedTree| enrolled.tree.origins().iter().any(|(name, _)| name == id);
         let known = self.demand_peer(id);
         if known.is_err() && !self.enrolled().iter().any(knows) {
             return known.map(|()| 0);
@@ -263,7 +263,7 @@ impl Links {
             server.seal(id).await;
         }
         let note = self.note(id);
-        if let Err(error) = self.remember(id, Note { sealed: true, ..note }).await {
+        if let Err(error) = self.remember(id, StoredPeer { sealed: true, ..note }).await {
             if let Some(server) = self.server() {
                 server.unseal(id);
             }
@@ -317,15 +317,15 @@ impl Links {
         self.entry(id)?.listed
     }
 
-    fn entry(&self, id: &ClusterId) -> Option<RollEntry> {
+    fn entry(&self, id: &ClusterId) -> Option<PeerEntry> {
         self.state.lock().roll.get(id).cloned()
     }
 
-    pub(super) fn note(&self, id: &ClusterId) -> Note {
+    pub(super) fn note(&self, id: &ClusterId) -> StoredPeer {
         self.state.lock().roll.note(id)
     }
 
-    pub(in crate::cluster) fn enrolled(&self) -> Vec<Enrolled> {
+    pub(in crate::cluster) fn enrolled(&self) -> Vec<ReplicatedTree> {
         self.state.lock().trees.values().cloned().collect()
     }
 
@@ -352,7 +352,7 @@ impl Links {
         Ok(())
     }
 
-    pub(super) async fn remember(&self, id: &ClusterId, note: Note) -> Result<(), Error> {
+    pub(super) async fn remember(&self, id: &ClusterId, note: StoredPeer) -> Result<(), Error> {
         let doubted = self.entry(id).is_some_and(|entry| entry.bad.is_some());
         if note != self.note(id) || doubted {
             store(&self.meta, id, &note).await?;
@@ -369,7 +369,7 @@ impl Links {
             return Ok(());
         }
         tracing::info!(peer = %id, "the configuration lists this peer now, and replaces the settings that were added at run time");
-        self.remember(id, Note { kept: None, ..note }).await
+        self.remember(id, StoredPeer { kept: None, ..note }).await
     }
 
     /// Opens the door for a peer as the roll has it.
@@ -410,7 +410,7 @@ impl Links {
 
     /// Waits no more for seeds that were ordered from clusters with which the tree is not exchanged any more.
     async fn withdraw_seeds(&self) -> Result<(), Error> {
-        for Enrolled { tree, .. } in self.enrolled() {
+        for ReplicatedTree { tree, .. } in self.enrolled() {
             let name = &tree.identity().tree;
             let gives =
                 |from: &ClusterId| self.active_peer(from).is_ok() && self.brings(from, name).unwrap_or(false);

@@ -47,12 +47,12 @@ impl Default for SinkOptions {
     }
 }
 
-type Place = (TreeName, SinkName);
+type SinkKey = (TreeName, SinkName);
 
 /// Has a sink go on that is paused for a moment, also when the caller is gone.
-struct Resumes(Option<SinkHandle>);
+struct ResumeOnDrop(Option<SinkHandle>);
 
-impl Drop for Resumes {
+impl Drop for ResumeOnDrop {
     fn drop(&mut self) {
         self.0.iter().for_each(SinkHandle::resume);
     }
@@ -64,9 +64,9 @@ pub(super) struct Sinks {
     leases: Leases,
     wall: Arc<dyn WallClock>,
     metrics: SinkMetrics,
-    running: Mutex<BTreeMap<Place, SinkHandle>>,
+    running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
     /// Those that were added by an order and cannot be started: type and reason.
-    unstarted: Mutex<BTreeMap<Place, (String, String)>>,
+    unstarted: Mutex<BTreeMap<SinkKey, (String, String)>>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
@@ -125,7 +125,7 @@ impl Sinks {
         let place = (tree.identity().tree.clone(), SinkName::new(name)?);
         let before = self.running.lock().get(&place).cloned();
         let is_paused = self.meta.get(&paused_key(&place)).await?.is_some();
-        let mut resumes = Resumes(before.clone().filter(|_| !is_paused));
+        let mut resumes = ResumeOnDrop(before.clone().filter(|_| !is_paused));
         if let Some(before) = &before {
             before.pause().await;
         }
@@ -145,7 +145,7 @@ impl Sinks {
         &self,
         random: &Random,
         (tree, cursors): (&Tree, Arc<Registry>),
-        place: &Place,
+        place: &SinkKey,
         options: SinkOptions,
     ) -> Result<(SinkRunner, bool), Error> {
         let letters =
@@ -260,7 +260,7 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let handle = self.handle(tree, name)?;
         let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
-        let _resumes = Resumes(Some(handle.clone()).filter(|_| !is_paused));
+        let _resumes = ResumeOnDrop(Some(handle.clone()).filter(|_| !is_paused));
         handle.pause().await;
         change.await
     }
@@ -322,7 +322,7 @@ impl Sinks {
 
     /// Every sink at one moment; brings the gauges up to date.
     pub(super) fn status(&self) -> Vec<SinkStatus> {
-        let running: Vec<(Place, SinkHandle)> =
+        let running: Vec<(SinkKey, SinkHandle)> =
             self.running.lock().iter().map(|(place, handle)| (place.clone(), handle.clone())).collect();
         let mut all: Vec<SinkStatus> =
             running.iter().map(|((tree, name), handle)| status_of(tree, name, handle)).collect();
@@ -392,7 +392,7 @@ impl Sinks {
     }
 }
 
-fn paused_key((tree, sink): &Place) -> String {
+fn paused_key((tree, sink): &SinkKey) -> String {
     format!("paused/{tree}/{sink}")
 }
 

@@ -4,7 +4,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::Interest;
 use tidewire_core::tree::Tree;
 
-use super::registry::{TreeNote, store};
+use super::registry::{StoredTree, store};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::{TreeMember, TreeSource};
@@ -38,7 +38,7 @@ impl Cluster {
             if let Ok(wanted) = settings.interest() {
                 check_kept(&tree, &wanted)?;
             }
-            let note = TreeNote { deleting: false, kept: Some(settings) };
+            let note = StoredTree { deleting: false, kept: Some(settings) };
             store(&self.0.meta.store(), &name, &note).await?;
             Ok(tree)
         };
@@ -75,7 +75,7 @@ impl Cluster {
                 check_kept(&tree, &wanted)?;
             }
         }
-        let note = TreeNote { deleting: false, kept: Some(settings.clone()) };
+        let note = StoredTree { deleting: false, kept: Some(settings.clone()) };
         store(&self.0.meta.store(), &settings.name, &note).await?;
         self.0.change_config(|config| {
             let of_name = config.trees.iter_mut().find(|tree| tree.name == settings.name);

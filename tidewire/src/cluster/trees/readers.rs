@@ -15,7 +15,7 @@ use crate::cluster::handle::Cluster;
 const AGAIN: Duration = Duration::from_secs(10);
 
 /// Ends readers of one tree.
-struct Keeper {
+struct ReaderExpiry {
     tree: Tree,
     readers: Arc<Readers>,
     cursors: Arc<Registry>,
@@ -23,7 +23,7 @@ struct Keeper {
     collecting: Arc<tokio::sync::Mutex<()>>,
 }
 
-impl Keeper {
+impl ReaderExpiry {
     /// Other readers are held up only once the collector has ended its pass.
     async fn end(&self, name: &ReaderName) -> Result<Option<u64>, Error> {
         let _turn = self.collecting.lock().await;
@@ -51,7 +51,7 @@ impl Cluster {
             "Named readers that were silent for their time to live: the log is not kept for them any more";
         let ended = self.0.metrics.counters("tidewire_readers_fell_off", help);
         let ended = ended.get_or_create(&vec![("tree", name.to_string())]).clone();
-        let keeper = Keeper { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
+        let keeper = ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
         let stop = tree.tasks().stop_token();
         tree.tasks().spawn(format!("readers of {name}"), async move {
             loop {
@@ -97,7 +97,7 @@ impl Cluster {
         let tree = self.find_tree(tree).ok_or_else(nothing)?;
         let cursors = self.0.links.cursors(&tree.identity().tree)?;
         let collecting = self.collecting(&tree);
-        let keeper = Keeper { readers: tree.readers()?, tree, cursors, collecting };
+        let keeper = ReaderExpiry { readers: tree.readers()?, tree, cursors, collecting };
         self.0
             .tasks
             .finish(format!("removing reader {name}"), async move { keeper.forget(&name).await })

@@ -1,4 +1,4 @@
-//! [`TreeRoll`]: where the trees of a cluster come from that the configuration does not list, and what is stored of them.
+//! [`TreeRegistry`]: where the trees of a cluster come from that the configuration does not list, and what is stored of them.
 //!
 //! A tree is either listed, by the configuration file or the program, or kept: created by an order at run time and stored in
 //! the metadata with its settings. If both have it, the list counts. The configuration that runs names them all.
@@ -21,7 +21,7 @@ const PREFIX: &str = "tree/";
 /// The stored facts about one tree, as TOML.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
-pub(in crate::cluster) struct TreeNote {
+pub(in crate::cluster) struct StoredTree {
     /// It is being deleted: whatever is left of it has to go before anything else happens to its name.
     pub(super) deleting: bool,
     /// Created at run time.
@@ -31,7 +31,7 @@ pub(in crate::cluster) struct TreeNote {
 
 /// The sources of the trees.
 #[derive(Default)]
-pub(in crate::cluster) struct TreeRoll {
+pub(in crate::cluster) struct TreeRegistry {
     /// Created at run time.
     pub(in crate::cluster) kept: BTreeSet<String>,
     /// The configuration listed them when the cluster started, and does no more.
@@ -40,7 +40,7 @@ pub(in crate::cluster) struct TreeRoll {
     pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
 }
 
-impl TreeRoll {
+impl TreeRegistry {
     /// Knows nothing of a tree any more.
     pub(in crate::cluster) fn forget(&mut self, tree: &str) {
         self.kept.remove(tree);
@@ -60,9 +60,9 @@ pub(in crate::cluster) fn note_key(tree: &str) -> String {
 pub(in crate::cluster) async fn store(
     meta: &Arc<dyn MetaStore>,
     tree: &str,
-    note: &TreeNote,
+    note: &StoredTree,
 ) -> Result<(), Error> {
-    let change = if *note == TreeNote::default() {
+    let change = if *note == StoredTree::default() {
         MetaChange::delete(note_key(tree))
     } else {
         let text = toml::to_string(note).map_err(|error| {
@@ -77,7 +77,7 @@ impl Cluster {
     /// Removes what is left of a deleted tree of this name: a new one must not be taken for it.
     pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
         let Some(note) = self.0.meta.store().get(&note_key(name)).await? else { return Ok(()) };
-        let note = std::str::from_utf8(&note).ok().and_then(|text| toml::from_str::<TreeNote>(text).ok());
+        let note = std::str::from_utf8(&note).ok().and_then(|text| toml::from_str::<StoredTree>(text).ok());
         if note.is_some_and(|note| note.deleting) {
             self.remove_remains(name).await?;
         }
@@ -90,7 +90,7 @@ impl Cluster {
         for (key, value) in self.0.meta.store().list(PREFIX).await? {
             let name = &key[PREFIX.len()..];
             let read =
-                std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<TreeNote>(text).ok());
+                std::str::from_utf8(&value).ok().and_then(|text| toml::from_str::<StoredTree>(text).ok());
             match read {
                 None => {
                     tracing::error!(
@@ -98,7 +98,7 @@ impl Cluster {
                         "the metadata has settings of a tree that cannot be read: was it written by a newer program? Its files stay, nothing serves it"
                     );
                 }
-                Some(TreeNote { deleting: true, .. }) => {
+                Some(StoredTree { deleting: true, .. }) => {
                     // Who opens a tree of this name tries it again before.
                     match self.remove_remains(name).await {
                         Ok(()) => tracing::info!(tree = name, "the deletion of a tree is finished"),
@@ -107,15 +107,17 @@ impl Cluster {
                         }
                     }
                 }
-                Some(TreeNote { kept: Some(_), .. }) if listed.trees.iter().any(|tree| tree.name == name) => {
+                Some(StoredTree { kept: Some(_), .. })
+                    if listed.trees.iter().any(|tree| tree.name == name) =>
+                {
                     self.forget_kept_tree(name).await?;
                 }
-                Some(TreeNote { kept: Some(kept), .. }) => {
+                Some(StoredTree { kept: Some(kept), .. }) => {
                     self.0.tree_roll.lock().kept.insert(name.to_owned());
                     self.0.links.flows.know(&kept);
                     self.0.change_config(|config| config.trees.push(kept));
                 }
-                Some(TreeNote { kept: None, .. }) => {}
+                Some(StoredTree { kept: None, .. }) => {}
             }
         }
         Ok(())
@@ -127,7 +129,7 @@ impl Cluster {
             tree = name,
             "the configuration lists this tree now, and replaces the settings that were given at run time"
         );
-        store(&self.0.meta.store(), name, &TreeNote::default()).await?;
+        store(&self.0.meta.store(), name, &StoredTree::default()).await?;
         self.0.tree_roll.lock().kept.remove(name);
         Ok(())
     }
@@ -208,7 +210,7 @@ mod tests {
         drop(cluster);
 
         let cluster = open().await.expect("opens");
-        let half = TreeNote { deleting: true, kept: None };
+        let half = StoredTree { deleting: true, kept: None };
         store(&cluster.0.meta.store(), "t", &half).await.expect("stored");
         let tree = cluster.tree("t").await.expect("created");
         assert!(tree.get("old").is_none(), "it was deleted");

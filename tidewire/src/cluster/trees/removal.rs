@@ -12,7 +12,7 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
 use tidewire_core::tree::{LogView, Tree};
 
-use super::registry::{TreeNote, note_key, store};
+use super::registry::{StoredTree, note_key, store};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 use crate::config::TreeConfig;
@@ -58,7 +58,7 @@ impl Cluster {
         }
         // Nobody opens it meanwhile.
         let _closed = self.0.opening.lock().await;
-        store(&self.0.meta.store(), text, &TreeNote { deleting: true, kept: None }).await?;
+        store(&self.0.meta.store(), text, &StoredTree { deleting: true, kept: None }).await?;
         self.0.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
