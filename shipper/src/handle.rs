@@ -9,8 +9,8 @@ use tidewire_core::sink::{OnDurable, Pump, PumpHandle, PumpLog, PumpState};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Replica;
 
-use crate::appending::AppendLink;
-use crate::comparing::Peer;
+use crate::append_link::AppendLink;
+use crate::peer_client::Peer;
 use crate::sink::{Shipper, ShipperConfig};
 use crate::status::{ShipperState, ShipperStatus, StatusBoard};
 

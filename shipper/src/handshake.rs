@@ -14,7 +14,7 @@ use tidewire_core::transport::{PROTOCOLS, ZSTD};
 use tidewire_core::tree::{Located, TreeIdentity};
 
 use crate::error::ShipError;
-use crate::seeding::SeedTerms;
+use crate::seed::SeedTerms;
 
 /// The contents of a peer's Welcome.
 #[derive(Clone, Debug, Default)]

@@ -52,37 +52,29 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod appending;
-mod closed_timestamps;
-mod comparing;
+mod append_link;
+mod compression;
+mod dial;
 mod error;
-mod flow;
 mod forward;
-mod greeting;
 mod handle;
 mod handshake;
-mod interest_filter;
-mod ledger;
 mod metrics;
-mod origin_progress;
-mod origins;
 mod outbox;
-mod packing;
-mod page_batch;
+mod peer_client;
 mod rate;
 mod route;
-mod seeding;
+mod seed;
 mod session;
 mod settings;
 mod sink;
 mod status;
-mod window;
 
+pub use compression::Compression;
 pub use error::ShipError;
 pub use forward::Forward;
 pub use handle::{ShipperHandle, spawn};
 pub use metrics::ShipperMetrics;
-pub use packing::Compression;
 pub use rate::RateLimit;
 pub use settings::Settings;
 pub use sink::{Hold, Shipper, ShipperConfig};

@@ -7,7 +7,7 @@ use tidewire_core::latest::Latest;
 use tidewire_core::sink::PumpSettings;
 use tidewire_core::transport::CertificateNames;
 
-use crate::packing::Compression;
+use crate::compression::Compression;
 use crate::rate::RateLimit;
 
 /// How one shipper goes about its work. The defaults suit links from a local network to another continent.

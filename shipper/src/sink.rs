@@ -15,9 +15,9 @@ use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
 use tidewire_core::tree::{Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
+use crate::dial::Greeted;
 use crate::error::ShipError;
 use crate::forward::Forward;
-use crate::greeting::Greeted;
 use crate::handshake::{self, Welcomed};
 use crate::metrics::{PeerMetrics, ShipperMetrics};
 use crate::outbox::Outbox;

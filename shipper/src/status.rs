@@ -13,8 +13,8 @@ use tidewire_core::tree::LogView;
 use tokio::time::Instant;
 
 use crate::error::ShipError;
-use crate::ledger::Covered;
 use crate::metrics::PeerMetrics;
+use crate::session::ledger::Covered;
 
 /// The state of a shipper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]

@@ -19,9 +19,9 @@ use tidewire_core::tree::{
 };
 use tokio::time::timeout;
 
-use crate::appending::AppendLink;
+use crate::append_link::AppendLink;
+use crate::dial::check_certificate;
 use crate::error::ShipError;
-use crate::greeting::check_certificate;
 use crate::handshake;
 use crate::sink::ShipperConfig;
 use crate::status::StatusBoard;

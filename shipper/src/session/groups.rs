@@ -7,9 +7,9 @@ use tidewire_core::transport::pages::PageGroup;
 use tokio::time::Instant;
 
 use super::Session;
+use super::origins::Wanted;
+use super::page_batch::PageBatch;
 use crate::error::ShipError;
-use crate::origins::Wanted;
-use crate::page_batch::PageBatch;
 
 impl Session {
     /// Whether a group can be offered now; if not, the open page batch has to leave first, and is marked as full.

@@ -13,8 +13,8 @@ use tidewire_core::tree::{Append, Appended, StreamProducer};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use crate::comparing::Peer;
 use crate::error::ShipError;
+use crate::peer_client::Peer;
 
 /// A peer answers sooner, or not at all.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -11,7 +11,7 @@ use tidewire_core::transport::marks::encode_offsets;
 use tidewire_core::transport::wire;
 use tokio::time::{Duration, Instant};
 
-use crate::packing::{Packing, Seen};
+use crate::compression::{Packing, Seen};
 use crate::rate::RateLimit;
 use crate::settings::Settings;
 

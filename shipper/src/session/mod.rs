@@ -4,8 +4,16 @@
 //! The log is read once for all origins that the link carries, and sent in its order. A page covers only offsets that
 //! this log holds, or that it held once and the peer covers already.
 
-mod offering;
+mod closed_timestamps;
+mod flow;
+mod groups;
+mod interest_filter;
+pub(super) mod ledger;
+mod origin_progress;
+mod origins;
+mod page_batch;
 mod timeouts;
+mod window;
 
 use std::collections::BTreeSet;
 
@@ -20,16 +28,16 @@ use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{Standing, TreeIdentity};
 use tokio::time::Instant;
 
-use crate::closed_timestamps::{ClosedTimestamps, Promise};
+use self::closed_timestamps::{ClosedTimestamps, Promise};
+use self::flow::Flow;
+use self::ledger::{Ledger, Sent};
+use self::origins::{Origins, Wanted};
+use self::page_batch::{OpenPage, PageBatch};
+use self::window::Window;
 use crate::error::ShipError;
-use crate::flow::Flow;
 use crate::handshake::{Welcomed, check_incarnation};
-use crate::ledger::{Ledger, Sent};
-use crate::origins::{Origins, Wanted};
-use crate::page_batch::{OpenPage, PageBatch};
 use crate::route::Route;
 use crate::settings::Settings;
-use crate::window::Window;
 
 /// A page batch as it leaves.
 #[derive(Debug)]
@@ -348,9 +356,7 @@ impl Session {
 }
 
 #[cfg(test)]
-#[path = "session_tests.rs"]
 mod tests;
 
 #[cfg(test)]
-#[path = "relay_tests.rs"]
 mod relay_tests;

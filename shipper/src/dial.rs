@@ -10,10 +10,10 @@ use tidewire_core::transport::{CertificateNames, DialTarget, Link, PeerIdentity}
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use crate::compression::Compression;
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, Welcomed};
-use crate::packing::Compression;
 use crate::settings::Settings;
 use crate::sink::{Shipper, ShipperConfig};
 

@@ -8,9 +8,9 @@ use tidewire_core::id::{Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use tidewire_core::record::{Block, Group, Interest, Kept};
 use tidewire_core::transport::pages::PageGroup;
 
-use crate::interest_filter::InterestFilter;
-use crate::ledger::Covered;
-use crate::origin_progress::OriginProgress;
+use super::interest_filter::InterestFilter;
+use super::ledger::Covered;
+use super::origin_progress::OriginProgress;
 
 /// Where coverage by a stream of pages ends, by partition.
 pub(crate) type Stands = BTreeMap<PartitionId, Offset>;
