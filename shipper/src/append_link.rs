@@ -14,7 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::error::ShipError;
-use crate::peer_client::Peer;
+use crate::peer_client::PeerClient;
 
 /// A peer answers sooner, or not at all.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -26,7 +26,7 @@ const WAITING: usize = 64;
 type Answer = oneshot::Sender<Result<Appended, Error>>;
 
 /// An append on its way to the link.
-struct Job {
+struct AppendJob {
     request: wire::AppendRequest,
     answer: Answer,
 }
@@ -34,7 +34,7 @@ struct Job {
 /// The way to the link for appends, if there is one.
 #[derive(Clone, Default)]
 pub(crate) struct AppendLink {
-    jobs: Arc<Mutex<Option<mpsc::Sender<Job>>>>,
+    jobs: Arc<Mutex<Option<mpsc::Sender<AppendJob>>>>,
     tasks: Option<Tasks>,
 }
 
@@ -44,7 +44,7 @@ impl AppendLink {
     }
 }
 
-impl Peer {
+impl PeerClient {
     pub(crate) async fn have_appended(&self, path: &str, append: &Append) -> Result<Appended, Error> {
         self.check_version()?;
         let Append { items, producer, sequence, closes, content_type } = append.clone();
@@ -62,7 +62,7 @@ impl Peer {
             ..Default::default()
         };
         let (answer, told) = oneshot::channel();
-        let mut job = Job { request, answer };
+        let mut job = AppendJob { request, answer };
         // A link that has just ended takes nothing: the next one does.
         while let Err(back) = self.append_link()?.send(job).await {
             job = back.0;
@@ -72,7 +72,7 @@ impl Peer {
     }
 
     /// The way to the link; begins one if there is none.
-    fn append_link(&self) -> Result<mpsc::Sender<Job>, Error> {
+    fn append_link(&self) -> Result<mpsc::Sender<AppendJob>, Error> {
         let AppendLink { jobs, tasks } = &self.appends;
         let peer = &self.config.peer.peer;
         let paused = || Error::new(ErrorKind::Unavailable, format!("the links with {peer} are paused"));
@@ -89,7 +89,7 @@ impl Peer {
         Ok(jobs.insert(sender).clone())
     }
 
-    async fn carry(self, mut jobs: mpsc::Receiver<Job>) {
+    async fn carry(self, mut jobs: mpsc::Receiver<AppendJob>) {
         let mut waiting = BTreeMap::new();
         let said = match self.greet_for_appends().await {
             Ok((sender, receiver)) => exchange(sender, receiver, &mut jobs, &mut waiting).await,
@@ -102,7 +102,7 @@ impl Peer {
                 answer.send(Err(Error::outcome_unknown(format!("{said}: the items may have been appended"))));
         }
         // These were never sent.
-        while let Some(Job { answer, .. }) = jobs.recv().await {
+        while let Some(AppendJob { answer, .. }) = jobs.recv().await {
             let _gone = answer.send(Err(Error::new(ErrorKind::Unavailable, said.clone())));
         }
     }
@@ -120,7 +120,7 @@ impl Peer {
 async fn exchange(
     mut sender: Box<dyn LinkSender>,
     mut receiver: Box<dyn LinkReceiver>,
-    jobs: &mut mpsc::Receiver<Job>,
+    jobs: &mut mpsc::Receiver<AppendJob>,
     waiting: &mut BTreeMap<u64, Answer>,
 ) -> Option<String> {
     let (mut id, mut is_over) = (0, false);
@@ -143,7 +143,7 @@ async fn exchange(
                 Err(error) => return Some(error.to_string()),
             },
             job = jobs.recv(), if !is_over => match job {
-                Some(Job { mut request, answer }) => {
+                Some(AppendJob { mut request, answer }) => {
                     id += 1;
                     request.id = id;
                     waiting.insert(id, answer);

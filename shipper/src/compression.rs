@@ -1,4 +1,4 @@
-//! [`Packing`]: decides which pages to compress, and compresses them. Pure.
+//! [`PageCompressor`]: decides which pages to compress, and compresses them. Pure.
 //!
 //! Packing trades processor time for bytes, so it pays where the link is the bottleneck. Each acknowledgement is
 //! checked for that: pages wait to be sent, the window is full, and few of its bytes wait at the peer. And only where a
@@ -36,7 +36,7 @@ const REST: (u32, u32) = (8, 512);
 
 /// The observations about the link at one acknowledgement.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct LinkSample {
     /// A page waits because the window is full, not because the peer gives no credit.
     pub(crate) full: bool,
     /// Bytes in flight.
@@ -49,7 +49,7 @@ pub(crate) struct Seen {
 
 /// The judgement of one session.
 #[derive(Debug)]
-pub(crate) struct Packing {
+pub(crate) struct PageCompressor {
     mode: Compression,
     packer: Option<Packer>,
     /// How much of late says that the link is slow, from 0 to 1.
@@ -59,7 +59,7 @@ pub(crate) struct Packing {
     rest: u32,
 }
 
-impl Packing {
+impl PageCompressor {
     /// For a session; `agreed`: the peer can unpack.
     pub(crate) fn new(mode: Compression, agreed: bool) -> Self {
         let packs = agreed && mode != Compression::None;
@@ -68,7 +68,7 @@ impl Packing {
     }
 
     /// An acknowledgement came.
-    pub(crate) fn see(&mut self, seen: Seen) {
+    pub(crate) fn see(&mut self, seen: LinkSample) {
         let slow = seen.full && seen.at_peer < seen.in_flight / 2 && seen.took >= FAST;
         self.slow = self.slow * MEMORY + if slow { 1.0 - MEMORY } else { 0.0 };
     }
@@ -104,22 +104,23 @@ impl Packing {
 mod tests {
     use super::*;
 
-    const SLOW: Seen = Seen { full: true, in_flight: 100, at_peer: 10, took: Duration::from_millis(80) };
+    const SLOW: LinkSample =
+        LinkSample { full: true, in_flight: 100, at_peer: 10, took: Duration::from_millis(80) };
 
     fn page(block: Vec<u8>) -> Vec<wire::Page> {
         let group = wire::PageGroup { closed: 1, blocks: vec![block.into()], more: false };
         vec![wire::Page { groups: vec![group], ..wire::Page::default() }]
     }
 
-    fn packs(packing: &mut Packing, block: &[u8]) -> bool {
+    fn packs(packing: &mut PageCompressor, block: &[u8]) -> bool {
         let mut parts = page(block.to_vec());
         let sent = packing.pack(&mut parts, block.len() as u64);
         assert_eq!(parts[0].packed.is_empty(), sent == block.len() as u64);
         !parts[0].packed.is_empty()
     }
 
-    fn after(mode: Compression, agreed: bool, seen: Seen) -> Packing {
-        let mut packing = Packing::new(mode, agreed);
+    fn after(mode: Compression, agreed: bool, seen: LinkSample) -> PageCompressor {
+        let mut packing = PageCompressor::new(mode, agreed);
         (0..100).for_each(|_| packing.see(seen));
         packing
     }
@@ -129,20 +130,20 @@ mod tests {
         let text = b"a line of text ".repeat(500);
         let auto = |seen| packs(&mut after(Compression::Auto, true, seen), &text);
         assert!(auto(SLOW));
-        assert!(!auto(Seen { full: false, ..SLOW }), "nothing waits for the window");
-        assert!(!auto(Seen { at_peer: 60, ..SLOW }), "the peer is slow, not the link");
-        assert!(!auto(Seen { took: Duration::from_millis(5), ..SLOW }), "a fast link");
+        assert!(!auto(LinkSample { full: false, ..SLOW }), "nothing waits for the window");
+        assert!(!auto(LinkSample { at_peer: 60, ..SLOW }), "the peer is slow, not the link");
+        assert!(!auto(LinkSample { took: Duration::from_millis(5), ..SLOW }), "a fast link");
         assert!(!packs(&mut after(Compression::Auto, false, SLOW), &text), "an older peer");
         assert!(!packs(&mut after(Compression::None, true, SLOW), &text));
-        assert!(packs(&mut Packing::new(Compression::Zstd, true), &text), "asked for");
-        assert!(!packs(&mut Packing::new(Compression::Zstd, false), &text));
+        assert!(packs(&mut PageCompressor::new(Compression::Zstd, true), &text), "asked for");
+        assert!(!packs(&mut PageCompressor::new(Compression::Zstd, false), &text));
     }
 
     #[test]
     fn a_link_that_became_fast_is_noticed() {
         let text = b"a line of text ".repeat(500);
         let mut packing = after(Compression::Auto, true, SLOW);
-        (0..5).for_each(|_| packing.see(Seen { full: false, ..SLOW }));
+        (0..5).for_each(|_| packing.see(LinkSample { full: false, ..SLOW }));
         assert!(!packs(&mut packing, &text));
     }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use crate::compression::Compression;
 use crate::error::ShipError;
 use crate::forward::Forward;
-use crate::handshake::{self, Welcomed};
+use crate::handshake::{self, PeerWelcome};
 use crate::settings::Settings;
 use crate::sink::{Shipper, ShipperConfig};
 
@@ -21,9 +21,9 @@ use crate::sink::{Shipper, ShipperConfig};
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 
 /// A peer that has answered a hello, and what that hello said.
-pub(crate) struct Greeted {
+pub(crate) struct DialedPeer {
     pub(crate) link: Link,
-    pub(crate) welcomed: Welcomed,
+    pub(crate) welcomed: PeerWelcome,
     /// The other origins that would be sent on.
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
     /// Which keys are held here.
@@ -33,7 +33,7 @@ pub(crate) struct Greeted {
 impl Shipper {
     /// Dials and says hello. An attempt that began while the network was cut may hang for seconds after its repair: when
     /// another peer is reached meanwhile, a new one takes its place.
-    pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<Greeted, ShipError> {
+    pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
         let (news, began) = (self.config.news.follow(), Instant::now());
         let hangs = async {
             news.changed().await;
@@ -45,7 +45,7 @@ impl Shipper {
         }
     }
 
-    async fn greet_once(&mut self, log: &Arc<dyn LogView>) -> Result<Greeted, ShipError> {
+    async fn greet_once(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let mut link = self.config.transport.dial(&self.config.peer).await.map_err(link_error)?;
@@ -70,7 +70,7 @@ impl Shipper {
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no answer to hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
         self.board().greeted(welcomed.compares);
-        Ok(Greeted { link, welcomed, forwarded, held })
+        Ok(DialedPeer { link, welcomed, forwarded, held })
     }
 }
 

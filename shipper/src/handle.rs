@@ -10,7 +10,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Replica;
 
 use crate::append_link::AppendLink;
-use crate::peer_client::Peer;
+use crate::peer_client::PeerClient;
 use crate::sink::{Shipper, ShipperConfig};
 use crate::status::{ShipperState, ShipperStatus, StatusBoard};
 
@@ -20,7 +20,7 @@ pub struct ShipperHandle {
     /// None: it rests.
     pump: Option<PumpHandle>,
     board: Arc<StatusBoard>,
-    peer: Arc<Peer>,
+    peer: Arc<PeerClient>,
 }
 
 impl std::fmt::Debug for ShipperHandle {
@@ -44,7 +44,7 @@ pub fn spawn(
     let (settings, news) = (config.settings.pump.clone(), config.news.clone());
     let shipper = Shipper::new(config.clone(), log.clone(), checkpoint);
     let board = shipper.board();
-    let peer = Arc::new(Peer::new(config, log.clone(), board.clone(), AppendLink::new(tasks)));
+    let peer = Arc::new(PeerClient::new(config, log.clone(), board.clone(), AppendLink::new(tasks)));
     let pump = Pump { name, log, settings, random, checkpoint, on_durable, letters: None, news, fill: None };
     ShipperHandle { pump: Some(pump.spawn(tasks, Box::new(shipper))), board, peer }
 }
@@ -55,7 +55,7 @@ impl ShipperHandle {
         let board = Shipper::new(config.clone(), log.clone(), checkpoint).board();
         Self {
             pump: None,
-            peer: Arc::new(Peer::new(config, log, board.clone(), AppendLink::default())),
+            peer: Arc::new(PeerClient::new(config, log, board.clone(), AppendLink::default())),
             board,
         }
     }

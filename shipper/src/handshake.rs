@@ -18,7 +18,7 @@ use crate::seed::SeedTerms;
 
 /// The contents of a peer's Welcome.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Welcomed {
+pub(crate) struct PeerWelcome {
     /// The number that every frame of the session carries.
     pub(crate) session: SessionNumber,
     /// Its watermarks for this log; None: it has nothing of it.
@@ -104,7 +104,7 @@ pub(crate) fn hello(
 ///
 /// # Errors
 /// When it is no welcome, or not from whom was meant, or knows another log under this cluster's name.
-pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Result<Welcomed, ShipError> {
+pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Result<PeerWelcome, ShipError> {
     let welcome = match frame.body {
         Some(Body::Welcome(welcome)) => welcome,
         Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
@@ -144,7 +144,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let not_taken = welcome.not_forwarded.into_iter();
     let marks = watermarks.origin(me.origin()).filter(|marks| marks.covered() > 0).cloned();
     check_incarnation(marks.as_ref(), peer, me)?;
-    Ok(Welcomed {
+    Ok(PeerWelcome {
         session: SessionNumber::new(welcome.session),
         marks,
         watermarks,

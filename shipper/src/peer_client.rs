@@ -1,4 +1,4 @@
-//! [`Peer`]: asks a peer what its tree shows, to compare it. One question and one answer on a link of its own, beside
+//! [`PeerClient`]: asks a peer what its tree shows, to compare it. One question and one answer on a link of its own, beside
 //! the one that ships.
 
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ const SUM_BYTES: usize = 20;
 
 /// The tree of a peer, as it is seen from here.
 #[derive(Clone)]
-pub(crate) struct Peer {
+pub(crate) struct PeerClient {
     pub(crate) config: ShipperConfig,
     log: Arc<dyn LogView>,
     board: Arc<StatusBoard>,
@@ -43,7 +43,7 @@ pub(crate) struct Peer {
     pub(crate) appends: AppendLink,
 }
 
-impl Peer {
+impl PeerClient {
     pub(crate) fn new(
         config: ShipperConfig,
         log: Arc<dyn LogView>,
@@ -164,7 +164,7 @@ fn violation(what: &str) -> LinkError {
 }
 
 #[async_trait]
-impl Replica for Peer {
+impl Replica for PeerClient {
     fn site(&self) -> &ClusterId {
         &self.config.peer.peer
     }

@@ -11,7 +11,7 @@ use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::tree::{Located, TreeIdentity};
 
-use crate::handshake::Welcomed;
+use crate::handshake::PeerWelcome;
 
 /// How long a session goes on without an origin that was left out.
 const LOOK_AGAIN: Duration = Duration::from_secs(30);
@@ -119,7 +119,7 @@ impl Route {
 /// # Errors
 /// Why the peer and this cluster cannot mean the same by it.
 pub(crate) fn held_of(
-    welcomed: &Welcomed,
+    welcomed: &PeerWelcome,
     name: &ClusterId,
     incarnation: Incarnation,
     partitions: u16,

@@ -14,7 +14,7 @@ use tidewire_core::tree::{LogView, SeedReader};
 use tokio::time::{Instant, sleep_until};
 
 use crate::error::ShipError;
-use crate::handshake::Welcomed;
+use crate::handshake::PeerWelcome;
 use crate::outbox::Outbox;
 use crate::sink::Shipper;
 
@@ -102,7 +102,7 @@ impl Shipper {
     pub(crate) async fn seed(
         &mut self,
         link: Link,
-        welcomed: &Welcomed,
+        welcomed: &PeerWelcome,
         log: &Arc<dyn LogView>,
     ) -> Result<(), ShipError> {
         let (tree, peer) = (log.identity().tree, self.peer().clone());

@@ -15,10 +15,10 @@ use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
 use tidewire_core::tree::{Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use crate::dial::Greeted;
+use crate::dial::DialedPeer;
 use crate::error::ShipError;
 use crate::forward::Forward;
-use crate::handshake::{self, Welcomed};
+use crate::handshake::{self, PeerWelcome};
 use crate::metrics::{PeerMetrics, ShipperMetrics};
 use crate::outbox::Outbox;
 use crate::route::{Route, held_of};
@@ -56,7 +56,7 @@ pub struct ShipperConfig {
 }
 
 /// A session with its link.
-struct Live {
+struct OpenLink {
     session: Session,
     outbox: Outbox,
     receiver: Box<dyn LinkReceiver>,
@@ -71,11 +71,11 @@ const RENEWAL: Duration = Duration::from_secs(10);
 const FAREWELL: Duration = Duration::from_secs(1);
 
 /// The result of dialling a peer.
-enum Called {
+enum Dialed {
     /// A session is open, from here on.
     Open(Cursor),
     /// The peer is to be seeded.
-    Seed(Link, Box<Welcomed>),
+    Seed(Link, Box<PeerWelcome>),
 }
 
 /// Ships one tree to one peer.
@@ -83,7 +83,7 @@ pub struct Shipper {
     pub(crate) config: ShipperConfig,
     board: Arc<StatusBoard>,
     metrics: PeerMetrics,
-    live: Option<Live>,
+    live: Option<OpenLink>,
     /// The origins whose writes the peer has asked for.
     asked: BTreeSet<OriginTag>,
     /// When the log is looked at next for what it promises.
@@ -128,23 +128,23 @@ impl Shipper {
     async fn connect(&mut self, log: &Arc<dyn LogView>) -> Result<Cursor, ShipError> {
         for _ in 0..SEEDS_IN_A_ROW {
             match self.call(log).await? {
-                Called::Open(cursor) => return Ok(cursor),
-                Called::Seed(link, welcomed) => self.seed(link, &welcomed, log).await?,
+                Dialed::Open(cursor) => return Ok(cursor),
+                Dialed::Seed(link, welcomed) => self.seed(link, &welcomed, log).await?,
             }
         }
         match self.call(log).await? {
-            Called::Open(cursor) => Ok(cursor),
+            Dialed::Open(cursor) => Ok(cursor),
             // The log here forgets faster than the peer takes over.
-            Called::Seed(..) => {
+            Dialed::Seed(..) => {
                 Err(ShipError::FellOff { peer: self.peer().clone(), lowest: log.first().lsn })
             }
         }
     }
 
     /// Dials, and finds out what the peer needs.
-    async fn call(&mut self, log: &Arc<dyn LogView>) -> Result<Called, ShipError> {
+    async fn call(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
-        let Greeted { link, welcomed, forwarded, held } = self.greet(log).await?;
+        let DialedPeer { link, welcomed, forwarded, held } = self.greet(log).await?;
         log.hear_clock(&peer, welcomed.clock_ms);
         let whole = log.whole().is_some_and(|whole| whole.includes(&welcomed.interest));
         let unserved = || ShipError::Interest {
@@ -168,7 +168,7 @@ impl Shipper {
             return Err(part(link, &welcomed, unseeded).await);
         }
         if fell_off || terms.now && !gone_back && whole {
-            return Ok(Called::Seed(link, Box::new(welcomed)));
+            return Ok(Dialed::Seed(link, Box::new(welcomed)));
         }
         let from = handshake::start(located, &peer)?;
         log.meet(&peer, welcomed.knows_streams);
@@ -184,14 +184,14 @@ impl Shipper {
                 Ok(held) => {
                     let located = log.locate(name.tag(), Some(&held)).await?;
                     if matches!(located, Located::FellOff { .. }) && terms.cover(name.tag()) {
-                        return Ok(Called::Seed(link, Box::new(welcomed)));
+                        return Ok(Dialed::Seed(link, Box::new(welcomed)));
                     }
                     route.take_up(&name, held, located);
                 }
                 Err(why) => route.leave_out(&name, &why),
             }
         }
-        Ok(Called::Open(self.open(link, &welcomed, route, log)))
+        Ok(Dialed::Open(self.open(link, &welcomed, route, log)))
     }
 
     fn forwards(&self) -> bool {
@@ -210,7 +210,7 @@ impl Shipper {
         origins
     }
 
-    fn open(&mut self, link: Link, welcomed: &Welcomed, route: Route, log: &Arc<dyn LogView>) -> Cursor {
+    fn open(&mut self, link: Link, welcomed: &PeerWelcome, route: Route, log: &Arc<dyn LogView>) -> Cursor {
         let (me, peer, from) = (log.identity(), self.peer().clone(), route.from);
         let session = welcomed.session;
         tracing::info!(tree = %me.tree, %peer, %session, lsn = %from.lsn, origins = route.carried.len(), "shipping");
@@ -225,7 +225,7 @@ impl Shipper {
         }
         let settings = self.config.settings.clone();
         let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
-        self.live = Some(Live {
+        self.live = Some(OpenLink {
             session,
             outbox: Outbox::new(link.sender),
             receiver: link.receiver,
@@ -235,7 +235,7 @@ impl Shipper {
         from
     }
 
-    fn live(&mut self) -> Result<&mut Live, SinkError> {
+    fn live(&mut self) -> Result<&mut OpenLink, SinkError> {
         self.live.as_mut().ok_or_else(|| SinkError::new(SinkErrorKind::Transient, "there is no session"))
     }
 
@@ -311,7 +311,7 @@ impl Shipper {
     }
 
     fn show(&mut self) {
-        if let Some(Live { session, .. }) = &mut self.live {
+        if let Some(OpenLink { session, .. }) = &mut self.live {
             let paused = session.flow().paused(&self.config.peer.peer).is_some();
             let limited = session.flow().limited(Instant::now());
             self.board.flows(paused, limited);
@@ -324,7 +324,7 @@ impl Shipper {
     async fn step(&mut self) -> Result<(), SinkError> {
         let peer = self.peer().clone();
         let live = self.live()?;
-        let Live { session, outbox, receiver, .. } = live;
+        let OpenLink { session, outbox, receiver, .. } = live;
         let deadline = session.deadline();
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let happened = tokio::select! { biased;
@@ -358,7 +358,7 @@ impl Shipper {
 }
 
 /// Tells the peer why it is left.
-async fn part(mut link: Link, welcomed: &Welcomed, why: ShipError) -> ShipError {
+async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
     let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
     let said = timeout(FAREWELL, async {
         link.sender.send(Frame::new(welcomed.session.get(), goodbye)).await?;

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::error::ShipError;
 use crate::metrics::PeerMetrics;
-use crate::session::ledger::Covered;
+use crate::session::ledger::PeerMarks;
 
 /// The state of a shipper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -79,10 +79,10 @@ pub struct ShipperStatus {
 }
 
 #[derive(Debug)]
-struct Now {
+struct CurrentStatus {
     state: ShipperState,
     reason: Option<String>,
-    peer: Option<Covered>,
+    peer: Option<PeerMarks>,
     /// The origins that the link has to leave out, with reasons.
     left_out: Option<String>,
     /// Whether the peer's trees can be compared, by its last answer.
@@ -99,7 +99,7 @@ struct Now {
 
 /// The status that the shipper writes, for any reader.
 pub(crate) struct StatusBoard {
-    now: Mutex<Now>,
+    now: Mutex<CurrentStatus>,
     log: Arc<dyn LogView>,
     wall: Arc<dyn WallClock>,
     metrics: PeerMetrics,
@@ -112,7 +112,7 @@ impl StatusBoard {
         metrics: PeerMetrics,
         checkpoint: Option<Cursor>,
     ) -> Self {
-        let now = Now {
+        let now = CurrentStatus {
             state: ShipperState::Connecting,
             reason: None,
             peer: None,
@@ -130,7 +130,7 @@ impl StatusBoard {
 
     /// A session is open, and the peer stands here. Says whether it leaves out other origins than the last one, or for other
     /// reasons.
-    pub(crate) fn opened(&self, peer: Covered, cursor: Cursor, left_out: &[String]) -> bool {
+    pub(crate) fn opened(&self, peer: PeerMarks, cursor: Cursor, left_out: &[String]) -> bool {
         let mut now = self.now.lock();
         let before = now.left_out.take();
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
@@ -158,7 +158,7 @@ impl StatusBoard {
     }
 
     /// The session has moved.
-    pub(crate) fn moved(&self, peer: &Covered, cursor: Cursor, oldest: Option<Hlc>, waits: Option<String>) {
+    pub(crate) fn moved(&self, peer: &PeerMarks, cursor: Cursor, oldest: Option<Hlc>, waits: Option<String>) {
         {
             let mut now = self.now.lock();
             now.state = if waits.is_some() { ShipperState::Waiting } else { ShipperState::Streaming };
@@ -244,7 +244,7 @@ impl StatusBoard {
     }
 
     /// Records of the log that a peer does not cover.
-    fn behind(&self, peer: &Covered) -> u64 {
+    fn behind(&self, peer: &PeerMarks) -> u64 {
         let since = |tails: &OriginMarks, held: &OriginMarks| -> u64 {
             tails.iter().map(|(partition, tail)| tail.next.since(held.get(partition).next)).sum()
         };

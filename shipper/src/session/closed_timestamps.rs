@@ -12,7 +12,7 @@ use tidewire_core::tree::{Progress, Standing};
 
 /// Nothing of an origin at or below an HLC lies beyond its tails.
 #[derive(Clone, Debug)]
-pub(crate) struct Promise {
+pub(crate) struct ClosedTimestamp {
     pub(crate) closed: Hlc,
     pub(crate) tails: OriginMarks,
 }
@@ -20,9 +20,9 @@ pub(crate) struct Promise {
 /// Closed timestamps that are not sent yet.
 #[derive(Debug, Default)]
 pub(crate) struct ClosedTimestamps {
-    due: BTreeMap<OriginTag, Promise>,
+    due: BTreeMap<OriginTag, ClosedTimestamp>,
     /// Those that every record before their tails has left ahead of, whatever else is open.
-    free: BTreeMap<OriginTag, Promise>,
+    free: BTreeMap<OriginTag, ClosedTimestamp>,
     standing: Option<(Lsn, Progress)>,
     /// The closed timestamps that the peer has or knows.
     known: VersionVector,
@@ -35,7 +35,7 @@ impl ClosedTimestamps {
     }
 
     /// Takes over a promise that may leave behind every page so far. A later one of the same origin replaces it.
-    pub(crate) fn make(&mut self, origin: OriginTag, promise: Promise) {
+    pub(crate) fn make(&mut self, origin: OriginTag, promise: ClosedTimestamp) {
         self.due.insert(origin, promise);
     }
 
@@ -51,7 +51,7 @@ impl ClosedTimestamps {
         for (origin, closed) in progress.frontier.iter().filter(newer) {
             let tails = progress.watermarks.origin(origin).cloned().or_else(|| nothing(origin));
             if let Some(tails) = tails.filter(|tails| has_left(origin, tails)) {
-                self.free.insert(origin, Promise { closed, tails });
+                self.free.insert(origin, ClosedTimestamp { closed, tails });
             }
         }
     }
@@ -70,7 +70,7 @@ impl ClosedTimestamps {
                 && let Some(nothing) = wanted(origin)
             {
                 let tails = progress.watermarks.origin(origin).cloned().unwrap_or(nothing);
-                self.due.insert(origin, Promise { closed, tails });
+                self.due.insert(origin, ClosedTimestamp { closed, tails });
             }
         }
     }
@@ -81,7 +81,7 @@ impl ClosedTimestamps {
     }
 
     /// Takes the promises that are due, by origin. Every page has left.
-    pub(crate) fn take(&mut self) -> Vec<(OriginTag, Promise)> {
+    pub(crate) fn take(&mut self) -> Vec<(OriginTag, ClosedTimestamp)> {
         let mut due = std::mem::take(&mut self.due);
         // A later one may have left before.
         due.retain(|origin, promise| promise.closed >= self.known.get(*origin));
@@ -95,12 +95,15 @@ impl ClosedTimestamps {
     }
 
     /// Takes the promises that are due while a page is still open, by origin.
-    pub(crate) fn take_free(&mut self) -> Vec<(OriginTag, Promise)> {
+    pub(crate) fn take_free(&mut self) -> Vec<(OriginTag, ClosedTimestamp)> {
         let free = std::mem::take(&mut self.free);
         self.give_out(free)
     }
 
-    fn give_out(&mut self, promises: BTreeMap<OriginTag, Promise>) -> Vec<(OriginTag, Promise)> {
+    fn give_out(
+        &mut self,
+        promises: BTreeMap<OriginTag, ClosedTimestamp>,
+    ) -> Vec<(OriginTag, ClosedTimestamp)> {
         for (origin, promise) in &promises {
             self.known.raise(*origin, promise.closed);
         }

@@ -1,4 +1,4 @@
-//! [`Flow`]: the state of the flow on a link, except for the window. Pure.
+//! [`FlowState`]: the state of the flow on a link, except for the window. Pure.
 //!
 //! It holds the pause that the peer asks for, the turn of the open page batch under a rate limit, whether pages are
 //! packed, how much of the log lies beyond a page, and when the next latency probe is due.
@@ -11,7 +11,7 @@ use tidewire_core::transport::marks::encode_offsets;
 use tidewire_core::transport::wire;
 use tokio::time::{Duration, Instant};
 
-use crate::compression::{Packing, Seen};
+use crate::compression::{LinkSample, PageCompressor};
 use crate::rate::RateLimit;
 use crate::settings::Settings;
 
@@ -20,7 +20,7 @@ const LIMITED: Duration = Duration::from_secs(1);
 
 /// Whether the open page batch has a turn under the rate limit.
 #[derive(Clone, Copy, Debug)]
-enum Turn {
+enum RateTurn {
     NotTaken,
     At(Instant),
     Come,
@@ -28,10 +28,10 @@ enum Turn {
 
 /// The flow on one link.
 #[derive(Debug)]
-pub(crate) struct Flow {
-    packing: Packing,
+pub(crate) struct FlowState {
+    packing: PageCompressor,
     rate: Option<RateLimit>,
-    turn: Turn,
+    turn: RateTurn,
     /// Bytes that the turn is for. The batch may have grown when the turn comes.
     taken: u64,
     /// When something last waited for its turn.
@@ -47,13 +47,13 @@ pub(crate) struct Flow {
     canary_due: bool,
 }
 
-impl Flow {
+impl FlowState {
     /// The flow of a session that begins; `unpacks`: the peer can unpack pages.
     pub(crate) fn new(settings: &Settings, unpacks: bool, credit: u64, now: Instant) -> Self {
         Self {
-            packing: Packing::new(settings.compression, unpacks),
+            packing: PageCompressor::new(settings.compression, unpacks),
             rate: settings.rate.clone(),
-            turn: Turn::NotTaken,
+            turn: RateTurn::NotTaken,
             taken: 0,
             limited_at: None,
             pause: None,
@@ -69,12 +69,12 @@ impl Flow {
     /// Whether a page batch of that size may leave under the rate limit. Takes a turn for it.
     pub(crate) fn may_leave(&mut self, bytes: u64, now: Instant) -> bool {
         let Some(rate) = &self.rate else { return true };
-        if let Turn::NotTaken = self.turn {
-            self.turn = Turn::At(rate.take(bytes, now));
+        if let RateTurn::NotTaken = self.turn {
+            self.turn = RateTurn::At(rate.take(bytes, now));
             self.taken = bytes;
         }
         self.on_time(now);
-        let comes = matches!(self.turn, Turn::At(_));
+        let comes = matches!(self.turn, RateTurn::At(_));
         if comes {
             self.limited_at = Some(now);
         }
@@ -83,7 +83,7 @@ impl Flow {
 
     /// The page batch has left, as so many bytes.
     pub(crate) fn left(&mut self, sent: u64) {
-        self.turn = Turn::NotTaken;
+        self.turn = RateTurn::NotTaken;
         if let Some(rate) = &self.rate {
             rate.settle(self.taken, sent);
         }
@@ -91,13 +91,13 @@ impl Flow {
 
     /// When the open page batch may leave, if it waits for its turn.
     pub(crate) fn turn_at(&self) -> Option<Instant> {
-        if let Turn::At(at) = self.turn { Some(at) } else { None }
+        if let RateTurn::At(at) = self.turn { Some(at) } else { None }
     }
 
     /// Time has passed.
     pub(crate) fn on_time(&mut self, now: Instant) {
         if self.turn_at().is_some_and(|at| at <= now) {
-            self.turn = Turn::Come;
+            self.turn = RateTurn::Come;
         }
         if let Some(every) = self.canary_every.filter(|_| self.canary_at <= now) {
             self.canary_due = true;
@@ -116,7 +116,7 @@ impl Flow {
         self.most_credit = self.most_credit.max(ack.credit_bytes);
         let at_peer = self.most_credit - ack.credit_bytes;
         if let Some(took) = took {
-            self.packing.see(Seen { full, in_flight, at_peer, took });
+            self.packing.see(LinkSample { full, in_flight, at_peer, took });
         }
     }
 
@@ -168,7 +168,7 @@ mod tests {
     fn a_page_batch_waits_for_its_turn_once_and_a_turn_that_came_stays() {
         let now = Instant::now();
         let settings = Settings { rate: Some(RateLimit::new(1_000)), ..Settings::default() };
-        let mut flow = Flow::new(&settings, false, MIB, now);
+        let mut flow = FlowState::new(&settings, false, MIB, now);
         assert!(flow.may_leave(1_100, now), "the first has nothing to wait for");
         flow.left(1_100);
         assert!(!flow.may_leave(500, now) && !flow.may_leave(500, now));
@@ -192,7 +192,7 @@ mod tests {
     fn a_canary_is_due_once_in_its_time() {
         let now = Instant::now();
         let settings = Settings { canary: Some(Duration::from_secs(10)), ..Settings::default() };
-        let mut flow = Flow::new(&settings, false, MIB, now);
+        let mut flow = FlowState::new(&settings, false, MIB, now);
         let mut due = |seconds| {
             flow.on_time(now + Duration::from_secs(seconds));
             flow.take_canary()
@@ -201,7 +201,7 @@ mod tests {
             [0, 1, 9, 10, 11, 25, 34, 35].map(&mut due),
             [true, false, false, true, false, true, false, true]
         );
-        let mut never = Flow::new(&Settings::default(), false, MIB, now);
+        let mut never = FlowState::new(&Settings::default(), false, MIB, now);
         never.on_time(now + Duration::from_secs(1_000));
         assert!(!never.take_canary());
     }

@@ -7,7 +7,7 @@ use tidewire_core::transport::pages::PageGroup;
 use tokio::time::Instant;
 
 use super::Session;
-use super::origins::Wanted;
+use super::origins::WantedBlocks;
 use super::page_batch::PageBatch;
 use crate::error::ShipError;
 
@@ -27,7 +27,7 @@ impl Session {
     }
 
     /// The parts of a group that the peer wants. Found once per group.
-    fn look(&mut self, group: &Group) -> Wanted {
+    fn look(&mut self, group: &Group) -> WantedBlocks {
         let known = self.wanted.take().filter(|wanted| wanted.is_of(group));
         known.unwrap_or_else(|| self.lines.look(group, |block| self.ledger.lacks(block)))
     }

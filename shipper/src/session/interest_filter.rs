@@ -12,7 +12,7 @@ use tidewire_core::transport::pages::PageGroup;
 
 /// The records of one origin that were left out and are not covered yet.
 #[derive(Debug)]
-struct LeftOut {
+struct SkippedRecords {
     coverage: Coverage,
     closed: Hlc,
     /// The log before it was taken over.
@@ -24,7 +24,7 @@ struct LeftOut {
 pub(crate) struct InterestFilter {
     origin: OriginTag,
     incarnation: Incarnation,
-    left_out: Option<LeftOut>,
+    left_out: Option<SkippedRecords>,
     /// Records that were left out since this was last asked.
     records: u64,
 }
@@ -70,7 +70,7 @@ impl InterestFilter {
         self.records += left_out;
         if kept.is_empty() {
             let coverage = Coverage::default();
-            let left_out = self.left_out.get_or_insert(LeftOut { coverage, closed, before });
+            let left_out = self.left_out.get_or_insert(SkippedRecords { coverage, closed, before });
             left_out.coverage.join(&passed);
             left_out.closed = closed;
             return Vec::new();
@@ -86,7 +86,7 @@ impl InterestFilter {
 
     /// A group that covers what was left out, if anything was.
     pub(crate) fn close(&mut self) -> Option<PageGroup> {
-        let LeftOut { coverage, closed, .. } = self.left_out.take()?;
+        let SkippedRecords { coverage, closed, .. } = self.left_out.take()?;
         Some(PageGroup { closed, blocks: vec![coverage.cover(self.origin, self.incarnation)] })
     }
 

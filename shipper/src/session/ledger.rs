@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 /// A page that was sent.
 #[derive(Clone, Debug)]
-pub(crate) struct Sent {
+pub(crate) struct SentPage {
     /// The origin of its records.
     pub(crate) origin: OriginTag,
     /// Bytes of its blocks.
@@ -30,14 +30,14 @@ pub(crate) struct Sent {
 }
 
 /// The peer's watermarks for each origin that a link carries.
-pub(crate) type Covered = BTreeMap<OriginTag, OriginMarks>;
+pub(crate) type PeerMarks = BTreeMap<OriginTag, OriginMarks>;
 
 /// Pages in flight, over what the peer covers.
 #[derive(Debug)]
 pub(crate) struct Ledger {
-    sent: VecDeque<Sent>,
+    sent: VecDeque<SentPage>,
     bytes: u64,
-    peer: Covered,
+    peer: PeerMarks,
     durable: Cursor,
     /// When the page left that became durable last.
     settled: Option<Instant>,
@@ -45,12 +45,12 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// Nothing in flight to a peer that covers `peer`, which is everything before `durable`.
-    pub(crate) fn new(peer: Covered, durable: Cursor) -> Self {
+    pub(crate) fn new(peer: PeerMarks, durable: Cursor) -> Self {
         Self { sent: VecDeque::new(), bytes: 0, peer, durable, settled: None }
     }
 
     /// Notes a page that is sent now.
-    pub(crate) fn push(&mut self, page: Sent) {
+    pub(crate) fn push(&mut self, page: SentPage) {
         self.bytes += page.bytes;
         self.sent.push_back(page);
         self.settle();
@@ -81,7 +81,7 @@ impl Ledger {
 
     fn settle(&mut self) {
         let Self { sent, bytes, peer, durable, settled } = self;
-        let covered = |page: &Sent| {
+        let covered = |page: &SentPage| {
             let peer = peer.get(&page.origin);
             peer.is_some_and(|peer| {
                 page.through.iter().all(|(partition, end)| peer.get(*partition).next >= *end)
@@ -106,7 +106,7 @@ impl Ledger {
     }
 
     /// The peer's watermarks.
-    pub(crate) fn peer(&self) -> &Covered {
+    pub(crate) fn peer(&self) -> &PeerMarks {
         &self.peer
     }
 
@@ -172,7 +172,7 @@ mod tests {
                 let index = usize::from(partition);
                 ends[index] += records;
                 lsn += records;
-                ledger.push(Sent {
+                ledger.push(SentPage {
                     origin: ORIGIN,
                     bytes: records,
                     small: true,
@@ -212,7 +212,7 @@ mod tests {
     fn a_page_that_the_peer_covers_already_is_durable_when_it_is_sent() {
         let mut ledger = ledger([9, 0, 0]);
         let through = vec![(PartitionId::new(0), Offset::new(9))];
-        ledger.push(Sent {
+        ledger.push(SentPage {
             origin: ORIGIN,
             bytes: 5,
             small: true,
@@ -231,7 +231,7 @@ mod tests {
         for (lsn, origin) in [(1, ORIGIN), (2, other), (3, ORIGIN)] {
             let through = vec![(PartitionId::new(0), Offset::new(lsn))];
             let (small, first_hlc, left) = (true, Hlc::new(lsn), Instant::now());
-            ledger.push(Sent {
+            ledger.push(SentPage {
                 origin,
                 bytes: 1,
                 small,

@@ -28,20 +28,20 @@ use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{Standing, TreeIdentity};
 use tokio::time::Instant;
 
-use self::closed_timestamps::{ClosedTimestamps, Promise};
-use self::flow::Flow;
-use self::ledger::{Ledger, Sent};
-use self::origins::{Origins, Wanted};
+use self::closed_timestamps::{ClosedTimestamp, ClosedTimestamps};
+use self::flow::FlowState;
+use self::ledger::{Ledger, SentPage};
+use self::origins::{Origins, WantedBlocks};
 use self::page_batch::{OpenPage, PageBatch};
 use self::window::Window;
 use crate::error::ShipError;
-use crate::handshake::{Welcomed, check_incarnation};
+use crate::handshake::{PeerWelcome, check_incarnation};
 use crate::route::Route;
 use crate::settings::Settings;
 
 /// A page batch as it leaves.
 #[derive(Debug)]
-pub(crate) struct Outgoing {
+pub(crate) struct OutgoingBatch {
     pub(crate) frames: Vec<Frame>,
     pub(crate) records: u64,
     pub(crate) bytes: u64,
@@ -57,11 +57,11 @@ pub(crate) struct Session {
     me: TreeIdentity,
     settings: Settings,
     window: Window,
-    flow: Flow,
+    flow: FlowState,
     ledger: Ledger,
     lines: Origins,
     /// The parts that the peer wants of the next group.
-    wanted: Option<Wanted>,
+    wanted: Option<WantedBlocks>,
     /// Origins whose blocks are skipped on purpose.
     omitted: BTreeSet<OriginTag>,
     forwards: bool,
@@ -89,7 +89,7 @@ impl Session {
     pub(crate) fn new(
         peer: ClusterId,
         me: TreeIdentity,
-        welcomed: &Welcomed,
+        welcomed: &PeerWelcome,
         route: Route,
         settings: Settings,
         now: Instant,
@@ -101,7 +101,7 @@ impl Session {
         Self {
             number: welcomed.session,
             window: Window::new(&settings, welcomed.credit),
-            flow: Flow::new(&settings, welcomed.unpacks, welcomed.credit, now),
+            flow: FlowState::new(&settings, welcomed.unpacks, welcomed.credit, now),
             lines: Origins::new(&route.carried, welcomed.interest.clone()),
             wanted: None,
             omitted: route.omitted,
@@ -128,7 +128,7 @@ impl Session {
     /// Takes a promise about the local origin over, to be passed on behind every page so far. A later one replaces it.
     pub(crate) fn promise(&mut self, resolved: Resolved, tail_bytes: u64) {
         let Resolved { closed, tails } = resolved;
-        self.promises.make(self.me.origin(), Promise { closed, tails });
+        self.promises.make(self.me.origin(), ClosedTimestamp { closed, tails });
         self.tail_bytes = tail_bytes;
     }
 
@@ -174,7 +174,7 @@ impl Session {
 
     /// The open page batch, if it is to leave now. Groups that the peer covers by now, because another link brought
     /// them, are left out.
-    pub(crate) fn next_batch(&mut self, now: Instant) -> Option<Outgoing> {
+    pub(crate) fn next_batch(&mut self, now: Instant) -> Option<OutgoingBatch> {
         if self.flushing || self.promises.is_due() {
             self.cover(now);
         }
@@ -189,7 +189,7 @@ impl Session {
             (self.heard_at, self.moved_at, self.waits) = (now, now, false);
         }
         let pages = self.batch.take().expect("it was seen a moment ago").into_pages();
-        let mut out = Outgoing { frames: Vec::new(), records: 0, bytes: 0, sent: 0 };
+        let mut out = OutgoingBatch { frames: Vec::new(), records: 0, bytes: 0, sent: 0 };
         let small = self.window.is_small(bytes);
         let last = pages.len() - 1;
         for (index, open) in pages.into_iter().enumerate() {
@@ -199,7 +199,7 @@ impl Session {
         Some(out)
     }
 
-    fn send(&mut self, mut open: OpenPage, small: bool, at: Instant, out: &mut Outgoing) {
+    fn send(&mut self, mut open: OpenPage, small: bool, at: Instant, out: &mut OutgoingBatch) {
         let (origin, cursor_after) = (open.origin, open.cursor_after);
         let Some(incarnation) = self.lines.incarnation(origin) else { return };
         if !open.leave_out(|block| !self.ledger.lacks(block)) {
@@ -216,7 +216,15 @@ impl Session {
         out.frames.extend(parts.into_iter().map(|part| self.frame(Body::Page(part))));
         out.records += page.records();
         out.bytes += bytes;
-        self.ledger.push(Sent { origin, bytes, small, through: page.through, cursor_after, first_hlc, at });
+        self.ledger.push(SentPage {
+            origin,
+            bytes,
+            small,
+            through: page.through,
+            cursor_after,
+            first_hlc,
+            at,
+        });
     }
 
     /// The heartbeats that are due and whose records have all been given out. `clock_ms`: what the clock here says.
@@ -227,7 +235,7 @@ impl Session {
         due.into_iter().map(|(origin, promise)| self.heartbeat(origin, &promise, clock_ms)).collect()
     }
 
-    fn heartbeat(&mut self, origin: OriginTag, promise: &Promise, clock_ms: u64) -> Frame {
+    fn heartbeat(&mut self, origin: OriginTag, promise: &ClosedTimestamp, clock_ms: u64) -> Frame {
         let canary = origin == self.me.origin() && self.flow.take_canary();
         let tails: Vec<_> = promise.tails.iter().map(|(partition, mark)| (partition, mark.next)).collect();
         self.frame(Body::Heartbeat(wire::Heartbeat {
@@ -317,7 +325,7 @@ impl Session {
     }
 
     /// The flow on the link.
-    pub(crate) fn flow(&mut self) -> &mut Flow {
+    pub(crate) fn flow(&mut self) -> &mut FlowState {
         &mut self.flow
     }
 

@@ -9,21 +9,21 @@ use tidewire_core::record::{Block, Group, Interest, Kept};
 use tidewire_core::transport::pages::PageGroup;
 
 use super::interest_filter::InterestFilter;
-use super::ledger::Covered;
+use super::ledger::PeerMarks;
 use super::origin_progress::OriginProgress;
 
 /// Where coverage by a stream of pages ends, by partition.
-pub(crate) type Stands = BTreeMap<PartitionId, Offset>;
+pub(crate) type CoverageEnds = BTreeMap<PartitionId, Offset>;
 
 /// The parts that a peer wants of each block of a group. Found in one pass over the records.
 #[derive(Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct WantedBlocks {
     of: Lsn,
     /// None: everything.
     kept: Option<Vec<Kept>>,
 }
 
-impl Wanted {
+impl WantedBlocks {
     /// Whether it is about that group.
     pub(crate) fn is_of(&self, group: &Group) -> bool {
         self.of == group.first_lsn()
@@ -36,7 +36,7 @@ impl Wanted {
 }
 
 #[derive(Debug)]
-struct Carried {
+struct CarriedOrigin {
     line: OriginProgress,
     filter: InterestFilter,
 }
@@ -44,18 +44,18 @@ struct Carried {
 /// The origins that a session carries.
 #[derive(Debug)]
 pub(crate) struct Origins {
-    lines: BTreeMap<OriginTag, Carried>,
+    lines: BTreeMap<OriginTag, CarriedOrigin>,
     /// Which keys the peer holds.
     interest: Interest,
 }
 
 impl Origins {
     /// For a peer that covers so much of each and holds these keys.
-    pub(crate) fn new(carried: &Covered, interest: Interest) -> Self {
+    pub(crate) fn new(carried: &PeerMarks, interest: Interest) -> Self {
         let line = |(origin, marks): (&OriginTag, &OriginMarks)| {
             (
                 *origin,
-                Carried {
+                CarriedOrigin {
                     line: OriginProgress::new(marks),
                     filter: InterestFilter::new(*origin, marks.incarnation()),
                 },
@@ -70,11 +70,11 @@ impl Origins {
     }
 
     /// Looks what the peer wants of a group, of those blocks that it lacks.
-    pub(crate) fn look(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> Wanted {
+    pub(crate) fn look(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> WantedBlocks {
         let keeps = |block: &Block| if lacks(block) { self.interest.keeps(block) } else { Kept::Nothing };
         let kept = (!self.interest.is_all())
             .then(|| group.blocks().iter().map(|framed| keeps(&framed.block)).collect());
-        Wanted { of: group.first_lsn(), kept }
+        WantedBlocks { of: group.first_lsn(), kept }
     }
 
     /// The groups to send for blocks of one origin that lie behind `before` in the log, each with the part that the
@@ -113,7 +113,7 @@ impl Origins {
     }
 
     /// Where coverage of an origin ends.
-    pub(crate) fn stands(&mut self, origin: OriginTag) -> Option<&mut Stands> {
+    pub(crate) fn stands(&mut self, origin: OriginTag) -> Option<&mut CoverageEnds> {
         self.lines.get_mut(&origin).map(|carried| &mut carried.line.stands)
     }
 

@@ -82,7 +82,8 @@ impl Rig {
             let nothing = OriginMarks::new(other.incarnation, PARTITIONS);
             route.take_up(&other.name, nothing, Located::At(log.end()));
         }
-        let welcomed = Welcomed { session: SessionNumber::new(3), credit: u64::MAX, ..Welcomed::default() };
+        let welcomed =
+            PeerWelcome { session: SessionNumber::new(3), credit: u64::MAX, ..PeerWelcome::default() };
         let now = Instant::now();
         let session = Session::new(id("b"), me(), &welcomed, route, Settings::default(), now);
         let assembler = Assembler::new(PARTITIONS, usize::MAX);

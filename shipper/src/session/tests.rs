@@ -50,7 +50,7 @@ impl Rig {
 
     fn with(credit: u64, settings: Settings) -> Self {
         let log = MemFeed::new(me());
-        let welcomed = Welcomed { session: SessionNumber::new(NUMBER), credit, ..Welcomed::default() };
+        let welcomed = PeerWelcome { session: SessionNumber::new(NUMBER), credit, ..PeerWelcome::default() };
         let now = Instant::now();
         let route = Route::new(&me(), None, log.end());
         let session = Session::new(id("b"), me(), &welcomed, route, settings, now);
