@@ -9,7 +9,7 @@ use tidewire_core::error::SinkError;
 use tidewire_core::units::{ByteSize, HumanDuration};
 
 use super::client;
-use super::topic_name;
+use super::topic;
 use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName};
 
@@ -292,10 +292,10 @@ impl KafkaConfig {
         if self.brokers.split(',').any(|broker| broker.trim().is_empty()) {
             problems.push(("brokers", "name at least one broker as host:port, several with commas".into()));
         }
-        if let Err(said) = topic_name::check(&self.topic) {
+        if let Err(said) = topic::name::check(&self.topic) {
             problems.push(("topic", said));
         }
-        if let Some(Err(said)) = self.progress_topic.as_deref().map(topic_name::check_progress) {
+        if let Some(Err(said)) = self.progress_topic.as_deref().map(topic::name::check_progress) {
             problems.push(("progress_topic", said));
         }
         let owned = self.librdkafka.keys().filter(|key| client::OWNED.contains(&key.as_str()));

@@ -2,12 +2,12 @@
 //! for each key, and no message left out: `docs/kafka.md` says what that means for consumers of the topic.
 //!
 //! A run numbers its messages from 0 and hands them to the client of librdkafka (`run::KafkaRun`), a thread polls the
-//! client (`producer::Producer`) and notes which numbers have arrived (`progress::Progress`, `delivered::Delivered`);
+//! client (`producer::Producer`) and notes which numbers have arrived (`delivery_tracker::Progress`, `delivered::Delivered`);
 //! a group of the log is durable when every number below its end has arrived (`ledger::Ledger`). A topic that was replaced
-//! under its name is noticed at the start of a run (`topic_state::TopicState`) and during it (`continuity::Continuity`).
+//! under its name is noticed at the start of a run (`topic::state::TopicState`) and during it (`topic::continuity::Continuity`).
 //!
-//! Exactly once (`exactly_once::ExactlyOnce`): messages are sent in transactions (`transactions`), and each one ends with the
-//! position of the sink (`progress_record::ProgressRecord`) in a topic of its own (`progress_topic::ProgressTopic`).
+//! Exactly once (`transactions::exactly_once::ExactlyOnce`): messages are sent in transactions (`transactions`), and each one ends with the
+//! position of the sink (`progress_topic::record::ProgressRecord`) in a topic of its own (`progress_topic::ProgressTopic`).
 //!
 //! Invariants: a position is durable only after all required brokers have acknowledged its messages; a refused message
 //! ends the run, and no later one of its partition arrives before it is sent again; at the bound of the queue the sink
@@ -15,34 +15,23 @@
 
 mod client;
 mod config;
-mod connecting;
-mod continuity;
 mod delivered;
+mod delivery_tracker;
 mod error_codes;
-mod exactly_once;
 mod faults;
-mod key_page;
+mod headers;
 mod ledger;
-mod newest_write;
 mod partitioner;
 mod producer;
-mod progress;
-mod progress_record;
 mod progress_topic;
-mod progress_writer;
-mod reporting;
 mod run;
 mod sent_versions;
 mod sink;
 mod stall;
-mod stamp;
+mod startup;
 #[cfg(test)]
 mod tests;
 mod topic;
-mod topic_name;
-mod topic_reader;
-mod topic_state;
-mod transaction_clock;
 mod transactions;
 
 pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, SecurityProtocol, ValueFormat};

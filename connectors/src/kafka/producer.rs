@@ -16,9 +16,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
-use super::progress::{Callbacks, Progress};
+use super::delivery_tracker::{Callbacks, Progress};
+use super::topic::reader::Caller;
 use super::topic::{self, Seen};
-use super::topic_reader::Caller;
 use super::{client, faults, transactions};
 
 /// How long one poll waits. A stop and a fault are seen at its end; arrivals are reported at once.

@@ -13,18 +13,19 @@ use tidewire_core::tree::Change;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::config::KafkaConfig;
-use super::connecting::{Listing, PAUSE};
-use super::exactly_once::ExactlyOnce;
+use super::delivery_tracker::{Arrived, Awaited, Progress};
+use super::faults;
+use super::headers::headers_of;
 use super::ledger::Ledger;
 use super::partitioner::partition_of;
 use super::producer::{Producer, Record};
-use super::progress::{Arrived, Awaited, Progress};
-use super::progress_writer::ProgressWriter;
+use super::progress_topic::writer::ProgressWriter;
 use super::sent_versions::SentVersions;
 use super::stall::Stall;
-use super::stamp::headers_of;
-use super::transaction_clock::TransactionClock;
-use super::{faults, topic_name};
+use super::startup::{Listing, PAUSE};
+use super::topic;
+use super::transactions::clock::TransactionClock;
+use super::transactions::exactly_once::ExactlyOnce;
 use crate::format::{Encoder, Message};
 
 /// The client frees the room of arrived messages a moment after it has reported them.
@@ -63,7 +64,7 @@ pub(super) struct KafkaRun {
 
 impl KafkaRun {
     pub(super) fn new(config: KafkaConfig, ctx: SinkContext) -> Self {
-        let topic: Arc<str> = topic_name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
+        let topic: Arc<str> = topic::name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
         let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
         let encoder = encoder.with_tombstones();
         let stall = Stall::new(config.stall_after.get(), Instant::now());

@@ -6,11 +6,11 @@ use tidewire_core::id::Lsn;
 use tidewire_core::record::Mutation;
 use tidewire_core::tree::LogView;
 
-use super::super::progress::Awaited;
-use super::super::progress_writer::ProgressWriter;
 use super::super::run::KafkaRun;
 use super::super::{KafkaConfig, KafkaDelivery};
 use super::world::World;
+use crate::kafka::delivery_tracker::Awaited;
+use crate::kafka::progress_topic::writer::ProgressWriter;
 
 #[tokio::test]
 async fn a_run_that_stands_within_a_group_does_not_wait_for_what_has_arrived() {

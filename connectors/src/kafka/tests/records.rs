@@ -6,8 +6,8 @@ use tidewire_core::feed::{Cursor, SnapshotPosition};
 use tidewire_core::id::{Epoch, Incarnation, Lsn, SeedNumber, SinkInstance};
 use tidewire_core::sink::{KeptPosition, SinkContext};
 
-use super::super::progress_record::ProgressRecord;
 use super::world::World;
+use crate::kafka::progress_topic::record::ProgressRecord;
 
 #[tokio::test]
 async fn a_record_is_read_as_it_was_written_and_has_the_promised_form() {

@@ -7,12 +7,12 @@ use tidewire_core::id::{Hlc, Offset, OriginTag, PartitionId};
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, Located};
 
-use super::stamp::text_of;
 use crate::format::{DOT, HLC};
+use crate::kafka::headers::text_of;
 
 /// Identifies one write of the sink's own cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NewestWrite {
+pub(in crate::kafka) struct NewestWrite {
     partition: PartitionId,
     offset: Offset,
     hlc: Hlc,
@@ -20,7 +20,7 @@ pub(super) struct NewestWrite {
 
 impl NewestWrite {
     /// The last one among some changes.
-    pub(super) fn of(own: OriginTag, changes: &[Change]) -> Option<Self> {
+    pub(in crate::kafka) fn of(own: OriginTag, changes: &[Change]) -> Option<Self> {
         let found = |change: &Change| {
             let dot = change.dot.filter(|dot| dot.origin == own)?;
             Some(Self { partition: dot.partition, offset: dot.offset, hlc: change.version.hlc })
@@ -29,7 +29,7 @@ impl NewestWrite {
     }
 
     /// As headers of the record, with the name of the cluster.
-    pub(super) fn headers(self, cluster: &str) -> OwnedHeaders {
+    pub(in crate::kafka) fn headers(self, cluster: &str) -> OwnedHeaders {
         let dot = format!("{cluster}/{}/{}", self.partition, self.offset);
         let hlc = self.hlc.to_string();
         OwnedHeaders::new_with_capacity(2)
@@ -38,7 +38,7 @@ impl NewestWrite {
     }
 
     /// From the headers of a record.
-    pub(super) fn read(headers: &BorrowedHeaders) -> Option<Self> {
+    pub(in crate::kafka) fn read(headers: &BorrowedHeaders) -> Option<Self> {
         let mut dot = text_of(headers, DOT)?.rsplit('/');
         let offset = Offset::new(dot.next()?.parse().ok()?);
         let partition = PartitionId::new(dot.next()?.parse().ok()?);
@@ -49,7 +49,10 @@ impl NewestWrite {
     ///
     /// # Errors
     /// When the log cannot be read.
-    pub(super) async fn is_lost(self, ctx: &SinkContext) -> Result<bool, tidewire_core::error::Error> {
+    pub(in crate::kafka) async fn is_lost(
+        self,
+        ctx: &SinkContext,
+    ) -> Result<bool, tidewire_core::error::Error> {
         let identity = ctx.log.identity();
         let mut marks = OriginMarks::new(identity.incarnation, identity.partitions);
         marks.advance(self.partition, self.offset.next(), self.hlc);

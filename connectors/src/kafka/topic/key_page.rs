@@ -7,14 +7,14 @@ use rdkafka::message::Message;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::Version;
 
-use super::stamp;
-use super::topic_reader::{Found, TopicReader, Unread};
+use super::reader::{Found, TopicReader, Unread};
+use crate::kafka::headers;
 
 /// The approximate memory of an entry beside its key.
 const BESIDE: usize = 100;
 
 /// The lowest keys from a given one on that fit into a number of bytes. A page costs a reading of the whole partition.
-pub(super) struct KeyPage {
+pub(in crate::kafka) struct KeyPage {
     first: Option<Bytes>,
     room: usize,
     live: BTreeMap<Bytes, Version>,
@@ -24,12 +24,16 @@ pub(super) struct KeyPage {
 }
 
 impl KeyPage {
-    pub(super) fn new(first: Option<Bytes>, room: usize) -> Self {
+    pub(in crate::kafka) fn new(first: Option<Bytes>, room: usize) -> Self {
         Self { first, room, live: BTreeMap::new(), taken: 0, end: None }
     }
 
     /// Reads a partition, up to the end that it has now.
-    pub(super) fn read(&mut self, topic: &TopicReader<'_>, partition: i32) -> Result<(), SinkError> {
+    pub(in crate::kafka) fn read(
+        &mut self,
+        topic: &TopicReader<'_>,
+        partition: i32,
+    ) -> Result<(), SinkError> {
         let (first, end) = topic.bounds(partition)?;
         if first >= end {
             return Ok(());
@@ -46,7 +50,7 @@ impl KeyPage {
                     return Err(SinkError::new(SinkErrorKind::Config, said));
                 }
             };
-            let version = message.headers().and_then(stamp::version_of);
+            let version = message.headers().and_then(headers::version_of);
             if let (Some(key), Some(version)) = (message.key(), version) {
                 self.see(key, message.payload().map(|_| version));
             }
@@ -85,7 +89,7 @@ impl KeyPage {
     }
 
     /// The keys with their versions, and the first key of the next page if there may be one.
-    pub(super) fn finish(self) -> (Vec<(Bytes, Version)>, Option<Bytes>) {
+    pub(in crate::kafka) fn finish(self) -> (Vec<(Bytes, Version)>, Option<Bytes>) {
         (self.live.into_iter().collect(), self.end)
     }
 }

@@ -14,9 +14,9 @@ use rdkafka::producer::ProducerContext;
 use tidewire_core::error::SinkError;
 use tokio::sync::Notify;
 
-use super::continuity::{Arrival, Continuity, Verdict};
 use super::delivered::Delivered;
 use super::faults;
+use super::topic::continuity::{Arrival, Continuity, Verdict};
 
 /// Marks the number of a message that goes to the progress topic, which is another one than the sink's.
 pub(super) const RECORD: usize = 1 << (usize::BITS - 1);

@@ -1,5 +1,11 @@
 //! The topic: how many partitions it has, and its creation. Every call blocks, so it runs on threads for blocking work.
 
+pub(super) mod continuity;
+pub(super) mod key_page;
+pub(super) mod name;
+pub(super) mod reader;
+pub(super) mod state;
+
 use std::time::Duration;
 
 use rdkafka::ClientContext;

@@ -19,25 +19,25 @@ pub(super) const MOST_ENDS: usize = 1_000;
 
 /// What a consumer of the topic relies on: every write up to `resolved` lies below `ends`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct ProgressRecord {
+pub(in crate::kafka) struct ProgressRecord {
     v: u8,
-    pub(super) cluster: String,
-    pub(super) tree: String,
-    pub(super) sink: String,
+    pub(in crate::kafka) cluster: String,
+    pub(in crate::kafka) tree: String,
+    pub(in crate::kafka) sink: String,
     position: String,
     instance: String,
     epoch: u64,
     /// Where the messages of the sink end in each partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) ends: Option<BTreeMap<i32, i64>>,
+    pub(in crate::kafka) ends: Option<BTreeMap<i32, i64>>,
     /// Up to which clock reading everything of a cluster is there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) resolved: BTreeMap<String, String>,
+    pub(in crate::kafka) resolved: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     snapshot: Option<Snapshot>,
     /// In the headers of the record.
     #[serde(skip)]
-    pub(super) newest: Option<NewestWrite>,
+    pub(in crate::kafka) newest: Option<NewestWrite>,
 }
 
 /// A [`SnapshotPosition`].
@@ -51,7 +51,7 @@ struct Snapshot {
 
 impl ProgressRecord {
     /// What a sink has to say at a position.
-    pub(super) fn new(
+    pub(in crate::kafka) fn new(
         ctx: &SinkContext,
         position: Cursor,
         ends: BTreeMap<i32, i64>,
@@ -83,23 +83,23 @@ impl ProgressRecord {
         Self { newest, ..self }
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(in crate::kafka) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
     }
 
     /// None for what no sink has written, or one of a later version.
-    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(in crate::kafka) fn decode(bytes: &[u8]) -> Option<Self> {
         let record: Self = serde_json::from_slice(bytes).ok()?;
         (record.v == VERSION && record.kept().is_some()).then_some(record)
     }
 
     /// Whose position it is.
-    pub(super) fn owner(&self) -> [&str; 3] {
+    pub(in crate::kafka) fn owner(&self) -> [&str; 3] {
         [&self.cluster, &self.tree, &self.sink]
     }
 
     /// The position; None for a damaged record, which [`decode`](Self::decode) does not hand out.
-    pub(super) fn kept(&self) -> Option<KeptPosition> {
+    pub(in crate::kafka) fn kept(&self) -> Option<KeptPosition> {
         let instance = u64::from_str_radix(&self.instance, 16).ok()?;
         Some(KeptPosition {
             position: self.position.parse().ok()?,
@@ -109,7 +109,7 @@ impl ProgressRecord {
     }
 
     /// Which rows of the state the topic has.
-    pub(super) fn snapshot(&self) -> Option<SnapshotPosition> {
+    pub(in crate::kafka) fn snapshot(&self) -> Option<SnapshotPosition> {
         let Snapshot { seed, after_base64, complete } = self.snapshot.as_ref()?;
         let after = after_base64.as_ref().and_then(|key| STANDARD.decode(key).ok()).map(Bytes::from);
         Some(SnapshotPosition { seed: SeedNumber::new(*seed), after, complete: *complete })

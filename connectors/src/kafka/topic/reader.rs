@@ -16,10 +16,10 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::tasks::Tasks;
 use tokio::time::Instant;
 
-use super::config::KafkaConfig;
-use super::topic::{self, SLICE, Seen};
-use super::topic_state::Place;
-use super::{client, faults, stamp};
+use super::state::Place;
+use crate::kafka::config::KafkaConfig;
+use crate::kafka::topic::{self, SLICE, Seen};
+use crate::kafka::{client, faults, headers};
 
 /// How long one look for a message waits.
 const ROUND: Duration = Duration::from_millis(100);
@@ -50,11 +50,11 @@ impl ClientContext for Reports {
 impl ConsumerContext for Reports {}
 
 /// Ends blocking work soon after its caller is gone.
-pub(super) struct Caller(std::sync::Weak<()>);
+pub(in crate::kafka) struct Caller(std::sync::Weak<()>);
 
 impl Caller {
     /// Runs blocking work, and says whose it is.
-    pub(super) async fn run<T: Send + 'static>(
+    pub(in crate::kafka) async fn run<T: Send + 'static>(
         tasks: &Tasks,
         work: impl FnOnce(&Self) -> Result<T, SinkError> + Send + 'static,
     ) -> Result<T, SinkError> {
@@ -67,20 +67,20 @@ impl Caller {
         })?
     }
 
-    pub(super) fn is_gone(&self) -> bool {
+    pub(in crate::kafka) fn is_gone(&self) -> bool {
         self.0.strong_count() == 0
     }
 }
 
 /// What the next look at a partition found.
-pub(super) enum Found<'a> {
+pub(in crate::kafka) enum Found<'a> {
     Message(BorrowedMessage<'a>),
     /// The end of the partition, for now.
     End,
 }
 
 /// A client that reads one partition at a time.
-pub(super) struct TopicReader<'a> {
+pub(in crate::kafka) struct TopicReader<'a> {
     consumer: BaseConsumer<Reports>,
     config: &'a KafkaConfig,
     topic: &'a str,
@@ -88,7 +88,7 @@ pub(super) struct TopicReader<'a> {
 }
 
 impl<'a> TopicReader<'a> {
-    pub(super) fn open(
+    pub(in crate::kafka) fn open(
         config: &'a KafkaConfig,
         topic: &'a str,
         caller: &'a Caller,
@@ -97,7 +97,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// One that sees nothing of transactions that are open or were aborted.
-    pub(super) fn committed(
+    pub(in crate::kafka) fn committed(
         config: &'a KafkaConfig,
         topic: &'a str,
         caller: &'a Caller,
@@ -120,7 +120,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// How many partitions a topic has; 0: that is not known.
-    pub(super) fn partitions_of(&self, topic: &str) -> u32 {
+    pub(in crate::kafka) fn partitions_of(&self, topic: &str) -> u32 {
         match topic::look(self.consumer.client(), topic) {
             Ok(Seen::Partitions(count)) => count,
             _ => 0,
@@ -129,12 +129,17 @@ impl<'a> TopicReader<'a> {
 
     /// The id of the brokers' cluster, as the last answer about a topic gave it.
     /// The binding does not free the text: a few bytes for each run.
-    pub(super) fn brokers_id(&self) -> Option<String> {
+    pub(in crate::kafka) fn brokers_id(&self) -> Option<String> {
         self.consumer.client().fetch_cluster_id(Duration::ZERO)
     }
 
     /// What the topic has at the place of a message, which was written at a time in milliseconds since 1970.
-    pub(super) fn place(&self, partition: i32, offset: i64, written_ms: u64) -> Result<Place, SinkError> {
+    pub(in crate::kafka) fn place(
+        &self,
+        partition: i32,
+        offset: i64,
+        written_ms: u64,
+    ) -> Result<Place, SinkError> {
         if !self.has(partition, true)? {
             return Ok(if self.is_empty()? { Place::Nothing } else { Place::Missing });
         }
@@ -149,7 +154,7 @@ impl<'a> TopicReader<'a> {
         self.start(partition, offset)?;
         match self.next() {
             Ok(Found::Message(message)) if message.offset() == offset => {
-                Ok(Place::Message(message.headers().and_then(stamp::version_of)))
+                Ok(Place::Message(message.headers().and_then(headers::version_of)))
             }
             Ok(_) => Ok(Place::Gone),
             Err(Unread::Forbidden) => Ok(Place::Unreadable),
@@ -180,7 +185,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// Whether there is such a partition. Brokers that start have time to find a topic that is known to exist.
-    pub(super) fn has(&self, partition: i32, is_known: bool) -> Result<bool, SinkError> {
+    pub(in crate::kafka) fn has(&self, partition: i32, is_known: bool) -> Result<bool, SinkError> {
         let end = self.deadline();
         loop {
             let seen = topic::look(self.consumer.client(), self.topic)?;
@@ -218,7 +223,11 @@ impl<'a> TopicReader<'a> {
     }
 
     /// The same once nothing below an offset is undecided, for a reader of committed messages.
-    pub(super) fn stable_bounds(&self, partition: i32, below: i64) -> Result<(i64, i64), SinkError> {
+    pub(in crate::kafka) fn stable_bounds(
+        &self,
+        partition: i32,
+        below: i64,
+    ) -> Result<(i64, i64), SinkError> {
         let end = self.deadline();
         loop {
             let (first, stable) = self.bounds(partition)?;
@@ -238,7 +247,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// From here on `next` finds the messages of this partition, beginning at an offset.
-    pub(super) fn start(&self, partition: i32, offset: i64) -> Result<(), SinkError> {
+    pub(in crate::kafka) fn start(&self, partition: i32, offset: i64) -> Result<(), SinkError> {
         let mut place = TopicPartitionList::new();
         place
             .add_partition_offset(self.topic, partition, Offset::Offset(offset))
@@ -247,7 +256,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// The next message.
-    pub(super) fn next(&self) -> Result<Found<'_>, Unread> {
+    pub(in crate::kafka) fn next(&self) -> Result<Found<'_>, Unread> {
         let end = self.deadline();
         loop {
             let error = match self.consumer.poll(ROUND) {
@@ -281,7 +290,7 @@ impl<'a> TopicReader<'a> {
 }
 
 /// Why there is no next message.
-pub(super) enum Unread {
+pub(in crate::kafka) enum Unread {
     /// The login may not read the topic.
     Forbidden,
     Failed(SinkError),

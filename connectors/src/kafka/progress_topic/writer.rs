@@ -10,16 +10,16 @@ use tidewire_core::id::{Hlc, OriginTag, Version};
 use tidewire_core::sink::SinkContext;
 use tidewire_core::tree::{Change, Standing};
 
-use super::config::KafkaConfig;
 use super::newest_write::NewestWrite;
-use super::progress_record::ProgressRecord;
-use super::topic_name;
-use super::topic_state::TopicState;
+use super::record::ProgressRecord;
+use crate::kafka::config::KafkaConfig;
+use crate::kafka::topic;
+use crate::kafka::topic::state::TopicState;
 
 /// Follows what is handed to the client.
-pub(super) struct ProgressWriter {
+pub(in crate::kafka) struct ProgressWriter {
     /// The progress topic.
-    pub(super) topic: Arc<str>,
+    pub(in crate::kafka) topic: Arc<str>,
     /// Everything before it was handed over; or is durable, if the sink delivers at least once.
     reached: Cursor,
     /// Which rows of the state were handed over.
@@ -46,13 +46,13 @@ pub(super) struct ProgressWriter {
 
 impl ProgressWriter {
     /// None for a sink that writes no position, nor has it before.
-    pub(super) fn new(config: &KafkaConfig, ctx: &SinkContext) -> Option<Self> {
+    pub(in crate::kafka) fn new(config: &KafkaConfig, ctx: &SinkContext) -> Option<Self> {
         let template = config.progress_topic.as_deref();
         let was_committed = TopicState::is_committed(ctx.state.as_deref());
         let is_wanted = config.is_exactly_once() || template.is_some() || was_committed;
         let names = [ctx.cluster.as_str(), ctx.tree.as_str(), &ctx.sink];
         is_wanted.then(|| Self {
-            topic: topic_name::of_progress(template, names).into(),
+            topic: topic::name::of_progress(template, names).into(),
             reached: ctx.checkpoint,
             snapshot: None,
             is_new: false,
@@ -69,7 +69,7 @@ impl ProgressWriter {
 
     /// Goes on behind the last record of the same beginning. `is_whole`: no messages came after it, as they do from a sink
     /// that delivers at least once.
-    pub(super) fn follow(&mut self, record: &ProgressRecord, from: Cursor, is_whole: bool) {
+    pub(in crate::kafka) fn follow(&mut self, record: &ProgressRecord, from: Cursor, is_whole: bool) {
         self.reached = from;
         (self.snapshot, self.newest) = (record.snapshot(), record.newest);
         self.knows_ends = is_whole && record.ends.is_some();
@@ -78,33 +78,33 @@ impl ProgressWriter {
     }
 
     /// Whether the ends of all partitions are known, of an earlier record or from the brokers.
-    pub(super) fn knows_ends(&self) -> bool {
+    pub(in crate::kafka) fn knows_ends(&self) -> bool {
         self.knows_ends
     }
 
     /// Takes over where all partitions end: there may be messages that no record has counted.
-    pub(super) fn begin_at(&mut self, ends: impl IntoIterator<Item = (i32, i64)>) {
+    pub(in crate::kafka) fn begin_at(&mut self, ends: impl IntoIterator<Item = (i32, i64)>) {
         self.ends = ends.into_iter().filter(|(_, end)| *end > 0).collect();
         self.knows_ends = true;
     }
 
     /// Which rows of the state the topic has.
-    pub(super) fn snapshot(&self) -> Option<SnapshotPosition> {
+    pub(in crate::kafka) fn snapshot(&self) -> Option<SnapshotPosition> {
         self.snapshot.clone()
     }
 
     /// Everything before a position was handed over.
-    pub(super) fn reach(&mut self, position: Cursor) {
+    pub(in crate::kafka) fn reach(&mut self, position: Cursor) {
         self.reached = position;
     }
 
     /// Changes are about to be handed over.
-    pub(super) fn pass(&mut self, own: OriginTag, changes: &[Change]) {
+    pub(in crate::kafka) fn pass(&mut self, own: OriginTag, changes: &[Change]) {
         self.newest = NewestWrite::of(own, changes).or(self.newest);
     }
 
     /// Rows of the state were handed over. If the sink delivers at least once, only all of them count.
-    pub(super) fn hand_over(&mut self, batch: &Batch, exactly_once: bool) {
+    pub(in crate::kafka) fn hand_over(&mut self, batch: &Batch, exactly_once: bool) {
         if let Some(snapshot) = batch.snapshot().filter(|snapshot| exactly_once || snapshot.complete) {
             self.owes_rows &= !snapshot.complete;
             (self.snapshot, self.is_new) = (Some(snapshot.clone()), true);
@@ -112,7 +112,7 @@ impl ProgressWriter {
     }
 
     /// Whether a record is due though no message was sent.
-    pub(super) fn is_new(&self) -> bool {
+    pub(in crate::kafka) fn is_new(&self) -> bool {
         self.is_new
     }
 
@@ -145,7 +145,7 @@ impl ProgressWriter {
 
     /// The record that follows, and in how many partitions the messages before it lie. `ends`: where those of this run end;
     /// `standing`: what holds at the end of the log now.
-    pub(super) fn next(
+    pub(in crate::kafka) fn next(
         &mut self,
         ctx: &SinkContext,
         ends: Vec<(i32, i64)>,

@@ -9,11 +9,11 @@ use tidewire_core::id::{Hlc, Version};
 use tokio::time::{Instant, sleep};
 
 use super::faults;
-use super::key_page::KeyPage;
 use super::run::KafkaRun;
+use super::topic::key_page::KeyPage;
+use super::topic::reader::{Caller, TopicReader};
+use super::topic::state::TopicState;
 use super::topic::{self, Seen};
-use super::topic_reader::{Caller, TopicReader};
-use super::topic_state::TopicState;
 
 /// Between two questions that the brokers have not settled.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);

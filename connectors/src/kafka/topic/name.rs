@@ -9,12 +9,12 @@ const PROGRESS: &str = "tidewire.{cluster}.{tree}.{sink}";
 const LONGEST: usize = 249;
 
 /// The topic of a tree. A tree's name is always a valid part of a topic's name.
-pub(super) fn of(template: &str, tree: &str) -> String {
+pub(in crate::kafka) fn of(template: &str, tree: &str) -> String {
     template.replace(TREE, tree)
 }
 
 /// The topic that gets the position of a sink, with the names of its cluster, its tree and itself.
-pub(super) fn of_progress(template: Option<&str>, names: [&str; 3]) -> String {
+pub(in crate::kafka) fn of_progress(template: Option<&str>, names: [&str; 3]) -> String {
     let fill = |text: String, (place, name): (&str, &str)| text.replace(place, name);
     OF_PROGRESS.into_iter().zip(names).fold(template.unwrap_or(PROGRESS).to_owned(), fill)
 }
@@ -23,7 +23,7 @@ pub(super) fn of_progress(template: Option<&str>, names: [&str; 3]) -> String {
 ///
 /// # Errors
 /// The error says what is allowed.
-pub(super) fn check(template: &str) -> Result<(), String> {
+pub(in crate::kafka) fn check(template: &str) -> Result<(), String> {
     check_filled(template, &of(template, "t"), &[TREE])
 }
 
@@ -31,7 +31,7 @@ pub(super) fn check(template: &str) -> Result<(), String> {
 ///
 /// # Errors
 /// The error says what is allowed.
-pub(super) fn check_progress(template: &str) -> Result<(), String> {
+pub(in crate::kafka) fn check_progress(template: &str) -> Result<(), String> {
     check_filled(template, &of_progress(Some(template), ["c", "t", "s"]), &OF_PROGRESS)
 }
 

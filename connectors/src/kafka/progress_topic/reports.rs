@@ -7,18 +7,18 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tokio::time::Instant;
 
-use super::producer::Record;
-use super::progress::RECORD;
-use super::progress_record::{MOST_ENDS, ProgressRecord};
-use super::progress_topic::PARTITION;
-use super::progress_writer::ProgressWriter;
-use super::run::KafkaRun;
-use super::topic_reader::Caller;
-use super::{faults, transactions};
+use super::PARTITION;
+use super::record::{MOST_ENDS, ProgressRecord};
+use super::writer::ProgressWriter;
+use crate::kafka::delivery_tracker::RECORD;
+use crate::kafka::producer::Record;
+use crate::kafka::run::KafkaRun;
+use crate::kafka::topic::reader::Caller;
+use crate::kafka::{faults, transactions};
 
 impl KafkaRun {
     /// Asks once where all partitions end, if no earlier record says it. Records do not list very many.
-    pub(super) async fn ask_for_ends(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn ask_for_ends(&mut self) -> Result<(), SinkError> {
         let is_known = self.writer.as_ref().is_none_or(ProgressWriter::knows_ends);
         let count = i32::try_from(self.partitions).unwrap_or(i32::MAX);
         if is_known || self.partitions as usize > MOST_ENDS {
@@ -39,7 +39,7 @@ impl KafkaRun {
     }
 
     /// The record of what was handed over or is durable now, and in how many partitions there is more than in the last one.
-    pub(super) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
+    pub(in crate::kafka) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
         let standing = self.ctx.log.outlook().await;
         let ends = self.progress.ends();
         let writer = self.writer.as_mut().expect("a sink without a progress topic writes no record");
@@ -50,7 +50,7 @@ impl KafkaRun {
     }
 
     /// Hands a record to the client.
-    pub(super) fn send_record(&mut self, record: &ProgressRecord) -> Result<(), KafkaError> {
+    pub(in crate::kafka) fn send_record(&mut self, record: &ProgressRecord) -> Result<(), KafkaError> {
         let number = usize::try_from(self.next).expect("a run sends fewer messages than a word can count");
         let (topic, key, value) = (self.progress_topic(), record.owner().join("/"), record.encode());
         let message: Record<'_> = BaseRecord::with_opaque_to(&topic, number | RECORD).partition(PARTITION);
@@ -62,7 +62,7 @@ impl KafkaRun {
     }
 
     /// A sink that delivers at least once has made more durable.
-    pub(super) fn owe_report(&mut self, durable: Cursor) {
+    pub(in crate::kafka) fn owe_report(&mut self, durable: Cursor) {
         if self.exactly_once.is_none()
             && self.producer.is_some()
             && let Some(writer) = &mut self.writer
@@ -72,7 +72,7 @@ impl KafkaRun {
     }
 
     /// When such a sink is to say where it is; None: it has, or never does.
-    pub(super) fn report_at(&self) -> Option<Instant> {
+    pub(in crate::kafka) fn report_at(&self) -> Option<Instant> {
         let is_owed = self.exactly_once.is_none()
             && self.producer.is_some()
             && self.writer.as_ref().is_some_and(|writer| writer.is_new());
@@ -80,7 +80,7 @@ impl KafkaRun {
     }
 
     /// Says it.
-    pub(super) async fn report(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn report(&mut self) -> Result<(), SinkError> {
         let (record, _) = self.next_record().await?;
         self.reported = Instant::now();
         match self.send_record(&record) {

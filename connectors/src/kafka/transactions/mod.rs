@@ -1,6 +1,9 @@
 //! The transactions of a client: each call blocks, so it runs on threads for blocking work, while the polling thread takes
 //! in what the client reports.
 
+pub(super) mod clock;
+pub(super) mod exactly_once;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -12,11 +15,11 @@ use tidewire_core::tasks::{Begun, Tasks};
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
+use super::delivery_tracker::Progress;
 use super::faults;
 use super::producer::{Client, fatal};
-use super::progress::Progress;
 use super::topic::SLICE;
-use super::topic_reader::Caller;
+use super::topic::reader::Caller;
 
 /// How long one look for reports of the client takes.
 const LOOK: Duration = Duration::from_millis(1);

@@ -5,28 +5,28 @@ use tidewire_core::error::SinkError;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, OriginTag, Version};
 
-use super::faults;
+use crate::kafka::faults;
 
 /// Stored beside the position of the sink, as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct TopicState {
+pub(in crate::kafka) struct TopicState {
     /// The id of the brokers' cluster, if they have one.
     #[serde(default)]
-    pub(super) cluster: Option<String>,
-    pub(super) topic: String,
-    pub(super) partition: i32,
-    pub(super) offset: i64,
+    pub(in crate::kafka) cluster: Option<String>,
+    pub(in crate::kafka) topic: String,
+    pub(in crate::kafka) partition: i32,
+    pub(in crate::kafka) offset: i64,
     /// The version of the message.
-    pub(super) hlc: u64,
-    pub(super) origin: u64,
+    pub(in crate::kafka) hlc: u64,
+    pub(in crate::kafka) origin: u64,
     /// The position that was committed with the message, if the sink delivers exactly once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) committed: Option<String>,
+    pub(in crate::kafka) committed: Option<String>,
 }
 
 /// What a topic has at the place of the last delivered message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(in crate::kafka) enum Place {
     /// A message, and its version if a sink wrote it.
     Message(Option<Version>),
     /// Nothing, and the partition goes on behind it: the message has expired, or was compacted away.
@@ -46,7 +46,7 @@ impl TopicState {
     ///
     /// # Errors
     /// When it is the state of another type of sink, or of another topic.
-    pub(super) fn decode(stored: &[u8], topic: &str) -> Result<Option<Self>, SinkError> {
+    pub(in crate::kafka) fn decode(stored: &[u8], topic: &str) -> Result<Option<Self>, SinkError> {
         if stored.is_empty() {
             return Ok(None);
         }
@@ -59,19 +59,19 @@ impl TopicState {
         Ok(Some(state))
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(in crate::kafka) fn encode(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
     }
 
     /// Whether a stored state says that the progress topic has the position.
-    pub(super) fn is_committed(stored: Option<&[u8]>) -> bool {
+    pub(in crate::kafka) fn is_committed(stored: Option<&[u8]>) -> bool {
         stored
             .and_then(|stored| serde_json::from_slice(stored).ok())
             .is_some_and(|state: Self| state.committed.is_some())
     }
 
     /// The position that the progress topic has.
-    pub(super) fn committed(&self) -> Option<Cursor> {
+    pub(in crate::kafka) fn committed(&self) -> Option<Cursor> {
         self.committed.as_deref()?.parse().ok()
     }
 
@@ -84,7 +84,7 @@ impl TopicState {
     ///
     /// # Errors
     /// When it is another topic, or has lost messages.
-    pub(super) fn recognise(&self, cluster: Option<&str>, place: Place) -> Result<(), SinkError> {
+    pub(in crate::kafka) fn recognise(&self, cluster: Option<&str>, place: Place) -> Result<(), SinkError> {
         let Self { topic, partition, offset, .. } = self;
         let other_brokers = cluster.is_some() && self.cluster.is_some() && cluster != self.cluster.as_deref();
         let found = match place {

@@ -12,17 +12,17 @@ use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::sink::{KeptPosition, PositionCheck, SinkContext, StoredPosition};
 use tokio::time::{Instant, sleep_until};
 
-use super::client::SHORTEST_PATIENCE;
-use super::producer::{Producer, Transactions};
-use super::progress::Awaited;
-use super::progress_record::ProgressRecord;
-use super::progress_topic::{PARTITION, ProgressTopic};
-use super::run::KafkaRun;
-use super::topic_reader::Caller;
-use super::topic_state::TopicState;
-use super::transaction_clock::TransactionClock;
-use super::transactions::{Commit, abort};
-use super::{faults, transactions};
+use super::clock::TransactionClock;
+use super::{Commit, abort};
+use crate::kafka::client::SHORTEST_PATIENCE;
+use crate::kafka::delivery_tracker::Awaited;
+use crate::kafka::producer::{Producer, Transactions};
+use crate::kafka::progress_topic::record::ProgressRecord;
+use crate::kafka::progress_topic::{PARTITION, ProgressTopic};
+use crate::kafka::run::KafkaRun;
+use crate::kafka::topic::reader::Caller;
+use crate::kafka::topic::state::TopicState;
+use crate::kafka::{faults, transactions};
 
 /// So many intervals may pass until the brokers abort a transaction.
 const INTERVALS: u32 = 4;
@@ -38,7 +38,7 @@ enum Stage {
 }
 
 /// The transactions of one run.
-pub(super) struct ExactlyOnce {
+pub(in crate::kafka) struct ExactlyOnce {
     clock: TransactionClock,
     stage: Stage,
     /// Every message below this number is committed.
@@ -60,7 +60,7 @@ pub(super) struct ExactlyOnce {
 
 impl KafkaRun {
     /// Where the topic itself says that the sink is. None: it says nothing, or does not count.
-    pub(super) async fn find_position(&mut self) -> Result<Option<Cursor>, SinkError> {
+    pub(in crate::kafka) async fn find_position(&mut self) -> Result<Option<Cursor>, SinkError> {
         let stored = TopicState::decode(self.ctx.state.as_deref().unwrap_or_default(), &self.topic)?;
         let committed = stored.and_then(|stored| stored.committed());
         let Some(writer) = &self.writer else { return Ok(None) };
@@ -144,17 +144,17 @@ impl KafkaRun {
         }
     }
 
-    pub(super) fn progress_topic(&self) -> Arc<str> {
+    pub(in crate::kafka) fn progress_topic(&self) -> Arc<str> {
         self.writer.as_ref().map_or_else(|| self.topic.clone(), |writer| writer.topic.clone())
     }
 
     /// Which rows of the state the topic has.
-    pub(super) fn snapshot_position(&self) -> Option<SnapshotPosition> {
+    pub(in crate::kafka) fn snapshot_position(&self) -> Option<SnapshotPosition> {
         self.exactly_once.as_ref().and(self.writer.as_ref()?.snapshot())
     }
 
     /// Starts the client. If the sink delivers exactly once, every earlier one has ended then, and its position is known.
-    pub(super) async fn start_client(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn start_client(&mut self) -> Result<(), SinkError> {
         let tasks = self.ctx.tasks.clone();
         let (config, name) = (self.config.clone(), self.progress_topic());
         let exists = self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found.is_some());
@@ -182,12 +182,12 @@ impl KafkaRun {
     }
 
     /// Whether a batch without changes has something to say of the position.
-    pub(super) fn brings_news(&self, batch: &Batch) -> bool {
+    pub(in crate::kafka) fn brings_news(&self, batch: &Batch) -> bool {
         self.exactly_once.is_some() && batch.snapshot().is_some()
     }
 
     /// Before messages are sent: a transaction that is about to end does so, and so does one that has lasted long enough.
-    pub(super) async fn make_way(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn make_way(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
         let is_over = !exactly_once.within_group && exactly_once.clock.is_over(Instant::now());
         if is_over || !matches!(exactly_once.stage, Stage::Open) {
@@ -202,7 +202,7 @@ impl KafkaRun {
     }
 
     /// Everything of a group was handed to the client, and more follows.
-    pub(super) fn end_group(&mut self, end: Cursor) {
+    pub(in crate::kafka) fn end_group(&mut self, end: Cursor) {
         self.ledger.end(self.next, end);
         if self.exactly_once.is_some() {
             self.writer.iter_mut().for_each(|writer| writer.reach(end));
@@ -211,7 +211,7 @@ impl KafkaRun {
 
     /// Within a range delete: one that removed very many keys is cut before the brokers abort the transaction. After a crash
     /// before its end the whole group comes again.
-    pub(super) async fn keep_alive(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn keep_alive(&mut self) -> Result<(), SinkError> {
         let is_old = self.exactly_once.as_ref().is_some_and(|exactly_once| {
             exactly_once.since.is_some_and(|since| since.elapsed() >= exactly_once.patience / 2)
         });
@@ -223,7 +223,7 @@ impl KafkaRun {
     }
 
     /// Everything of a batch was handed to the client.
-    pub(super) fn handed_over(&mut self, batch: &Batch) {
+    pub(in crate::kafka) fn handed_over(&mut self, batch: &Batch) {
         let within_group = batch.ends_within_group();
         if let Some(writer) = &mut self.writer {
             writer.hand_over(batch, self.exactly_once.is_some());
@@ -242,7 +242,7 @@ impl KafkaRun {
 
     /// The brokers have aborted the transaction because it lasted too long; a client cannot tell that from another one that
     /// has taken its place.
-    pub(super) fn has_outlasted(&self) -> Option<Duration> {
+    pub(in crate::kafka) fn has_outlasted(&self) -> Option<Duration> {
         let exactly_once = self.exactly_once.as_ref()?;
         exactly_once
             .since
@@ -251,12 +251,12 @@ impl KafkaRun {
     }
 
     /// Up to which message everything is durable, of those that have arrived.
-    pub(super) fn durable_prefix(&self, arrived: u64) -> u64 {
+    pub(in crate::kafka) fn durable_prefix(&self, arrived: u64) -> u64 {
         self.exactly_once.as_ref().map_or(arrived, |exactly_once| exactly_once.committed)
     }
 
     /// Whether something is to be committed that can be.
-    pub(super) fn owes_commit(&self) -> bool {
+    pub(in crate::kafka) fn owes_commit(&self) -> bool {
         let is_new = self.writer.as_ref().is_some_and(|writer| writer.is_new());
         self.exactly_once.as_ref().is_some_and(|exactly_once| {
             !exactly_once.within_group && (self.next > exactly_once.committed || is_new)
@@ -264,7 +264,7 @@ impl KafkaRun {
     }
 
     /// What has to arrive before more is durable, when no commit is due.
-    pub(super) fn awaited(&self) -> Awaited {
+    pub(in crate::kafka) fn awaited(&self) -> Awaited {
         match &self.exactly_once {
             // What has arrived is committed with the rest of the group, which the next batch brings.
             Some(exactly_once) if exactly_once.within_group => Awaited::Nothing,
@@ -273,7 +273,7 @@ impl KafkaRun {
     }
 
     /// Ends the transaction when it is time to. When this is dropped, the next call goes on.
-    pub(super) async fn end_in_time(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn end_in_time(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
         if let (Stage::Open, Some(end)) = (&exactly_once.stage, exactly_once.clock.end()) {
             tokio::select! { biased;
@@ -287,7 +287,7 @@ impl KafkaRun {
 
     /// Ends the transaction: everything has arrived, then the position, then it is committed. When this is dropped, the next
     /// call goes on.
-    pub(super) async fn end_transaction(&mut self) -> Result<(), SinkError> {
+    pub(in crate::kafka) async fn end_transaction(&mut self) -> Result<(), SinkError> {
         loop {
             let Some(exactly_once) = &mut self.exactly_once else { return Ok(()) };
             match &mut exactly_once.stage {
@@ -337,13 +337,13 @@ impl KafkaRun {
     }
 
     /// By what a later run recognises the topic, with what is committed.
-    pub(super) fn committed_state(&self) -> Option<Bytes> {
+    pub(in crate::kafka) fn committed_state(&self) -> Option<Bytes> {
         let stored = || self.ctx.state.clone().unwrap_or_default();
         self.exactly_once.as_ref().map(|exactly_once| exactly_once.state.clone().unwrap_or_else(stored))
     }
 
     /// Aborts what is not committed, so that no consumer waits for it.
-    pub(super) async fn abandon_transaction(&mut self) {
+    pub(in crate::kafka) async fn abandon_transaction(&mut self) {
         let (Some(exactly_once), Some(producer)) = (&mut self.exactly_once, &self.producer) else { return };
         match std::mem::replace(&mut exactly_once.stage, Stage::Open) {
             Stage::Committing(_, commit) => commit.give_up().await,
@@ -356,7 +356,7 @@ impl KafkaRun {
 }
 
 impl ExactlyOnce {
-    pub(super) fn new(clock: TransactionClock) -> Self {
+    pub(in crate::kafka) fn new(clock: TransactionClock) -> Self {
         Self {
             clock,
             stage: Stage::Open,

@@ -1,14 +1,19 @@
 //! The progress topic: its last committed record, and its creation. Every call blocks, so it runs on threads for blocking
 //! work.
 
+mod newest_write;
+pub(super) mod record;
+mod reports;
+pub(super) mod writer;
+
 use rdkafka::message::Message;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
+use self::newest_write::NewestWrite;
+use self::record::ProgressRecord;
 use super::config::KafkaConfig;
-use super::newest_write::NewestWrite;
-use super::progress_record::ProgressRecord;
 use super::topic;
-use super::topic_reader::{Caller, Found, TopicReader, Unread};
+use super::topic::reader::{Caller, Found, TopicReader, Unread};
 
 /// The only partition: one for each sink, so that no open transaction of another one hides a position.
 pub(super) const PARTITION: i32 = 0;

@@ -13,7 +13,7 @@ const LONGEST: Duration = Duration::from_secs(10);
 
 /// The time of one transaction after the other.
 #[derive(Debug)]
-pub(super) struct TransactionClock {
+pub(in crate::kafka) struct TransactionClock {
     /// As it is set.
     interval: Duration,
     /// How long the present one may last.
@@ -23,7 +23,7 @@ pub(super) struct TransactionClock {
 }
 
 impl TransactionClock {
-    pub(super) fn new(interval: Duration) -> Self {
+    pub(in crate::kafka) fn new(interval: Duration) -> Self {
         Self { interval, most: interval, sent: None }
     }
 
@@ -39,7 +39,7 @@ impl TransactionClock {
     }
 
     /// When the present transaction ends if nothing more is sent; None: it is empty.
-    pub(super) fn end(&self) -> Option<Instant> {
+    pub(in crate::kafka) fn end(&self) -> Option<Instant> {
         self.sent.map(|(first, last)| (first + self.most).min(last + QUIET))
     }
 

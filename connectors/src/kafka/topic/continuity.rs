@@ -6,17 +6,17 @@
 
 /// A message and its place in the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Arrival {
+pub(in crate::kafka) struct Arrival {
     /// The number of the message in its run.
-    pub(super) number: u64,
-    pub(super) partition: i32,
+    pub(in crate::kafka) number: u64,
+    pub(in crate::kafka) partition: i32,
     /// Negative where only the broker knows it: it had taken the message already when the client repeated it.
-    pub(super) offset: i64,
+    pub(in crate::kafka) offset: i64,
 }
 
 /// What the place of a message says of the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(in crate::kafka) enum Verdict {
     /// It is the same topic.
     Same,
     /// Not known before the brokers are asked.
@@ -27,7 +27,7 @@ pub(super) enum Verdict {
 
 /// The places of a run's messages.
 #[derive(Debug, Default)]
-pub(super) struct Continuity {
+pub(in crate::kafka) struct Continuity {
     /// For each partition with a known message: the offset behind the last one.
     ends: Vec<Option<i64>>,
     /// A message of an earlier run that the topic had when this one began.
@@ -40,23 +40,23 @@ pub(super) struct Continuity {
 
 impl Continuity {
     /// Notes a message of an earlier run.
-    pub(super) fn know(&mut self, partition: i32, offset: i64) {
+    pub(in crate::kafka) fn know(&mut self, partition: i32, offset: i64) {
         self.earlier = Some((partition, offset));
         *self.end(partition) = Some(offset + 1);
     }
 
     /// Of the messages that count, the one with the greatest number.
-    pub(super) fn newest(&self) -> Option<Arrival> {
+    pub(in crate::kafka) fn newest(&self) -> Option<Arrival> {
         self.newest
     }
 
     /// For each partition with a known message: the offset behind the last one.
-    pub(super) fn ends(&self) -> Vec<(i32, i64)> {
+    pub(in crate::kafka) fn ends(&self) -> Vec<(i32, i64)> {
         (0..).zip(&self.ends).filter_map(|(partition, end)| Some((partition, (*end)?))).collect()
     }
 
     /// Notes that a message has arrived.
-    pub(super) fn arrived(&mut self, arrival: Arrival) -> Verdict {
+    pub(in crate::kafka) fn arrived(&mut self, arrival: Arrival) -> Verdict {
         if arrival.offset < 0 {
             return Verdict::Same;
         }
@@ -77,13 +77,13 @@ impl Continuity {
     }
 
     /// The partition whose end the brokers are to be asked for, if a message depends on it or it is time to look.
-    pub(super) fn question(&self, is_time: bool) -> Option<i32> {
+    pub(in crate::kafka) fn question(&self, is_time: bool) -> Option<i32> {
         let (partition, _) = self.known()?;
         (is_time || !self.open.is_empty()).then_some(partition)
     }
 
     /// Takes over that end, and returns the messages that count by it; None if the topic was replaced.
-    pub(super) fn answer(&mut self, end: i64) -> Option<Vec<Arrival>> {
+    pub(in crate::kafka) fn answer(&mut self, end: i64) -> Option<Vec<Arrival>> {
         if self.known().is_some_and(|(_, offset)| end <= offset) {
             return None;
         }
