@@ -1,18 +1,18 @@
-//! [`Delivered`]: which messages of a run have arrived, and up to which number all have. Pure.
+//! [`DeliveredSet`]: which messages of a run have arrived, and up to which number all have. Pure.
 
 use std::collections::VecDeque;
 
 /// Messages are numbered from 0 within a run; they arrive in any order across partitions. One bit for each message
 /// between the first that is missing and the last that has arrived.
 #[derive(Debug, Default)]
-pub(super) struct Delivered {
+pub(super) struct DeliveredSet {
     /// The number of the lowest bit: a multiple of 64.
     first: u64,
     words: VecDeque<u64>,
     total: u64,
 }
 
-impl Delivered {
+impl DeliveredSet {
     /// Notes that a message has arrived. Each one arrives once.
     pub(super) fn mark(&mut self, number: u64) {
         let Some(at) = number.checked_sub(self.first) else { return };
@@ -50,7 +50,7 @@ mod tests {
         fn the_prefix_ends_at_the_first_message_that_is_missing(
             order in Just((0..300_u64).collect::<Vec<_>>()).prop_shuffle(),
         ) {
-            let mut delivered = Delivered::default();
+            let mut delivered = DeliveredSet::default();
             let mut seen = vec![false; 301];
             for (count, number) in (1..).zip(order) {
                 delivered.mark(number);
@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn f09_a_later_arrival_never_hides_an_earlier_one_that_is_missing() {
-        let mut delivered = Delivered::default();
+        let mut delivered = DeliveredSet::default();
         for number in (0..10_000).filter(|number| *number != 77) {
             delivered.mark(number);
         }

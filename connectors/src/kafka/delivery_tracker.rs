@@ -1,4 +1,4 @@
-//! [`Progress`]: the arrived messages and faults, shared by the polling thread and the sink.
+//! [`DeliveryTracker`]: the arrived messages and faults, shared by the polling thread and the sink.
 //!
 //! librdkafka calls back on the polling thread for every message. Each arrival sets one bit under a mutex, which the
 //! sink rarely takes. The sink is woken only when the message that it awaits has arrived.
@@ -14,16 +14,16 @@ use rdkafka::producer::ProducerContext;
 use tidewire_core::error::SinkError;
 use tokio::sync::Notify;
 
-use super::delivered::Delivered;
+use super::delivered::DeliveredSet;
 use super::faults;
-use super::topic::continuity::{Arrival, Continuity, Verdict};
+use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
 
 /// Marks the number of a message that goes to the progress topic, which is another one than the sink's.
 pub(super) const RECORD: usize = 1 << (usize::BITS - 1);
 
 /// How far a run has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Arrived {
+pub(super) struct DeliveryCounts {
     /// Every message below this number has arrived.
     pub(super) prefix: u64,
     /// How many have arrived.
@@ -32,7 +32,7 @@ pub(super) struct Arrived {
 
 /// When to wake the sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Awaited {
+pub(super) enum WakeCondition {
     /// At a fault only.
     Nothing,
     /// Every message below this number has arrived.
@@ -41,8 +41,8 @@ pub(super) enum Awaited {
     Total(u64),
 }
 
-impl Awaited {
-    fn reached(self, delivered: &Delivered) -> bool {
+impl WakeCondition {
+    fn reached(self, delivered: &DeliveredSet) -> bool {
         match self {
             Self::Nothing => false,
             Self::Prefix(number) => delivered.prefix() >= number,
@@ -70,9 +70,9 @@ impl TooLarge {
 }
 
 struct Deliveries {
-    delivered: Delivered,
+    delivered: DeliveredSet,
     continuity: Continuity,
-    awaited: Awaited,
+    awaited: WakeCondition,
     /// Found in the present round of polling; reported at its end, when the guilty message of a batch is known.
     found: Option<SinkError>,
     fault: Option<SinkError>,
@@ -90,18 +90,18 @@ struct Deliveries {
 }
 
 /// Shared by the sink, the client's callbacks and the polling thread.
-pub(super) struct Progress {
+pub(super) struct DeliveryTracker {
     topic: Arc<str>,
     state: Mutex<Deliveries>,
     wake: Notify,
 }
 
-impl Progress {
+impl DeliveryTracker {
     pub(super) fn new(topic: Arc<str>) -> Self {
         let state = Deliveries {
-            delivered: Delivered::default(),
+            delivered: DeliveredSet::default(),
             continuity: Continuity::default(),
-            awaited: Awaited::Nothing,
+            awaited: WakeCondition::Nothing,
             found: None,
             fault: None,
             too_large: None,
@@ -115,16 +115,16 @@ impl Progress {
     }
 
     /// How far it is, and the fault if there is one.
-    pub(super) fn look(&self) -> Result<Arrived, SinkError> {
+    pub(super) fn look(&self) -> Result<DeliveryCounts, SinkError> {
         let state = self.state.lock();
         match &state.fault {
             Some(fault) => Err(fault.clone()),
-            None => Ok(Arrived { prefix: state.delivered.prefix(), total: state.delivered.total() }),
+            None => Ok(DeliveryCounts { prefix: state.delivered.prefix(), total: state.delivered.total() }),
         }
     }
 
     /// Waits for a wake-up that is due, or was due since the last wait. Cancel-safe; only one task may wait.
-    pub(super) async fn wait(&self, awaited: Awaited) {
+    pub(super) async fn wait(&self, awaited: WakeCondition) {
         {
             let mut state = self.state.lock();
             if awaited.reached(&state.delivered) || state.fault.is_some() {
@@ -214,13 +214,13 @@ impl Progress {
     fn arrived(&self, arrival: Arrival) {
         let mut state = self.state.lock();
         match state.continuity.arrived(arrival) {
-            Verdict::Same => {
+            ContinuityVerdict::Same => {
                 state.delivered.mark(arrival.number);
                 self.wake_if_reached(state);
             }
             // The polling thread asks the brokers.
-            Verdict::Open => {}
-            Verdict::Replaced => state.find(faults::replaced(&self.topic)),
+            ContinuityVerdict::Open => {}
+            ContinuityVerdict::Replaced => state.find(faults::replaced(&self.topic)),
         }
     }
 
@@ -233,7 +233,7 @@ impl Progress {
 
     fn wake_if_reached(&self, mut state: MutexGuard<'_, Deliveries>) {
         if state.awaited.reached(&state.delivered) {
-            state.awaited = Awaited::Nothing;
+            state.awaited = WakeCondition::Nothing;
             drop(state);
             self.wake.notify_one();
         }
@@ -268,7 +268,7 @@ impl Deliveries {
 }
 
 /// The callbacks for librdkafka.
-pub(super) struct Callbacks(pub(super) Arc<Progress>);
+pub(super) struct Callbacks(pub(super) Arc<DeliveryTracker>);
 
 impl ClientContext for Callbacks {
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -314,26 +314,26 @@ mod tests {
 
     use super::*;
 
-    fn arrived(progress: &Progress, number: u64, offset: i64) {
+    fn arrived(progress: &DeliveryTracker, number: u64, offset: i64) {
         progress.arrived(Arrival { number, partition: 0, offset });
     }
 
     #[tokio::test]
     async fn the_sink_is_woken_when_what_it_awaits_has_arrived_and_not_before() {
-        let progress = Arc::new(Progress::new("t".into()));
-        let mut waiting = Box::pin(progress.wait(Awaited::Prefix(2)));
+        let progress = Arc::new(DeliveryTracker::new("t".into()));
+        let mut waiting = Box::pin(progress.wait(WakeCondition::Prefix(2)));
         assert!(waiting.as_mut().now_or_never().is_none());
         arrived(&progress, 1, 0);
         assert!(waiting.as_mut().now_or_never().is_none());
         arrived(&progress, 0, 1);
         assert!(waiting.as_mut().now_or_never().is_some());
-        assert!(progress.wait(Awaited::Total(2)).now_or_never().is_some(), "it has arrived already");
-        assert_eq!(progress.look().unwrap(), Arrived { prefix: 2, total: 2 });
+        assert!(progress.wait(WakeCondition::Total(2)).now_or_never().is_some(), "it has arrived already");
+        assert_eq!(progress.look().unwrap(), DeliveryCounts { prefix: 2, total: 2 });
     }
 
     #[tokio::test]
     async fn f35_the_guilty_one_of_a_batch_is_told_and_not_who_fell_with_it() {
-        let progress = Progress::new("t".into());
+        let progress = DeliveryTracker::new("t".into());
         progress.refused("t", RDKafkaErrorCode::InvalidDifferentRecord, 5);
         progress.refused("t", RDKafkaErrorCode::InvalidRecord, 5);
         progress.refused("t", RDKafkaErrorCode::InvalidDifferentRecord, 5);
@@ -342,13 +342,13 @@ mod tests {
         progress.refused("t", RDKafkaErrorCode::Authentication, 5);
         progress.end_round(|| None);
         assert_eq!(progress.look().unwrap_err().kind(), SinkErrorKind::Record, "the first round's stays");
-        assert!(progress.wait(Awaited::Nothing).now_or_never().is_some());
+        assert!(progress.wait(WakeCondition::Nothing).now_or_never().is_some());
     }
 
     #[test]
     fn a_batch_that_is_too_large_blames_its_message_only_if_that_was_alone() {
         let fault_of = |messages: &[usize]| {
-            let progress = Progress::new("t".into());
+            let progress = DeliveryTracker::new("t".into());
             for bytes in messages {
                 progress.refused("t", RDKafkaErrorCode::MessageSizeTooLarge, *bytes);
             }
@@ -361,7 +361,7 @@ mod tests {
 
     #[test]
     fn a_client_that_gave_up_is_asked_why() {
-        let progress = Progress::new("t".into());
+        let progress = DeliveryTracker::new("t".into());
         progress.refused("t", RDKafkaErrorCode::Fatal, 5);
         let cause = || faults::fatal("t", RDKafkaErrorCode::OutOfOrderSequenceNumber, "a sequence is broken");
         progress.end_round(|| Some(cause()));
@@ -370,10 +370,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_message_in_a_replaced_topic_ends_the_run_and_counts_for_nothing() {
-        let progress = Progress::new("t".into());
+        let progress = DeliveryTracker::new("t".into());
         progress.know(1, 41);
         arrived(&progress, 0, 0);
-        assert_eq!(progress.look().unwrap(), Arrived { prefix: 0, total: 0 });
+        assert_eq!(progress.look().unwrap(), DeliveryCounts { prefix: 0, total: 0 });
         assert_eq!(progress.question(false), Some(1));
         progress.answer(0);
         progress.end_round(|| None);

@@ -2,7 +2,7 @@
 //! for each key, and no message left out: `docs/kafka.md` says what that means for consumers of the topic.
 //!
 //! A run numbers its messages from 0 and hands them to the client of librdkafka (`run::KafkaRun`), a thread polls the
-//! client (`producer::Producer`) and notes which numbers have arrived (`delivery_tracker::Progress`, `delivered::Delivered`);
+//! client (`producer::Producer`) and notes which numbers have arrived (`delivery_tracker::DeliveryTracker`, `delivered::DeliveredSet`);
 //! a group of the log is durable when every number below its end has arrived (`ledger::Ledger`). A topic that was replaced
 //! under its name is noticed at the start of a run (`topic::state::TopicState`) and during it (`topic::continuity::Continuity`).
 //!

@@ -16,9 +16,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
-use super::delivery_tracker::{Callbacks, Progress};
-use super::topic::reader::Caller;
-use super::topic::{self, Seen};
+use super::delivery_tracker::{Callbacks, DeliveryTracker};
+use super::topic::reader::CallerHandle;
+use super::topic::{self, TopicLookup};
 use super::{client, faults, transactions};
 
 /// How long one poll waits. A stop and a fault are seen at its end; arrivals are reported at once.
@@ -57,13 +57,13 @@ impl Producer {
         tasks: &Tasks,
         config: &KafkaConfig,
         topic: &str,
-        progress: &Arc<Progress>,
+        progress: &Arc<DeliveryTracker>,
         transactions: Option<Transactions>,
     ) -> Result<Self, SinkError> {
         let (settings, shared) = (config.clone(), progress.clone());
         let check = config.partition_check.get();
         // Reads certificates and secrets.
-        let create = move |caller: &Caller| {
+        let create = move |caller: &CallerHandle| {
             let client = match &transactions {
                 Some(Transactions { id, patience }) => client::transactional(&settings, id, *patience)?,
                 None => client::producer(&settings)?,
@@ -76,7 +76,7 @@ impl Producer {
             }
             Ok(client)
         };
-        let client: Arc<Client> = Arc::new(Caller::run(tasks, create).await?);
+        let client: Arc<Client> = Arc::new(CallerHandle::run(tasks, create).await?);
         let stop = Arc::new(AtomicBool::new(false));
         let (end, ended) = oneshot::channel();
         let mut poller = Poller {
@@ -123,7 +123,7 @@ impl Producer {
     }
 
     /// Asks for the topic.
-    pub(super) async fn look(&self, tasks: &Tasks, topic: &str) -> Result<Seen, SinkError> {
+    pub(super) async fn look(&self, tasks: &Tasks, topic: &str) -> Result<TopicLookup, SinkError> {
         let (client, topic) = (self.client().clone(), topic.to_owned());
         tasks.blocking(move || topic::look(client.client(), &topic)).await.map_err(unfinished)?
     }
@@ -170,7 +170,7 @@ fn unfinished(error: tidewire_core::error::Error) -> SinkError {
 /// The work of the thread.
 struct Poller {
     client: Arc<Client>,
-    progress: Arc<Progress>,
+    progress: Arc<DeliveryTracker>,
     topic: String,
     check: Duration,
     next_check: Instant,
@@ -198,8 +198,8 @@ impl Poller {
     /// next message.
     fn look(&self) {
         match topic::look(self.client.client(), &self.topic) {
-            Ok(Seen::Partitions(count)) => self.progress.see_partitions(count),
-            Ok(Seen::Missing) if self.progress.question(true).is_some() => {
+            Ok(TopicLookup::Partitions(count)) => self.progress.see_partitions(count),
+            Ok(TopicLookup::Missing) if self.progress.question(true).is_some() => {
                 self.progress.find(faults::missing(&self.topic));
             }
             _ => {}

@@ -13,7 +13,7 @@ use tidewire_core::tree::Change;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::config::KafkaConfig;
-use super::delivery_tracker::{Arrived, Awaited, Progress};
+use super::delivery_tracker::{DeliveryCounts, DeliveryTracker, WakeCondition};
 use super::faults;
 use super::headers::headers_of;
 use super::ledger::Ledger;
@@ -21,8 +21,8 @@ use super::partitioner::partition_of;
 use super::producer::{Producer, Record};
 use super::progress_topic::writer::ProgressWriter;
 use super::sent_versions::SentVersions;
-use super::stall::Stall;
-use super::startup::{Listing, PAUSE};
+use super::stall::StallDetector;
+use super::startup::{KeyListPosition, PAUSE};
 use super::topic;
 use super::transactions::clock::TransactionClock;
 use super::transactions::exactly_once::ExactlyOnce;
@@ -37,7 +37,7 @@ pub(super) struct KafkaRun {
     pub(super) config: KafkaConfig,
     pub(super) ctx: SinkContext,
     pub(super) topic: Arc<str>,
-    pub(super) progress: Arc<Progress>,
+    pub(super) progress: Arc<DeliveryTracker>,
     /// None until there is something to deliver.
     pub(super) producer: Option<Producer>,
     /// 0 until the topic is found.
@@ -46,7 +46,7 @@ pub(super) struct KafkaRun {
     pub(super) delivered_before: bool,
     /// The id of the brokers' cluster.
     pub(super) brokers_id: Option<String>,
-    pub(super) listing: Listing,
+    pub(super) listing: KeyListPosition,
     pub(super) sent: SentVersions,
     /// The number of the next message.
     pub(super) next: u64,
@@ -57,7 +57,7 @@ pub(super) struct KafkaRun {
     pub(super) writer: Option<ProgressWriter>,
     /// When it got it last, if the sink delivers at least once.
     pub(super) reported: Instant,
-    stall: Stall,
+    stall: StallDetector,
     encoder: Encoder,
     message: Message,
 }
@@ -67,20 +67,20 @@ impl KafkaRun {
         let topic: Arc<str> = topic::name::of(&config.topic, ctx.log.identity().tree.as_str()).into();
         let encoder = Encoder::new(&config.format(), &ctx.log.identity(), ctx.changes.clone());
         let encoder = encoder.with_tombstones();
-        let stall = Stall::new(config.stall_after.get(), Instant::now());
+        let stall = StallDetector::new(config.stall_after.get(), Instant::now());
         let clock = TransactionClock::new(config.transaction_interval.get());
         let exactly_once = config.is_exactly_once().then(|| ExactlyOnce::new(clock));
         let writer = ProgressWriter::new(&config, &ctx);
         Self {
             config,
             ctx,
-            progress: Arc::new(Progress::new(topic.clone())),
+            progress: Arc::new(DeliveryTracker::new(topic.clone())),
             topic,
             producer: None,
             partitions: 0,
             delivered_before: false,
             brokers_id: None,
-            listing: Listing::default(),
+            listing: KeyListPosition::default(),
             sent: SentVersions::default(),
             next: 0,
             ledger: Ledger::default(),
@@ -166,7 +166,7 @@ impl KafkaRun {
     /// Waits until every message below a number has arrived.
     pub(super) async fn arrive(&mut self, number: u64) -> Result<(), SinkError> {
         while self.progress.look()?.prefix < number {
-            self.wait(Awaited::Prefix(number)).await?;
+            self.wait(WakeCondition::Prefix(number)).await?;
         }
         Ok(())
     }
@@ -184,7 +184,7 @@ impl KafkaRun {
     }
 
     /// Waits for arrivals, and for a stall. May wake early.
-    async fn wait(&mut self, awaited: Awaited) -> Result<Arrived, SinkError> {
+    async fn wait(&mut self, awaited: WakeCondition) -> Result<DeliveryCounts, SinkError> {
         let arrived = self.progress.look()?;
         let (now, waiting) = (Instant::now(), self.next - arrived.total);
         if self.stall.check(now, arrived.total, waiting) {
@@ -304,7 +304,7 @@ impl KafkaRun {
             sleep(ROOM_PAUSE).await;
             return Ok(1);
         }
-        self.wait(Awaited::Total(arrived.total + (waiting / 4).max(1))).await?;
+        self.wait(WakeCondition::Total(arrived.total + (waiting / 4).max(1))).await?;
         Ok(0)
     }
 

@@ -1,4 +1,4 @@
-//! [`Stall`]: detects that no message has arrived for too long. Pure.
+//! [`StallDetector`]: detects that no message has arrived for too long. Pure.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 /// Follows how many messages have arrived: something waits and nothing arrives is a state with a name.
 #[derive(Debug)]
-pub(super) struct Stall {
+pub(super) struct StallDetector {
     limit: Duration,
     seen: u64,
     since: Instant,
@@ -14,7 +14,7 @@ pub(super) struct Stall {
     idle: bool,
 }
 
-impl Stall {
+impl StallDetector {
     pub(super) fn new(limit: Duration, now: Instant) -> Self {
         Self { limit, seen: 0, since: now, idle: false }
     }
@@ -42,7 +42,7 @@ mod tests {
     async fn f42_waiting_without_an_arrival_is_a_stall_and_idling_is_none() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut stall = Stall::new(Duration::from_secs(60), start);
+        let mut stall = StallDetector::new(Duration::from_secs(60), start);
         assert!(!stall.check(at(59), 0, 5));
         assert!(stall.check(at(60), 0, 5));
         assert!(!stall.check(at(61), 1, 4), "something arrived");
@@ -51,7 +51,7 @@ mod tests {
         assert!(!stall.check(at(130), 5, 0));
         assert!(!stall.check(at(900), 5, 1), "nobody looked while nothing waited");
         assert!(stall.check(at(960), 5, 1));
-        let mut idle = Stall::new(Duration::from_secs(60), start);
+        let mut idle = StallDetector::new(Duration::from_secs(60), start);
         assert!(!idle.check(at(1_000), 0, 0), "nothing waits");
         assert!(!idle.check(at(1_059), 0, 1), "counts from when something began to wait");
         assert!(idle.next_check(at(1_118)) <= at(1_119));

@@ -11,9 +11,9 @@ use tokio::time::{Instant, sleep};
 use super::faults;
 use super::run::KafkaRun;
 use super::topic::key_page::KeyPage;
-use super::topic::reader::{Caller, TopicReader};
+use super::topic::reader::{CallerHandle, TopicReader};
 use super::topic::state::TopicState;
-use super::topic::{self, Seen};
+use super::topic::{self, TopicLookup};
 
 /// Between two questions that the brokers have not settled.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
@@ -22,7 +22,7 @@ const KEYS_BYTES: usize = 32 << 20;
 
 /// Where the list of the topic's keys goes on.
 #[derive(Debug, Default)]
-pub(super) struct Listing {
+pub(super) struct KeyListPosition {
     partition: u32,
     first: Option<Bytes>,
 }
@@ -34,13 +34,13 @@ impl KafkaRun {
         let Some(known) = TopicState::decode(stored, &self.topic)? else { return Ok(()) };
         self.progress.know(known.partition, known.offset);
         let config = self.config.clone();
-        let compare = move |caller: &Caller| {
+        let compare = move |caller: &CallerHandle| {
             let reader = TopicReader::open(&config, &known.topic, caller)?;
             let written_ms = Hlc::new(known.hlc).millis();
             let place = reader.place(known.partition, known.offset, written_ms)?;
             known.recognise(reader.brokers_id().as_deref(), place)
         };
-        Caller::run(&self.ctx.tasks, compare).await?;
+        CallerHandle::run(&self.ctx.tasks, compare).await?;
         self.delivered_before = true;
         Ok(())
     }
@@ -69,11 +69,11 @@ impl KafkaRun {
         while Instant::now() < end {
             let seen = self.producer().look(&tasks, &self.topic).await?;
             // Brokers that start do not know all topics yet, so that is settled only at the end.
-            missing = seen == Seen::Missing && !creates;
+            missing = seen == TopicLookup::Missing && !creates;
             match seen {
-                Seen::Partitions(count) => return Ok(count),
-                Seen::Missing if missing => {}
-                Seen::Missing if !created => {
+                TopicLookup::Partitions(count) => return Ok(count),
+                TopicLookup::Missing if missing => {}
+                TopicLookup::Missing if !created => {
                     let (config, topic) = (self.config.clone(), self.topic.clone());
                     let creation = tasks.blocking(move || topic::create(&config, &topic)).await;
                     creation.map_err(|error| {
@@ -81,8 +81,8 @@ impl KafkaRun {
                     })??;
                     created = true;
                 }
-                Seen::Missing => last = "it was created and does not show yet".to_owned(),
-                Seen::Unsettled(code) => last = code.to_string(),
+                TopicLookup::Missing => last = "it was created and does not show yet".to_owned(),
+                TopicLookup::Unsettled(code) => last = code.to_string(),
             }
             self.progress.look()?;
             sleep(PAUSE).await;
@@ -134,12 +134,12 @@ impl KafkaRun {
     pub(super) async fn keys(&mut self, anew: bool) -> Result<Vec<(Bytes, Version)>, SinkError> {
         self.connect().await?;
         if anew {
-            self.listing = Listing::default();
+            self.listing = KeyListPosition::default();
         }
         while self.listing.partition < self.partitions {
-            let Listing { partition, first } = std::mem::take(&mut self.listing);
+            let KeyListPosition { partition, first } = std::mem::take(&mut self.listing);
             let (config, topic) = (self.config.clone(), self.topic.clone());
-            let read = move |caller: &Caller| {
+            let read = move |caller: &CallerHandle| {
                 let mut page = KeyPage::new(first, KEYS_BYTES);
                 let reader = match config.is_exactly_once() {
                     true => TopicReader::committed(&config, &topic, caller)?,
@@ -148,9 +148,9 @@ impl KafkaRun {
                 page.read(&reader, i32::try_from(partition).unwrap_or(i32::MAX))?;
                 Ok(page.finish())
             };
-            let (keys, next) = Caller::run(&self.ctx.tasks, read).await?;
+            let (keys, next) = CallerHandle::run(&self.ctx.tasks, read).await?;
             let partition = if next.is_some() { partition } else { partition + 1 };
-            self.listing = Listing { partition, first: next };
+            self.listing = KeyListPosition { partition, first: next };
             if !keys.is_empty() {
                 return Ok(keys);
             }

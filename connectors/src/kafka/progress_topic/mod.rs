@@ -13,7 +13,7 @@ use self::newest_write::NewestWrite;
 use self::record::ProgressRecord;
 use super::config::KafkaConfig;
 use super::topic;
-use super::topic::reader::{Caller, Found, TopicReader, Unread};
+use super::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 
 /// The only partition: one for each sink, so that no open transaction of another one hides a position.
 pub(super) const PARTITION: i32 = 0;
@@ -30,7 +30,7 @@ impl<'a> ProgressTopic<'a> {
     pub(super) fn open(
         config: &'a KafkaConfig,
         name: &'a str,
-        caller: &'a Caller,
+        caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         Ok(Self { reader: TopicReader::committed(config, name, caller)?, name })
     }
@@ -88,15 +88,15 @@ impl<'a> ProgressTopic<'a> {
         // The tail may hold marks of transactions alone, so a message does not tell the end.
         loop {
             match self.reader.next() {
-                Ok(Found::Message(message)) if message.offset() < end => {
+                Ok(PartitionRead::Message(message)) if message.offset() < end => {
                     if let Some(record) = message.payload().and_then(ProgressRecord::decode) {
                         let newest = message.headers().and_then(NewestWrite::read);
                         last = Some(record.with_newest(newest));
                     }
                 }
                 Ok(_) => return Ok(last),
-                Err(Unread::Failed(error)) => return Err(error),
-                Err(Unread::Forbidden) => {
+                Err(ReadFailure::Failed(error)) => return Err(error),
+                Err(ReadFailure::Forbidden) => {
                     let said = format!(
                         "the login may not read topic {}, which keeps the position; give it the right Read, then restart \
                          the sink",

@@ -13,7 +13,7 @@ use super::writer::ProgressWriter;
 use crate::kafka::delivery_tracker::RECORD;
 use crate::kafka::producer::Record;
 use crate::kafka::run::KafkaRun;
-use crate::kafka::topic::reader::Caller;
+use crate::kafka::topic::reader::CallerHandle;
 use crate::kafka::{faults, transactions};
 
 impl KafkaRun {
@@ -26,14 +26,14 @@ impl KafkaRun {
         }
         let (client, config, topic) =
             (self.producer().client().clone(), self.config.clone(), self.topic.clone());
-        let ask = move |caller: &Caller| {
+        let ask = move |caller: &CallerHandle| {
             let end_of = |partition| {
                 let end = transactions::end_of(&client, &config, (&topic, partition), caller)?;
                 Ok((partition, end))
             };
             (0..count).map(end_of).collect::<Result<Vec<_>, SinkError>>()
         };
-        let ends = Caller::run(&self.ctx.tasks, ask).await?;
+        let ends = CallerHandle::run(&self.ctx.tasks, ask).await?;
         self.writer.iter_mut().for_each(|writer| writer.begin_at(ends.iter().copied()));
         Ok(())
     }

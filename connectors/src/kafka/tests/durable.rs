@@ -9,7 +9,7 @@ use tidewire_core::tree::LogView;
 use super::super::run::KafkaRun;
 use super::super::{KafkaConfig, KafkaDelivery};
 use super::world::World;
-use crate::kafka::delivery_tracker::Awaited;
+use crate::kafka::delivery_tracker::WakeCondition;
 use crate::kafka::progress_topic::writer::ProgressWriter;
 
 #[tokio::test]
@@ -25,7 +25,7 @@ async fn a_run_that_stands_within_a_group_does_not_wait_for_what_has_arrived() {
     run.end_group(whole.cursor_after(1));
     run.next = 2;
     run.handed_over(&whole.slice(Lsn::ZERO, Lsn::new(2)));
-    assert_eq!((run.owes_commit(), run.awaited()), (false, Awaited::Nothing));
+    assert_eq!((run.owes_commit(), run.awaited()), (false, WakeCondition::Nothing));
     run.next = 3;
     run.handed_over(&whole.slice(Lsn::new(2), Lsn::new(3)));
     assert!(run.owes_commit(), "both groups are whole");

@@ -16,7 +16,7 @@ pub(in crate::kafka) struct Arrival {
 
 /// What the place of a message says of the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::kafka) enum Verdict {
+pub(in crate::kafka) enum ContinuityVerdict {
     /// It is the same topic.
     Same,
     /// Not known before the brokers are asked.
@@ -56,24 +56,24 @@ impl Continuity {
     }
 
     /// Notes that a message has arrived.
-    pub(in crate::kafka) fn arrived(&mut self, arrival: Arrival) -> Verdict {
+    pub(in crate::kafka) fn arrived(&mut self, arrival: Arrival) -> ContinuityVerdict {
         if arrival.offset < 0 {
-            return Verdict::Same;
+            return ContinuityVerdict::Same;
         }
         let known = self.known().is_some();
         let end = self.end(arrival.partition);
         match *end {
-            Some(end) if arrival.offset < end => return Verdict::Replaced,
+            Some(end) if arrival.offset < end => return ContinuityVerdict::Replaced,
             None if known => {
                 self.open.push(arrival);
-                return Verdict::Open;
+                return ContinuityVerdict::Open;
             }
             _ => *end = Some(arrival.offset + 1),
         }
         if self.newest.is_none_or(|newest| newest.number < arrival.number) {
             self.newest = Some(arrival);
         }
-        Verdict::Same
+        ContinuityVerdict::Same
     }
 
     /// The partition whose end the brokers are to be asked for, if a message depends on it or it is time to look.
@@ -91,7 +91,7 @@ impl Continuity {
         for arrival in &open {
             // The first one of a partition makes the others known.
             self.end(arrival.partition).get_or_insert(arrival.offset);
-            if self.arrived(*arrival) == Verdict::Replaced {
+            if self.arrived(*arrival) == ContinuityVerdict::Replaced {
                 return None;
             }
         }
@@ -125,14 +125,18 @@ mod tests {
     #[test]
     fn the_first_message_of_a_partition_counts_when_a_known_one_is_still_there() {
         let mut topic = Continuity::default();
-        assert_eq!(topic.arrived(at(0, 2, 0)), Verdict::Same, "nothing is known, so nothing can be missing");
-        assert_eq!(topic.arrived(at(1, 0, 5)), Verdict::Open);
-        assert_eq!(topic.arrived(at(2, 0, 6)), Verdict::Open);
+        assert_eq!(
+            topic.arrived(at(0, 2, 0)),
+            ContinuityVerdict::Same,
+            "nothing is known, so nothing can be missing"
+        );
+        assert_eq!(topic.arrived(at(1, 0, 5)), ContinuityVerdict::Open);
+        assert_eq!(topic.arrived(at(2, 0, 6)), ContinuityVerdict::Open);
         assert_eq!((topic.question(false), topic.newest()), (Some(2), Some(at(0, 2, 0))));
         assert_eq!(topic.answer(1), Some(vec![at(1, 0, 5), at(2, 0, 6)]));
         assert_eq!((topic.question(false), topic.newest()), (None, Some(at(2, 0, 6))));
-        assert_eq!(topic.arrived(at(3, 0, 7)), Verdict::Same);
-        assert_eq!(topic.arrived(at(4, 0, 7)), Verdict::Replaced);
+        assert_eq!(topic.arrived(at(3, 0, 7)), ContinuityVerdict::Same);
+        assert_eq!(topic.arrived(at(4, 0, 7)), ContinuityVerdict::Replaced);
     }
 
     #[test]
@@ -148,10 +152,10 @@ mod tests {
     fn a_message_of_an_earlier_run_stands_for_the_topic() {
         let mut topic = Continuity::default();
         topic.know(1, 40);
-        assert_eq!(topic.arrived(at(0, 0, 0)), Verdict::Open);
+        assert_eq!(topic.arrived(at(0, 0, 0)), ContinuityVerdict::Open);
         assert_eq!((topic.question(false), topic.answer(40)), (Some(1), None));
-        assert_eq!(topic.arrived(at(1, 1, 40)), Verdict::Replaced);
-        assert_eq!(topic.arrived(at(2, 1, -1001)), Verdict::Same, "the broker knew it already");
+        assert_eq!(topic.arrived(at(1, 1, 40)), ContinuityVerdict::Replaced);
+        assert_eq!(topic.arrived(at(2, 1, -1001)), ContinuityVerdict::Same, "the broker knew it already");
     }
 
     proptest! {
@@ -170,9 +174,9 @@ mod tests {
                 let end = &mut ends[usize::try_from(partition).unwrap()];
                 *end += 1;
                 let mut same = match topic.arrived(at(number, partition, *end - 1)) {
-                    Verdict::Same => { counted.push(number); true }
-                    Verdict::Open => true,
-                    Verdict::Replaced => false,
+                    ContinuityVerdict::Same => { counted.push(number); true }
+                    ContinuityVerdict::Open => true,
+                    ContinuityVerdict::Replaced => false,
                 };
                 if same && ask && let Some(asked) = topic.question(false) {
                     let answer = topic.answer(ends[usize::try_from(asked).unwrap()]);

@@ -7,7 +7,7 @@ use rdkafka::message::Message;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::id::Version;
 
-use super::reader::{Found, TopicReader, Unread};
+use super::reader::{PartitionRead, ReadFailure, TopicReader};
 use crate::kafka::headers;
 
 /// The approximate memory of an entry beside its key.
@@ -41,10 +41,10 @@ impl KeyPage {
         topic.start(partition, first)?;
         loop {
             let message = match topic.next() {
-                Ok(Found::Message(message)) => message,
-                Ok(Found::End) => return Ok(()),
-                Err(Unread::Failed(error)) => return Err(error),
-                Err(Unread::Forbidden) => {
+                Ok(PartitionRead::Message(message)) => message,
+                Ok(PartitionRead::End) => return Ok(()),
+                Err(ReadFailure::Failed(error)) => return Err(error),
+                Err(ReadFailure::Forbidden) => {
                     let said =
                         "the login may not read the topic: keys that were deleted meanwhile stay there";
                     return Err(SinkError::new(SinkErrorKind::Config, said));

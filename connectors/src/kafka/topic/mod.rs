@@ -28,7 +28,7 @@ const SETTINGS_TIME: Duration = Duration::from_secs(5);
 
 /// The brokers' answer about a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Seen {
+pub(super) enum TopicLookup {
     /// It has so many partitions.
     Partitions(u32),
     /// It does not exist.
@@ -41,32 +41,36 @@ pub(super) enum Seen {
 ///
 /// # Errors
 /// When asking again cannot help.
-pub(super) fn look<C: ClientContext>(client: &Client<C>, topic: &str) -> Result<Seen, SinkError> {
+pub(super) fn look<C: ClientContext>(client: &Client<C>, topic: &str) -> Result<TopicLookup, SinkError> {
     let metadata = match client.fetch_metadata(Some(topic), SLICE) {
         Ok(metadata) => metadata,
         Err(error) => {
             let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
             let hopeless = faults::kind_of(code) == SinkErrorKind::Config;
             let asked = format!("asking for topic {topic}");
-            return if hopeless { Err(faults::refused(&asked, &error)) } else { Ok(Seen::Unsettled(code)) };
+            return if hopeless {
+                Err(faults::refused(&asked, &error))
+            } else {
+                Ok(TopicLookup::Unsettled(code))
+            };
         }
     };
     let Some(found) = metadata.topics().iter().find(|found| found.name() == topic) else {
-        return Ok(Seen::Missing);
+        return Ok(TopicLookup::Missing);
     };
     match found.error().map(RDKafkaErrorCode::from) {
         None => {}
         Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic) => {
-            return Ok(Seen::Missing);
+            return Ok(TopicLookup::Missing);
         }
         Some(code) if faults::kind_of(code) == SinkErrorKind::Config => {
             let asked = format!("asking for topic {topic}");
             return Err(faults::refused(&asked, &KafkaError::MetadataFetch(code)));
         }
-        Some(code) => return Ok(Seen::Unsettled(code)),
+        Some(code) => return Ok(TopicLookup::Unsettled(code)),
     }
     let partitions = u32::try_from(found.partitions().len()).unwrap_or(0);
-    Ok(if partitions == 0 { Seen::Missing } else { Seen::Partitions(partitions) })
+    Ok(if partitions == 0 { TopicLookup::Missing } else { TopicLookup::Partitions(partitions) })
 }
 
 /// How long a topic keeps each message, in milliseconds; None if that is not known, or depends on how many there are.

@@ -16,9 +16,9 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::tasks::Tasks;
 use tokio::time::Instant;
 
-use super::state::Place;
+use super::state::OffsetContent;
 use crate::kafka::config::KafkaConfig;
-use crate::kafka::topic::{self, SLICE, Seen};
+use crate::kafka::topic::{self, SLICE, TopicLookup};
 use crate::kafka::{client, faults, headers};
 
 /// How long one look for a message waits.
@@ -28,12 +28,12 @@ const SETTLING: Duration = Duration::from_millis(10);
 
 /// Keeps what the client says of its connections. It repairs by itself what can be repaired.
 #[derive(Default)]
-struct Reports {
+struct ConnectionReports {
     last: Mutex<String>,
     login: Mutex<Option<SinkError>>,
 }
 
-impl ClientContext for Reports {
+impl ClientContext for ConnectionReports {
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka reader");
     }
@@ -47,12 +47,12 @@ impl ClientContext for Reports {
     }
 }
 
-impl ConsumerContext for Reports {}
+impl ConsumerContext for ConnectionReports {}
 
 /// Ends blocking work soon after its caller is gone.
-pub(in crate::kafka) struct Caller(std::sync::Weak<()>);
+pub(in crate::kafka) struct CallerHandle(std::sync::Weak<()>);
 
-impl Caller {
+impl CallerHandle {
     /// Runs blocking work, and says whose it is.
     pub(in crate::kafka) async fn run<T: Send + 'static>(
         tasks: &Tasks,
@@ -73,7 +73,7 @@ impl Caller {
 }
 
 /// What the next look at a partition found.
-pub(in crate::kafka) enum Found<'a> {
+pub(in crate::kafka) enum PartitionRead<'a> {
     Message(BorrowedMessage<'a>),
     /// The end of the partition, for now.
     End,
@@ -81,17 +81,17 @@ pub(in crate::kafka) enum Found<'a> {
 
 /// A client that reads one partition at a time.
 pub(in crate::kafka) struct TopicReader<'a> {
-    consumer: BaseConsumer<Reports>,
+    consumer: BaseConsumer<ConnectionReports>,
     config: &'a KafkaConfig,
     topic: &'a str,
-    caller: &'a Caller,
+    caller: &'a CallerHandle,
 }
 
 impl<'a> TopicReader<'a> {
     pub(in crate::kafka) fn open(
         config: &'a KafkaConfig,
         topic: &'a str,
-        caller: &'a Caller,
+        caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         Self::create(client::consumer(config)?, config, topic, caller)
     }
@@ -100,7 +100,7 @@ impl<'a> TopicReader<'a> {
     pub(in crate::kafka) fn committed(
         config: &'a KafkaConfig,
         topic: &'a str,
-        caller: &'a Caller,
+        caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         let mut client = client::consumer(config)?;
         client.set("isolation.level", "read_committed");
@@ -111,10 +111,10 @@ impl<'a> TopicReader<'a> {
         client: ClientConfig,
         config: &'a KafkaConfig,
         topic: &'a str,
-        caller: &'a Caller,
+        caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         let consumer = client
-            .create_with_context(Reports::default())
+            .create_with_context(ConnectionReports::default())
             .map_err(|error| faults::refused("creating a reader", &error))?;
         Ok(Self { consumer, config, topic, caller })
     }
@@ -122,7 +122,7 @@ impl<'a> TopicReader<'a> {
     /// How many partitions a topic has; 0: that is not known.
     pub(in crate::kafka) fn partitions_of(&self, topic: &str) -> u32 {
         match topic::look(self.consumer.client(), topic) {
-            Ok(Seen::Partitions(count)) => count,
+            Ok(TopicLookup::Partitions(count)) => count,
             _ => 0,
         }
     }
@@ -139,26 +139,30 @@ impl<'a> TopicReader<'a> {
         partition: i32,
         offset: i64,
         written_ms: u64,
-    ) -> Result<Place, SinkError> {
+    ) -> Result<OffsetContent, SinkError> {
         if !self.has(partition, true)? {
-            return Ok(if self.is_empty()? { Place::Nothing } else { Place::Missing });
+            return Ok(if self.is_empty()? { OffsetContent::Nothing } else { OffsetContent::Missing });
         }
         let (first, end) = self.bounds(partition)?;
         if end <= offset {
-            return Ok(if end == 0 && self.is_empty()? { Place::Nothing } else { Place::Ends(end) });
+            return Ok(if end == 0 && self.is_empty()? {
+                OffsetContent::Nothing
+            } else {
+                OffsetContent::Ends(end)
+            });
         }
         if offset < first {
             let emptied = first == end && self.keeps(written_ms) && self.is_empty()?;
-            return Ok(if emptied { Place::Nothing } else { Place::Gone });
+            return Ok(if emptied { OffsetContent::Nothing } else { OffsetContent::Gone });
         }
         self.start(partition, offset)?;
         match self.next() {
-            Ok(Found::Message(message)) if message.offset() == offset => {
-                Ok(Place::Message(message.headers().and_then(headers::version_of)))
+            Ok(PartitionRead::Message(message)) if message.offset() == offset => {
+                Ok(OffsetContent::Message(message.headers().and_then(headers::version_of)))
             }
-            Ok(_) => Ok(Place::Gone),
-            Err(Unread::Forbidden) => Ok(Place::Unreadable),
-            Err(Unread::Failed(error)) => Err(error),
+            Ok(_) => Ok(OffsetContent::Gone),
+            Err(ReadFailure::Forbidden) => Ok(OffsetContent::Unreadable),
+            Err(ReadFailure::Failed(error)) => Err(error),
         }
     }
 
@@ -171,9 +175,9 @@ impl<'a> TopicReader<'a> {
     /// Whether the topic holds nothing, if there is one.
     fn is_empty(&self) -> Result<bool, SinkError> {
         let count = match topic::look(self.consumer.client(), self.topic)? {
-            Seen::Missing => 0,
-            Seen::Partitions(count) => i32::try_from(count).unwrap_or(i32::MAX),
-            Seen::Unsettled(_) => return Ok(false),
+            TopicLookup::Missing => 0,
+            TopicLookup::Partitions(count) => i32::try_from(count).unwrap_or(i32::MAX),
+            TopicLookup::Unsettled(_) => return Ok(false),
         };
         for partition in 0..count {
             let (first, end) = self.bounds(partition)?;
@@ -190,12 +194,12 @@ impl<'a> TopicReader<'a> {
         loop {
             let seen = topic::look(self.consumer.client(), self.topic)?;
             match seen {
-                Seen::Partitions(count) if i64::from(partition) < i64::from(count) => return Ok(true),
-                Seen::Unsettled(code) if self.gives_up(end) => {
+                TopicLookup::Partitions(count) if i64::from(partition) < i64::from(count) => return Ok(true),
+                TopicLookup::Unsettled(code) if self.gives_up(end) => {
                     let said = format!("{code}; the client says: {}", self.consumer.context().last.lock());
                     return Err(faults::not_found(self.config, self.topic, &said));
                 }
-                Seen::Missing if !is_known => return Ok(false),
+                TopicLookup::Missing if !is_known => return Ok(false),
                 _ if self.gives_up(end) => return Ok(false),
                 // Takes in what the client reports.
                 _ => drop(self.consumer.poll(ROUND)),
@@ -256,26 +260,26 @@ impl<'a> TopicReader<'a> {
     }
 
     /// The next message.
-    pub(in crate::kafka) fn next(&self) -> Result<Found<'_>, Unread> {
+    pub(in crate::kafka) fn next(&self) -> Result<PartitionRead<'_>, ReadFailure> {
         let end = self.deadline();
         loop {
             let error = match self.consumer.poll(ROUND) {
-                Some(Ok(message)) => return Ok(Found::Message(message)),
-                Some(Err(KafkaError::PartitionEOF(_))) => return Ok(Found::End),
+                Some(Ok(message)) => return Ok(PartitionRead::Message(message)),
+                Some(Err(KafkaError::PartitionEOF(_))) => return Ok(PartitionRead::End),
                 Some(Err(error)) => Some(error),
                 None => None,
             };
             // Other errors pass, or concern the group, which is not used.
             if error.as_ref().and_then(KafkaError::rdkafka_error_code) == Some(Code::TopicAuthorizationFailed)
             {
-                return Err(Unread::Forbidden);
+                return Err(ReadFailure::Forbidden);
             }
             if self.gives_up(end) {
                 let said = format!(
                     "topic {} gives no message within {}; look at the brokers, it is tried again",
                     self.topic, self.config.connect_timeout
                 );
-                return Err(Unread::Failed(SinkError::new(SinkErrorKind::Destination, said)));
+                return Err(ReadFailure::Failed(SinkError::new(SinkErrorKind::Destination, said)));
             }
         }
     }
@@ -290,7 +294,7 @@ impl<'a> TopicReader<'a> {
 }
 
 /// Why there is no next message.
-pub(in crate::kafka) enum Unread {
+pub(in crate::kafka) enum ReadFailure {
     /// The login may not read the topic.
     Forbidden,
     Failed(SinkError),

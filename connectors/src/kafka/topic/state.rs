@@ -26,7 +26,7 @@ pub(in crate::kafka) struct TopicState {
 
 /// What a topic has at the place of the last delivered message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::kafka) enum Place {
+pub(in crate::kafka) enum OffsetContent {
     /// A message, and its version if a sink wrote it.
     Message(Option<Version>),
     /// Nothing, and the partition goes on behind it: the message has expired, or was compacted away.
@@ -84,24 +84,28 @@ impl TopicState {
     ///
     /// # Errors
     /// When it is another topic, or has lost messages.
-    pub(in crate::kafka) fn recognise(&self, cluster: Option<&str>, place: Place) -> Result<(), SinkError> {
+    pub(in crate::kafka) fn recognise(
+        &self,
+        cluster: Option<&str>,
+        place: OffsetContent,
+    ) -> Result<(), SinkError> {
         let Self { topic, partition, offset, .. } = self;
         let other_brokers = cluster.is_some() && self.cluster.is_some() && cluster != self.cluster.as_deref();
         let found = match place {
-            Place::Message(Some(version)) if version == self.version() => return Ok(()),
-            Place::Message(_) => format!(
+            OffsetContent::Message(Some(version)) if version == self.version() => return Ok(()),
+            OffsetContent::Message(_) => format!(
                 "topic {topic} has another message at offset {offset} of partition {partition} than the one delivered last"
             ),
-            Place::Gone | Place::Unreadable if other_brokers => {
+            OffsetContent::Gone | OffsetContent::Unreadable if other_brokers => {
                 format!("topic {topic} belongs to other brokers, and the message delivered last is not there")
             }
-            Place::Gone | Place::Unreadable => return Ok(()),
-            Place::Nothing if other_brokers => {
+            OffsetContent::Gone | OffsetContent::Unreadable => return Ok(()),
+            OffsetContent::Nothing if other_brokers => {
                 format!("topic {topic} belongs to other brokers, and has nothing there")
             }
-            Place::Nothing => return Err(faults::gone(topic)),
-            Place::Missing => format!("topic {topic} has no partition {partition}"),
-            Place::Ends(end) => format!(
+            OffsetContent::Nothing => return Err(faults::gone(topic)),
+            OffsetContent::Missing => format!("topic {topic} has no partition {partition}"),
+            OffsetContent::Ends(end) => format!(
                 "partition {partition} of topic {topic} ends at offset {end}, and the message delivered last had {offset}: the topic was deleted and created again, or has lost messages"
             ),
         };
@@ -139,16 +143,19 @@ mod tests {
     fn a_topic_is_recognised_by_the_message_that_was_delivered_last() {
         let state = state();
         for cluster in [None, Some("one"), Some("another")] {
-            state.recognise(cluster, Place::Message(Some(version(u64::MAX - 1)))).unwrap();
-            changed(state.recognise(cluster, Place::Message(Some(version(7)))), "has another message");
-            changed(state.recognise(cluster, Place::Message(None)), "has another message");
-            changed(state.recognise(cluster, Place::Ends(57)), "ends at offset 57");
+            state.recognise(cluster, OffsetContent::Message(Some(version(u64::MAX - 1)))).unwrap();
+            changed(
+                state.recognise(cluster, OffsetContent::Message(Some(version(7)))),
+                "has another message",
+            );
+            changed(state.recognise(cluster, OffsetContent::Message(None)), "has another message");
+            changed(state.recognise(cluster, OffsetContent::Ends(57)), "ends at offset 57");
         }
         for (cluster, gone) in [(None, true), (Some("one"), true), (Some("another"), false)] {
-            let error = state.recognise(cluster, Place::Nothing).unwrap_err();
+            let error = state.recognise(cluster, OffsetContent::Nothing).unwrap_err();
             assert!(error.is_destination_changed(), "{error}");
             assert_eq!(error.is_destination_gone(), gone, "what others may write to is not filled: {error}");
-            for place in [Place::Missing, Place::Ends(0)] {
+            for place in [OffsetContent::Missing, OffsetContent::Ends(0)] {
                 let error = state.recognise(cluster, place).unwrap_err();
                 assert!(error.is_destination_changed() && !error.is_destination_gone(), "{error}");
             }
@@ -158,7 +165,7 @@ mod tests {
     #[test]
     fn a_message_that_expired_or_was_compacted_away_counts_as_present_at_the_same_brokers() {
         let state = state();
-        for place in [Place::Gone, Place::Unreadable] {
+        for place in [OffsetContent::Gone, OffsetContent::Unreadable] {
             state.recognise(Some("one"), place).unwrap();
             state.recognise(None, place).unwrap();
             TopicState { cluster: None, ..state.clone() }.recognise(Some("another"), place).unwrap();

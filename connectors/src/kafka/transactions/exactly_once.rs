@@ -13,14 +13,14 @@ use tidewire_core::sink::{KeptPosition, PositionCheck, SinkContext, StoredPositi
 use tokio::time::{Instant, sleep_until};
 
 use super::clock::TransactionClock;
-use super::{Commit, abort};
+use super::{PendingCommit, abort};
 use crate::kafka::client::SHORTEST_PATIENCE;
-use crate::kafka::delivery_tracker::Awaited;
+use crate::kafka::delivery_tracker::WakeCondition;
 use crate::kafka::producer::{Producer, Transactions};
 use crate::kafka::progress_topic::record::ProgressRecord;
 use crate::kafka::progress_topic::{PARTITION, ProgressTopic};
 use crate::kafka::run::KafkaRun;
-use crate::kafka::topic::reader::Caller;
+use crate::kafka::topic::reader::CallerHandle;
 use crate::kafka::topic::state::TopicState;
 use crate::kafka::{faults, transactions};
 
@@ -28,19 +28,19 @@ use crate::kafka::{faults, transactions};
 const INTERVALS: u32 = 4;
 
 /// Where the present transaction is.
-enum Stage {
+enum TransactionStage {
     /// Messages are sent.
     Open,
     /// The record of the position is on its way, and ends before this number.
     Sealed(u64),
     /// All messages below the number have arrived.
-    Committing(u64, Commit),
+    Committing(u64, PendingCommit),
 }
 
 /// The transactions of one run.
 pub(in crate::kafka) struct ExactlyOnce {
     clock: TransactionClock,
-    stage: Stage,
+    stage: TransactionStage,
     /// Every message below this number is committed.
     committed: u64,
     /// When its first message was sent.
@@ -66,11 +66,11 @@ impl KafkaRun {
         let Some(writer) = &self.writer else { return Ok(None) };
         let (config, name, topic) = (self.config.clone(), writer.topic.clone(), self.topic.clone());
         let is_known = committed.is_some();
-        let read = move |caller: &Caller| {
+        let read = move |caller: &CallerHandle| {
             let progress = ProgressTopic::open(&config, &name, caller)?;
             Ok((progress.last(0, is_known)?, progress.partitions_of(&topic)))
         };
-        let (found, partitions) = Caller::run(&self.ctx.tasks, read).await?;
+        let (found, partitions) = CallerHandle::run(&self.ctx.tasks, read).await?;
         let counts = self.exactly_once.is_some() || is_known;
         if counts {
             // A restored log has lower leases, too, so this comes before they are compared.
@@ -160,8 +160,9 @@ impl KafkaRun {
         let exists = self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found.is_some());
         if self.writer.is_some() && !exists {
             let (config, name) = (config.clone(), name.clone());
-            let create = move |caller: &Caller| ProgressTopic::open(&config, &name, caller)?.create(&config);
-            Caller::run(&tasks, create).await?;
+            let create =
+                move |caller: &CallerHandle| ProgressTopic::open(&config, &name, caller)?.create(&config);
+            CallerHandle::run(&tasks, create).await?;
         }
         let transactions = self.exactly_once.as_mut().map(|exactly_once| {
             let patience = exactly_once.set_patience(config.transaction_interval.get());
@@ -170,12 +171,12 @@ impl KafkaRun {
         let producer = Producer::start(&tasks, &config, &self.topic, &self.progress, transactions).await?;
         let client = self.producer.insert(producer).client().clone();
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
-        let read = move |caller: &Caller| {
+        let read = move |caller: &CallerHandle| {
             let end = transactions::end_of(&client, &config, (&name, PARTITION), caller)?;
             drop(client);
             ProgressTopic::open(&config, &name, caller)?.last(end, true)
         };
-        if Caller::run(&tasks, read).await? != exactly_once.found {
+        if CallerHandle::run(&tasks, read).await? != exactly_once.found {
             return Err(SinkError::new_run("an earlier process has committed since this one began"));
         }
         Ok(())
@@ -190,7 +191,7 @@ impl KafkaRun {
     pub(in crate::kafka) async fn make_way(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
         let is_over = !exactly_once.within_group && exactly_once.clock.is_over(Instant::now());
-        if is_over || !matches!(exactly_once.stage, Stage::Open) {
+        if is_over || !matches!(exactly_once.stage, TransactionStage::Open) {
             self.end_transaction().await?;
         }
         if let Some(exactly_once) = &mut self.exactly_once
@@ -264,20 +265,20 @@ impl KafkaRun {
     }
 
     /// What has to arrive before more is durable, when no commit is due.
-    pub(in crate::kafka) fn awaited(&self) -> Awaited {
+    pub(in crate::kafka) fn awaited(&self) -> WakeCondition {
         match &self.exactly_once {
             // What has arrived is committed with the rest of the group, which the next batch brings.
-            Some(exactly_once) if exactly_once.within_group => Awaited::Nothing,
-            _ => self.ledger.awaited().map_or(Awaited::Nothing, Awaited::Prefix),
+            Some(exactly_once) if exactly_once.within_group => WakeCondition::Nothing,
+            _ => self.ledger.awaited().map_or(WakeCondition::Nothing, WakeCondition::Prefix),
         }
     }
 
     /// Ends the transaction when it is time to. When this is dropped, the next call goes on.
     pub(in crate::kafka) async fn end_in_time(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
-        if let (Stage::Open, Some(end)) = (&exactly_once.stage, exactly_once.clock.end()) {
+        if let (TransactionStage::Open, Some(end)) = (&exactly_once.stage, exactly_once.clock.end()) {
             tokio::select! { biased;
-                () = self.progress.wait(Awaited::Nothing) => {}
+                () = self.progress.wait(WakeCondition::Nothing) => {}
                 () = sleep_until(end) => {}
             }
             self.progress.look()?;
@@ -291,19 +292,19 @@ impl KafkaRun {
         loop {
             let Some(exactly_once) = &mut self.exactly_once else { return Ok(()) };
             match &mut exactly_once.stage {
-                Stage::Open => {
+                TransactionStage::Open => {
                     self.arrive(self.next).await?;
                     let (record, touched) = self.next_record().await?;
                     self.seal(&record, touched)?;
                 }
-                Stage::Sealed(end) => {
+                TransactionStage::Sealed(end) => {
                     let end = *end;
                     self.arrive(end).await?;
                     self.commit(end);
                 }
-                Stage::Committing(end, commit) => {
+                TransactionStage::Committing(end, commit) => {
                     let (answer, end) = (commit.answer().await, *end);
-                    exactly_once.stage = Stage::Open;
+                    exactly_once.stage = TransactionStage::Open;
                     answer?;
                     (exactly_once.committed, exactly_once.since) = (end, None);
                     exactly_once.state = Some(exactly_once.sealed.clone());
@@ -322,7 +323,7 @@ impl KafkaRun {
         if let Some(exactly_once) = &mut self.exactly_once {
             exactly_once.sealed = sealed;
             exactly_once.clock.ended(touched);
-            exactly_once.stage = Stage::Sealed(self.next);
+            exactly_once.stage = TransactionStage::Sealed(self.next);
         }
         Ok(())
     }
@@ -330,9 +331,9 @@ impl KafkaRun {
     fn commit(&mut self, end: u64) {
         let (client, id) = (self.producer().client().clone(), self.progress_topic());
         let (progress, patience) = (self.progress.clone(), self.config.stall_after.get());
-        let commit = Commit::start(&self.ctx.tasks, client, id, progress, patience);
+        let commit = PendingCommit::start(&self.ctx.tasks, client, id, progress, patience);
         if let Some(exactly_once) = &mut self.exactly_once {
-            exactly_once.stage = Stage::Committing(end, commit);
+            exactly_once.stage = TransactionStage::Committing(end, commit);
         }
     }
 
@@ -345,8 +346,8 @@ impl KafkaRun {
     /// Aborts what is not committed, so that no consumer waits for it.
     pub(in crate::kafka) async fn abandon_transaction(&mut self) {
         let (Some(exactly_once), Some(producer)) = (&mut self.exactly_once, &self.producer) else { return };
-        match std::mem::replace(&mut exactly_once.stage, Stage::Open) {
-            Stage::Committing(_, commit) => commit.give_up().await,
+        match std::mem::replace(&mut exactly_once.stage, TransactionStage::Open) {
+            TransactionStage::Committing(_, commit) => commit.give_up().await,
             _ if self.next > exactly_once.committed => {
                 abort(&self.ctx.tasks, producer.client().clone()).await;
             }
@@ -359,7 +360,7 @@ impl ExactlyOnce {
     pub(in crate::kafka) fn new(clock: TransactionClock) -> Self {
         Self {
             clock,
-            stage: Stage::Open,
+            stage: TransactionStage::Open,
             committed: 0,
             since: None,
             patience: SHORTEST_PATIENCE,

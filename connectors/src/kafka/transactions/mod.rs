@@ -15,11 +15,11 @@ use tidewire_core::tasks::{Begun, Tasks};
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
-use super::delivery_tracker::Progress;
+use super::delivery_tracker::DeliveryTracker;
 use super::faults;
 use super::producer::{Client, fatal};
 use super::topic::SLICE;
-use super::topic::reader::Caller;
+use super::topic::reader::CallerHandle;
 
 /// How long one look for reports of the client takes.
 const LOOK: Duration = Duration::from_millis(1);
@@ -31,8 +31,8 @@ pub(super) fn begin(
     client: &Client,
     config: &KafkaConfig,
     id: &str,
-    progress: &Progress,
-    caller: &Caller,
+    progress: &DeliveryTracker,
+    caller: &CallerHandle,
 ) -> Result<(), SinkError> {
     let end = Instant::now() + config.connect_timeout.get();
     while let Err(error) = client.init_transactions(SLICE) {
@@ -61,7 +61,7 @@ pub(super) fn end_of(
     client: &Client,
     config: &KafkaConfig,
     (topic, partition): (&str, i32),
-    caller: &Caller,
+    caller: &CallerHandle,
 ) -> Result<i64, SinkError> {
     let deadline = Instant::now() + config.connect_timeout.get();
     loop {
@@ -77,18 +77,18 @@ pub(super) fn end_of(
 
 /// A transaction that is being committed.
 #[derive(Debug)]
-pub(super) struct Commit {
+pub(super) struct PendingCommit {
     answer: Begun<Result<(), SinkError>>,
     given_up: Arc<AtomicBool>,
 }
 
-impl Commit {
+impl PendingCommit {
     /// Commits a transaction, all of whose messages have arrived, and begins the next one.
     pub(super) fn start(
         tasks: &Tasks,
         client: Arc<Client>,
         id: Arc<str>,
-        progress: Arc<Progress>,
+        progress: Arc<DeliveryTracker>,
         patience: Duration,
     ) -> Self {
         let given_up = Arc::new(AtomicBool::new(false));
@@ -119,7 +119,7 @@ impl Commit {
 fn commit(
     client: &Client,
     id: &str,
-    progress: &Progress,
+    progress: &DeliveryTracker,
     goes_on: impl Fn() -> bool,
 ) -> Result<(), SinkError> {
     let reports = progress.reports();
