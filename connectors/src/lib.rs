@@ -3,6 +3,9 @@
 //! Every connector implements a trait of `tidewire-core` and passes its conformance suite. The crate has no default
 //! features.
 
+// Public only so that the `tidewire` crate can use it.
+#[doc(hidden)]
+pub mod accept;
 #[cfg(feature = "json")]
 pub mod format;
 #[cfg(feature = "http")]

@@ -17,6 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
+use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
@@ -32,6 +33,7 @@ use super::tls::secure;
 
 /// Connections at a time; more wait in the listen queue.
 const CONNECTIONS: usize = 512;
+const ACCEPT_RETRY: AcceptRetry = AcceptRetry { pause: Duration::from_millis(50), ignore_aborted: false };
 /// How long a request waits for the cluster.
 const WAIT: Duration = Duration::from_secs(10);
 /// How long the answer to a request may take.
@@ -79,26 +81,20 @@ impl Opening {
         let places = Arc::new(Semaphore::new(CONNECTIONS));
         loop {
             let place = places.clone().acquire_owned().await.expect("it is never closed");
-            match self.listener.accept().await {
-                Ok((stream, _)) => {
-                    let (opened, waiting) = (tasks.stop_token(), self.waiting.clone());
-                    let certificate = self.certificate.clone();
-                    tasks.spawn("http connection", async move {
-                        let back = match certificate {
-                            Some(certificate) => receive_secured(stream, &certificate, opened).await,
-                            None => receive(stream, opened).await,
-                        };
-                        if let Some(stream) = back {
-                            waiting.lock().push(stream);
-                        }
-                        drop(place);
-                    });
+            let log = |error: &std::io::Error| tracing::debug!(%error, "http connection not accepted");
+            let (stream, _) = next_connection(&self.listener, ACCEPT_RETRY, log).await;
+            let (opened, waiting) = (tasks.stop_token(), self.waiting.clone());
+            let certificate = self.certificate.clone();
+            tasks.spawn("http connection", async move {
+                let back = match certificate {
+                    Some(certificate) => receive_secured(stream, &certificate, opened).await,
+                    None => receive(stream, opened).await,
+                };
+                if let Some(stream) = back {
+                    waiting.lock().push(stream);
                 }
-                Err(error) => {
-                    tracing::debug!(%error, "http connection not accepted");
-                    tokio::time::sleep(Duration::from_millis(50)).await;
-                }
-            }
+                drop(place);
+            });
         }
     }
 

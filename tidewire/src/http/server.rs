@@ -16,6 +16,7 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
@@ -48,8 +49,7 @@ const LEAVE: Duration = Duration::from_millis(200);
 const LATE: usize = 128;
 /// How long requests in flight may take when the server stops.
 const STOP_BUDGET: Duration = Duration::from_secs(5);
-/// How long to wait after the system refused to accept, mostly for want of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+const ACCEPT_RETRY: AcceptRetry = AcceptRetry { pause: Duration::from_millis(200), ignore_aborted: true };
 
 /// The API of one cluster on one address. It stops with its site; this handle only says where it is.
 #[derive(Clone, Debug)]
@@ -160,17 +160,11 @@ impl Acceptor {
     }
 
     async fn accept(&self, listener: &TcpListener) -> (TcpStream, Place) {
-        loop {
-            match listener.accept().await {
-                Ok((stream, _)) => return (stream, self.connections.enter().await),
-                // The client was gone before it was accepted.
-                Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
-                Err(error) => {
-                    tracing::warn!(%error, "http connection not accepted; the limit of open files may be too low");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
+        let log = |error: &io::Error| {
+            tracing::warn!(%error, "http connection not accepted; the limit of open files may be too low");
+        };
+        let (stream, _) = next_connection(listener, ACCEPT_RETRY, log).await;
+        (stream, self.connections.enter().await)
     }
 }
 

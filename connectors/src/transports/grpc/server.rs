@@ -1,12 +1,13 @@
 //! The accepting side: opens the port, accepts connections and closes them.
 
+use std::future::ready;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::{Link, Listener};
@@ -24,12 +25,12 @@ use super::config::{
 use super::pending_connections::PendingConnections;
 use super::service::Replication;
 use super::socket::Socket;
+use crate::accept::{AcceptRetry, next_connection};
 use crate::tls::keep_current;
 
 /// Links that have said `Hello` and wait to be accepted.
 const BACKLOG: usize = 16;
-/// How long to wait after the system could not accept, for instance because it is out of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY: AcceptRetry = AcceptRetry { pause: Duration::from_millis(50), ignore_aborted: false };
 
 /// What to do about an address that cannot be bound.
 fn advice(kind: std::io::ErrorKind) -> &'static str {
@@ -107,24 +108,15 @@ fn incoming(
     kill: CancellationToken,
     pending: Arc<PendingConnections>,
 ) -> impl Stream<Item = Result<Socket, std::io::Error>> {
-    futures::stream::unfold((listener, tls, kill, pending), async |(listener, tls, kill, pending)| {
-        loop {
-            match listener.accept().await {
-                // Small frames must not wait to be sent together; the server's own setting does not reach these
-                // sockets.
-                Ok((stream, remote)) if stream.set_nodelay(true).is_ok() => {
-                    let visitor = pending.admit(remote, kill.child_token());
-                    let stream = AcceptedStream::new(stream, tls.clone());
-                    return Some((Ok(Socket::new(stream, visitor)), (listener, tls, kill, pending)));
-                }
-                // Gone before it was looked at.
-                Ok(_) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "replication port cannot accept");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
+    let connections = futures::stream::unfold(listener, async |listener| {
+        let log = |error: &std::io::Error| tracing::warn!(%error, "replication port cannot accept");
+        Some((next_connection(&listener, ACCEPT_RETRY, log).await, listener))
+    });
+    // Small frames must be sent without delay, and the server's own setting does not reach these sockets.
+    // If the option cannot be set, the client has already disconnected.
+    connections.filter(|(stream, _)| ready(stream.set_nodelay(true).is_ok())).map(move |(stream, remote)| {
+        let visitor = pending.admit(remote, kill.child_token());
+        Ok(Socket::new(AcceptedStream::new(stream, tls.clone()), visitor))
     })
 }
 

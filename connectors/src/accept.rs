@@ -1,0 +1,81 @@
+//! The accept loop shared by every TCP listener: the replication port and the client protocols.
+//!
+//! A failed `accept` never stops a listener. The usual cause is that the process has run out of file
+//! descriptors, so the loop logs the error, pauses and tries again.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::net::{TcpListener, TcpStream};
+
+/// How a listener retries after a failed `accept`.
+#[derive(Clone, Copy, Debug)]
+pub struct AcceptRetry {
+    /// How long to wait before the next attempt.
+    pub pause: Duration,
+    /// Whether to retry immediately, without logging, if a client disconnected before it was accepted.
+    pub ignore_aborted: bool,
+}
+
+/// Waits for the next connection, and passes each error to `log` before it pauses. Cancel-safe.
+pub async fn next_connection(
+    listener: &TcpListener,
+    retry: AcceptRetry,
+    log: impl Fn(&io::Error),
+) -> (TcpStream, SocketAddr) {
+    until_accepted(|| listener.accept(), retry, log).await
+}
+
+async fn until_accepted<T, F: Future<Output = io::Result<T>>>(
+    mut accept: impl FnMut() -> F,
+    retry: AcceptRetry,
+    log: impl Fn(&io::Error),
+) -> T {
+    loop {
+        match accept().await {
+            Ok(connection) => return connection,
+            Err(error) if retry.ignore_aborted && error.kind() == io::ErrorKind::ConnectionAborted => {}
+            Err(error) => {
+                log(&error);
+                tokio::time::sleep(retry.pause).await;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::future::ready;
+    use std::io::ErrorKind::{self, ConnectionAborted, OutOfMemory};
+
+    use tokio::time::Instant;
+
+    use super::*;
+
+    const PAUSE: Duration = Duration::from_millis(50);
+
+    /// Fails with each of `errors` and then succeeds. Returns the logged errors and the elapsed time.
+    async fn accept_after(errors: &[ErrorKind], ignore_aborted: bool) -> (Vec<ErrorKind>, Duration) {
+        let (start, logged) = (Instant::now(), RefCell::new(Vec::new()));
+        let mut errors = errors.iter();
+        let accept = || ready(errors.next().map_or(Ok(()), |kind| Err(io::Error::from(*kind))));
+        let retry = AcceptRetry { pause: PAUSE, ignore_aborted };
+        until_accepted(accept, retry, |error| logged.borrow_mut().push(error.kind())).await;
+        (logged.into_inner(), start.elapsed())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_error_is_logged_and_followed_by_a_pause() {
+        let errors = [OutOfMemory, ConnectionAborted];
+        assert_eq!(accept_after(&errors, false).await, (errors.to_vec(), PAUSE * 2));
+        assert_eq!(accept_after(&[], false).await, (Vec::new(), Duration::ZERO));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_ignored_abort_is_retried_silently_and_without_a_pause() {
+        let errors = [ConnectionAborted, OutOfMemory, ConnectionAborted];
+        assert_eq!(accept_after(&errors, true).await, (vec![OutOfMemory], PAUSE));
+    }
+}
