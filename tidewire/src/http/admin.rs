@@ -202,7 +202,7 @@ impl Api {
             | AdminResource::SinkSkip(_) => sink_order(resource, tree, &mut query)?,
             AdminResource::DeadLetters(name) => Order::DeadLetters { name, tree, action: LetterAction::List },
             AdminResource::SinkLetter(name, dot) => {
-                Order::DeadLetters { name, tree, action: LetterAction::of_one(method, dot) }
+                Order::DeadLetters { name, tree, action: letter_action(method, dot) }
             }
             AdminResource::SinkLetterReplay(name, dot) => {
                 Order::DeadLetters { name, tree, action: LetterAction::Replay(dot) }
@@ -211,7 +211,7 @@ impl Api {
             AdminResource::Reader(name) => Order::RemoveReader { name, tree },
             AdminResource::TreeLetters(tree) => Order::Letters { tree, action: LetterAction::List },
             AdminResource::TreeLetter(tree, dot) => {
-                Order::Letters { tree, action: LetterAction::of_one(method, dot) }
+                Order::Letters { tree, action: letter_action(method, dot) }
             }
             AdminResource::TreeLetterReplay(tree, dot) => {
                 Order::Letters { tree, action: LetterAction::Replay(dot) }
@@ -268,6 +268,11 @@ fn flag(query: &mut Query, name: &str) -> Result<bool, Error> {
         Some("true") => Ok(true),
         Some(_) => Err(invalid(format!("{name} is true or false"))),
     }
+}
+
+/// The action that a request for a single dead letter asks for.
+fn letter_action(method: &Method, dot: String) -> LetterAction {
+    if *method == Method::DELETE { LetterAction::Drop(dot) } else { LetterAction::Show(dot) }
 }
 
 #[cfg(test)]

@@ -5,20 +5,13 @@
 //! while, and has no answer on its way.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum::body::{Body, HttpBody};
-use bytes::Bytes;
-use hyper::body::{Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
-
-use super::request_line::RequestLine;
 
 /// How long one that was asked to give way may take; it may have got a request meanwhile, and then another one is asked.
 const GIVE_WAY_TIME: Duration = Duration::from_millis(50);
@@ -30,6 +23,8 @@ const SHARE: usize = 4 * 1024;
 
 /// The open connections of a server.
 pub(super) struct Connections {
+    /// The name of the protocol, for log messages.
+    protocol: &'static str,
     places: Arc<Semaphore>,
     open: Mutex<Open>,
 }
@@ -57,8 +52,8 @@ impl Activity {
 }
 
 impl Connections {
-    pub(super) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { places: Arc::new(Semaphore::new(most)), open: Mutex::default() })
+    pub(super) fn new(protocol: &'static str, limit: usize) -> Arc<Self> {
+        Arc::new(Self { protocol, places: Arc::new(Semaphore::new(limit)), open: Mutex::default() })
     }
 
     /// Takes a place; if there is none, of a connection that is idle, or else of the first that ends. Cancel-safe.
@@ -72,7 +67,7 @@ impl Connections {
                 Some(idle) => idle.give_way.notify_one(),
                 None if told => {}
                 None => {
-                    tracing::warn!("every http connection is at work; the next one waits");
+                    tracing::warn!("every {} connection is at work; the next one waits", self.protocol);
                     told = true;
                 }
             }
@@ -115,10 +110,9 @@ impl Place {
         Work(self.activity.clone())
     }
 
-    /// The body of a request, whose connection is idle while the client sends nothing of it.
-    pub(super) fn awaited(&self, body: Incoming, line: &Arc<RequestLine>) -> Awaited {
-        line.expect(body.is_end_stream());
-        Awaited { body, activity: self.activity.clone(), line: line.clone(), came: 0 }
+    /// Starts tracking the upload of the current request.
+    pub(super) fn upload(&self) -> UploadProgress {
+        UploadProgress { activity: self.activity.clone(), received: 0 }
     }
 
     /// Where the connection notes whether a part of an answer waits.
@@ -152,78 +146,34 @@ impl Drop for Work {
     }
 }
 
-/// The body of a request.
-pub(super) struct Awaited {
-    body: Incoming,
+/// Tracks the upload of a request, so that a client that stops sending counts as idle.
+pub(super) struct UploadProgress {
     activity: Arc<Activity>,
-    line: Arc<RequestLine>,
-    /// Bytes of the next share that are there.
-    came: usize,
+    /// Bytes received since the idle timer was last reset.
+    received: usize,
 }
 
-impl HttpBody for Awaited {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(cx);
-        if let Poll::Ready(Some(Ok(frame))) = &polled {
-            self.came += frame.data_ref().map_or(0, Bytes::len);
-        }
-        if matches!(polled, Poll::Ready(None)) || self.body.is_end_stream() {
-            self.line.expect(true);
-            *self.activity.idle_from.lock() = None;
-        } else if self.came >= SHARE {
-            self.came = 0;
+impl UploadProgress {
+    /// Records that `bytes` more have arrived, possibly zero, and that the upload is still incomplete.
+    pub(super) fn advance(&mut self, bytes: usize) {
+        self.received += bytes;
+        if self.received >= SHARE {
+            self.received = 0;
             *self.activity.idle_from.lock() = Some(Instant::now() + PAUSE);
         } else {
             self.activity.idle_from.lock().get_or_insert_with(|| Instant::now() + PAUSE);
         }
-        polled
     }
 
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
-impl Drop for Awaited {
-    /// Nothing more is waited for; the request is being answered.
-    fn drop(&mut self) {
+    /// Records that the server has stopped waiting for the client and is working on the response.
+    pub(super) fn finish(&self) {
         *self.activity.idle_from.lock() = None;
     }
 }
 
-/// The body of an answer: its request is at work until the last of it is handed over.
-pub(super) struct WorkedOn {
-    pub(super) body: Body,
-    pub(super) _work: Work,
-}
-
-impl HttpBody for WorkedOn {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(cx)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+impl Drop for UploadProgress {
+    fn drop(&mut self) {
+        self.finish();
     }
 }
 
@@ -235,7 +185,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_idle_gives_way_and_one_at_work_never_does() {
-        let connections = Connections::new(3);
+        let connections = Connections::new("test", 3);
         let mut places = Vec::new();
         for _ in 0..3 {
             places.push(connections.enter().await);

@@ -40,6 +40,7 @@ mod snapshot;
 mod status;
 mod streams;
 mod tls;
+mod tracked_body;
 mod ui;
 mod verify;
 mod write_timeout;

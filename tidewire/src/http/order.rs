@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use axum::http::Method;
 use serde_json::Value;
 use tidewire_core::feed::KeyRange;
 use tidewire_core::tree::Start;
@@ -50,12 +49,6 @@ pub enum LetterAction {
     Replay(String),
     /// Give it up.
     Drop(String),
-}
-
-impl LetterAction {
-    pub(super) fn of_one(method: &Method, dot: String) -> Self {
-        if *method == Method::DELETE { Self::Drop(dot) } else { Self::Show(dot) }
-    }
 }
 
 /// An order of an operator.

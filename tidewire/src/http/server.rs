@@ -27,12 +27,15 @@ use tokio_util::sync::CancellationToken;
 
 use super::api::Api;
 use super::config::HttpConfig;
-use super::connections::{Connections, Place, WorkedOn};
+use super::connections::{Connections, Place};
 use super::request_line::{CutShort, RequestLine};
 use super::site::Site;
 use super::tls::secure;
+use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
 use super::write_timeout::Patient;
 
+/// The name of the protocol in messages and in the `[listen]` settings.
+pub(super) const PROTOCOL: &str = "http";
 /// Open connections; the next one takes the place of one that is idle, or waits. Never more than half of the files that
 /// the process may open, so that the log can always open its own.
 const MAX_CONNECTIONS: usize = 1_024;
@@ -88,7 +91,7 @@ impl HttpServer {
         let (stop, places) = (site.stop_token(), connections());
         let acceptor = Acceptor {
             api: Arc::new(Api::new(site, config, tasks.clone(), places)),
-            connections: Connections::new(places),
+            connections: Connections::new(PROTOCOL, places),
             stop,
         };
         tasks.spawn("http", acceptor.run(listener, accepted));
@@ -209,7 +212,8 @@ where
     let line = Arc::new(RequestLine::default());
     let service = service_fn(|request: hyper::Request<Incoming>| {
         let (api, work, cut) = (api.clone(), place.work(), line.was_cut());
-        let mut request = request.map(|body| Body::new(place.awaited(body, &line)));
+        let mut request =
+            request.map(|body| Body::new(TrackedRequestBody::new(body, place.upload(), line.clone())));
         if cut {
             request.extensions_mut().insert(CutShort);
         }
@@ -219,7 +223,7 @@ where
             if stop.is_cancelled() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(answer.map(|body| WorkedOn { body, _work: work }))
+            Ok::<_, Infallible>(answer.map(|body| TrackedResponseBody { body, _request: work }))
         }
     });
     let stream = InspectReader::new(stream, |bytes| line.see(bytes));
