@@ -45,6 +45,8 @@ pub mod config;
 mod demo;
 pub mod feed;
 #[cfg(feature = "server")]
+mod frontend;
+#[cfg(feature = "server")]
 mod history;
 #[cfg(feature = "server")]
 pub mod http;

@@ -63,6 +63,10 @@ fn submodule(files: &Files, folder: &str, name: &str, names: &mut Names) {
 
 /// The folder, or the file without its ending, in which a module is.
 fn home(folder: &str, module: &str) -> String {
+    if let Some(inside) = module.strip_prefix("crate::") {
+        let package = folder.split('/').next().unwrap_or_default();
+        return format!("{package}/src/{}", inside.replace("::", "/"));
+    }
     match module.strip_prefix("tidewire_") {
         Some(rest) => {
             let (package, inside) = rest.split_once("::").unwrap_or((rest, ""));
@@ -127,6 +131,8 @@ fn unnamed(source: &Source, names: &Names) -> Vec<String> {
         names.get(name).is_some_and(|homes| homes.iter().any(|home| source.path.starts_with(home.as_str())))
     };
     let mut findings = Vec::new();
+    // An associated type of a trait in the same file is named through its trait.
+    let is_associated = |name: &str| code.contains(&format!("\n    type {name};"));
     for (kind, name, range) in blocks(code).filter(|(_, name, _)| reached(name)) {
         for (at, signature) in signatures(code, kind, range) {
             let words = signature.split(|c: char| !c.is_alphanumeric() && c != '_');
@@ -135,7 +141,7 @@ fn unnamed(source: &Source, names: &Names) -> Vec<String> {
                     && word.contains(char::is_lowercase)
                     && !KNOWN.split(' ').any(|known| known == *word)
             });
-            for missing in types.filter(|word| !names.contains_key(*word)) {
+            for missing in types.filter(|word| !names.contains_key(*word) && !is_associated(word)) {
                 findings.push(
                     source.finding(at, &format!("{name} names {missing}, which `tidewire` does not export")),
                 );
@@ -203,10 +209,22 @@ mod tests {
     }
 
     #[test]
+    fn a_type_exported_from_a_private_module_is_checked_too() {
+        let files = [
+            (FACADE, "//! It.\npub mod http;\n"),
+            ("tidewire/src/http/mod.rs", "//! It.\npub use crate::frontend::site::Site;\n"),
+            ("tidewire/src/frontend/site.rs", "\npub struct Site(pub Value);\n"),
+        ];
+        let found = findings(&files.map(|(path, text)| (path.to_owned(), text.to_owned())));
+        assert!(found.len() == 1 && found[0].contains("names Value"), "{found:?}");
+    }
+
+    #[test]
     fn what_is_exported_hidden_or_private_is_no_finding() {
         for good in [
             "\nimpl Tree {\n    pub fn get(&self, key: impl Into<Bytes>) -> Result<Line, Error> {\n        Value\n    }\n}\n",
             "\nimpl Tree {\n    #[doc(hidden)]\n    pub fn get(&self) -> Value {}\n\n    pub(super) fn set(&self, to: Value) {}\n}\n",
+            "\npub trait Tree {\n    type Made;\n    fn make(&self) -> Self::Made;\n}\n",
             "\nimpl From<Value> for Tree {\n    fn from(value: Value) -> Self {}\n}\n",
             "\npub struct Tree {\n    value: Value,\n}\n\nimpl Other {\n    pub fn get(&self) -> Value {}\n}\n",
         ] {

@@ -12,7 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, tree_of, tree_with};
-use crate::http::{Order, PeerAction, SinkAction, Site};
+use crate::frontend::admin_command::{Order, PeerAction, SinkAction};
+use crate::frontend::site::Site;
 use crate::status::{Member, PeerSource, Status};
 
 impl Cluster {

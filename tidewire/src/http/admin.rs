@@ -11,9 +11,9 @@ use tidewire_core::error::Error;
 use super::api::Api;
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
-use super::order::{LetterAction, Order, PeerAction, SinkAction};
 use super::query::Query;
 use super::sink_orders::sink_order;
+use crate::frontend::admin_command::{LetterAction, Order, PeerAction, SinkAction};
 
 /// Largest body of an order.
 const ORDER_BYTES: usize = 64 * 1024;

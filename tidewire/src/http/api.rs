@@ -27,9 +27,9 @@ use super::path::Resource;
 use super::preconditions::{check_write, host_of, special};
 use super::query::Query;
 use super::request_line::CutShort;
-use super::site::Site;
 use super::snapshot::snapshot;
 use super::ui::{Ui, check_page};
+use crate::frontend::site::Site;
 
 /// Which pages may embed an answer.
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");

@@ -5,8 +5,8 @@ use tidewire_core::error::Error;
 
 use super::api::Api;
 use super::json::json_answer;
-use super::order::Order;
 use super::query::Query;
+use crate::frontend::admin_command::Order;
 
 /// The name of a backup that gets none.
 const NAME: &str = "backup";

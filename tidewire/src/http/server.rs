@@ -27,12 +27,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::api::Api;
 use super::config::HttpConfig;
-use super::connections::{Connections, Place};
 use super::request_line::{CutShort, RequestLine};
-use super::site::Site;
 use super::tls::secure;
 use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
-use super::write_timeout::Patient;
+use crate::frontend::connection_budget::{Connections, Place};
+use crate::frontend::site::Site;
+use crate::frontend::write_timeout::Patient;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
 pub(super) const PROTOCOL: &str = "http";

@@ -6,9 +6,9 @@ use tidewire_core::tree::Start;
 
 use super::admin::AdminResource;
 use super::failure::invalid;
-use super::order::{Order, SinkAction};
 use super::path::check_key;
 use super::query::Query;
+use crate::frontend::admin_command::{Order, SinkAction};
 
 /// The order that a resource of one sink stands for.
 pub(super) fn sink_order(

@@ -11,8 +11,8 @@ use axum::body::{Body, HttpBody};
 use bytes::Bytes;
 use hyper::body::{Frame, Incoming, SizeHint};
 
-use super::connections::{UploadProgress, Work};
 use super::request_line::RequestLine;
+use crate::frontend::connection_budget::{UploadProgress, Work};
 
 /// A request body whose connection counts as idle while the client sends almost nothing.
 pub(super) struct TrackedRequestBody {

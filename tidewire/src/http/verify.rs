@@ -6,8 +6,8 @@ use tidewire_core::error::Error;
 use super::api::Api;
 use super::failure::invalid;
 use super::json::json_answer;
-use super::order::Order;
 use super::query::Query;
+use crate::frontend::admin_command::Order;
 
 impl Api {
     pub(super) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {

@@ -14,7 +14,7 @@ use tidewire_core::tree::Tree;
 
 use super::resend::dot_text;
 use crate::cluster::handle::Cluster;
-use crate::http::LetterAction;
+use crate::frontend::admin_command::LetterAction;
 
 impl Cluster {
     pub(in crate::cluster) async fn carry_out_sink_letters(

@@ -11,7 +11,7 @@ use tidewire_core::record::{Kind, RecordView};
 use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
-use crate::http::LetterAction;
+use crate::frontend::admin_command::LetterAction;
 
 impl Cluster {
     pub(in crate::cluster) async fn carry_out_letters(

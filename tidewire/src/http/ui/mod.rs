@@ -28,7 +28,7 @@ use super::api::Api;
 use super::browsers;
 use super::config::HttpConfig;
 use super::json::{json_answer, json_body};
-use super::site::Site;
+use crate::frontend::site::Site;
 use crate::history::{EVERY, History, Moment};
 use crate::status::Status;
 

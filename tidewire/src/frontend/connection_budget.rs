@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 const SHARE: usize = 4 * 1024;
 
 /// The open connections of a server.
-pub(super) struct Connections {
+pub(crate) struct Connections {
     /// The name of the protocol, for log messages.
     protocol: &'static str,
     places: Arc<Semaphore>,
@@ -52,12 +52,12 @@ impl Activity {
 }
 
 impl Connections {
-    pub(super) fn new(protocol: &'static str, limit: usize) -> Arc<Self> {
+    pub(crate) fn new(protocol: &'static str, limit: usize) -> Arc<Self> {
         Arc::new(Self { protocol, places: Arc::new(Semaphore::new(limit)), open: Mutex::default() })
     }
 
     /// Takes a place; if there is none, of a connection that is idle, or else of the first that ends. Cancel-safe.
-    pub(super) async fn enter(self: &Arc<Self>) -> Place {
+    pub(crate) async fn enter(self: &Arc<Self>) -> Place {
         let mut told = false;
         let permit = loop {
             if let Ok(permit) = self.places.clone().try_acquire_owned() {
@@ -96,7 +96,7 @@ impl Connections {
 }
 
 /// The place of one connection, for as long as it is held.
-pub(super) struct Place {
+pub(crate) struct Place {
     id: u64,
     activity: Arc<Activity>,
     connections: Arc<Connections>,
@@ -105,23 +105,23 @@ pub(super) struct Place {
 
 impl Place {
     /// A request is being answered until this is dropped.
-    pub(super) fn work(&self) -> Work {
+    pub(crate) fn work(&self) -> Work {
         *self.activity.idle_from.lock() = None;
         Work(self.activity.clone())
     }
 
     /// Starts tracking the upload of the current request.
-    pub(super) fn upload(&self) -> UploadProgress {
+    pub(crate) fn upload(&self) -> UploadProgress {
         UploadProgress { activity: self.activity.clone(), received: 0 }
     }
 
     /// Where the connection notes whether a part of an answer waits.
-    pub(super) fn unsent(&self) -> Arc<AtomicBool> {
+    pub(crate) fn unsent(&self) -> Arc<AtomicBool> {
         self.activity.unsent.clone()
     }
 
     /// Waits until the connection is idle and has to end for another one.
-    pub(super) async fn give_way(&self) {
+    pub(crate) async fn give_way(&self) {
         loop {
             self.activity.give_way.notified().await;
             if self.activity.idle_since().is_some() {
@@ -138,7 +138,7 @@ impl Drop for Place {
 }
 
 /// A request that is being answered.
-pub(super) struct Work(Arc<Activity>);
+pub(crate) struct Work(Arc<Activity>);
 
 impl Drop for Work {
     fn drop(&mut self) {
@@ -147,7 +147,7 @@ impl Drop for Work {
 }
 
 /// Tracks the upload of a request, so that a client that stops sending counts as idle.
-pub(super) struct UploadProgress {
+pub(crate) struct UploadProgress {
     activity: Arc<Activity>,
     /// Bytes received since the idle timer was last reset.
     received: usize,
@@ -155,7 +155,7 @@ pub(super) struct UploadProgress {
 
 impl UploadProgress {
     /// Records that `bytes` more have arrived, possibly zero, and that the upload is still incomplete.
-    pub(super) fn advance(&mut self, bytes: usize) {
+    pub(crate) fn advance(&mut self, bytes: usize) {
         self.received += bytes;
         if self.received >= SHARE {
             self.received = 0;
@@ -166,7 +166,7 @@ impl UploadProgress {
     }
 
     /// Records that the server has stopped waiting for the client and is working on the response.
-    pub(super) fn finish(&self) {
+    pub(crate) fn finish(&self) {
         *self.activity.idle_from.lock() = None;
     }
 }

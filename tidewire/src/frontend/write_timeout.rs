@@ -17,7 +17,7 @@ use tokio::time::{Sleep, sleep};
 const SHARE: usize = 64 * 1024;
 
 /// A connection with an end to its patience.
-pub(super) struct Patient<S> {
+pub(crate) struct Patient<S> {
     stream: S,
     time: Duration,
     /// Runs while something waits to be taken.
@@ -30,7 +30,7 @@ pub(super) struct Patient<S> {
 
 impl<S> Patient<S> {
     /// A client of the stream has so long for each share of an answer. `unsent` is true while something waits for it.
-    pub(super) fn new(stream: S, time: Duration, unsent: Arc<AtomicBool>) -> Self {
+    pub(crate) fn new(stream: S, time: Duration, unsent: Arc<AtomicBool>) -> Self {
         Self { stream, time, waiting: None, taken: 0, unsent }
     }
 

@@ -9,7 +9,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
 
-use super::order::Order;
+use super::admin_command::Order;
 use crate::status::Status;
 
 /// A cluster as the API sees it. Every call but [`gc`](Site::gc) and an order is answered from memory and may happen once
