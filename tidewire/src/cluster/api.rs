@@ -12,35 +12,35 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, tree_of, tree_with};
-use crate::frontend::admin_command::{Order, PeerAction, SinkAction};
+use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
 use crate::status::{Member, PeerSource, Status};
 
 impl Cluster {
     /// Orders about trees and their streams.
-    async fn carry_out_of_trees(&self, order: Order) -> Result<Value, Error> {
+    async fn carry_out_of_trees(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
-            Order::StreamHome { tree, prefix, to } => {
+            AdminCommand::StreamHome { tree, prefix, to } => {
                 let moved = match to {
                     Some(to) => self.move_streams(&tree, &prefix, &to).await?,
                     None => self.take_streams_over(&tree, &prefix).await?,
                 };
                 Ok(json!({"tree": tree, "streams": moved}))
             }
-            Order::LeftOut { tree, path, append } => self.left_out_items(&tree, &path, append).await,
-            Order::ListTrees => Ok(json!({"trees": self.tree_members()})),
-            Order::CreateTree(settings) => {
+            AdminCommand::LeftOut { tree, path, append } => self.left_out_items(&tree, &path, append).await,
+            AdminCommand::ListTrees => Ok(json!({"trees": self.tree_members()})),
+            AdminCommand::CreateTree(settings) => {
                 let settings = tree_of(settings).map_err(|error| unfit("", &error))?;
                 let tree = self.create_tree(settings).await?;
                 Ok(json!({"tree": tree.identity().tree.as_str(), "entries": tree.size().entries}))
             }
-            Order::SetTree { tree, settings, force } => {
+            AdminCommand::SetTree { tree, settings, force } => {
                 let changed = tree_with(&self.tree_settings(&tree)?, settings);
                 let changed = changed.map_err(|error| unfit(&tree, &error))?;
                 let waits = self.set_tree(changed, force).await?;
                 Ok(json!({"tree": tree, "needs_restart": waits}))
             }
-            Order::DeleteTree { tree, force } => {
+            AdminCommand::DeleteTree { tree, force } => {
                 let freed = self.delete_tree(&tree, force).await?;
                 Ok(json!({"tree": tree, "freed_bytes": freed}))
             }
@@ -49,9 +49,9 @@ impl Cluster {
     }
 
     /// Orders about sinks and named readers.
-    async fn carry_out_of_sinks(&self, order: Order) -> Result<Value, Error> {
+    async fn carry_out_of_sinks(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
-            Order::Sink { name, tree, action } => {
+            AdminCommand::Sink { name, tree, action } => {
                 let tree = self.tree_or_that_of_sink(tree, &name)?;
                 let mut freed = 0;
                 match action {
@@ -64,28 +64,28 @@ impl Cluster {
                 }
                 Ok(json!({"sink": name, "tree": tree, "freed_bytes": freed}))
             }
-            Order::DeadLetters { name, tree, action } => {
+            AdminCommand::DeadLetters { name, tree, action } => {
                 self.carry_out_sink_letters(&self.tree_or_that_of_sink(tree, &name)?, &name, action).await
             }
-            Order::AddSink(settings) => {
+            AdminCommand::AddSink(settings) => {
                 let sink = self.keep_sink(settings).await?;
                 Ok(json!({"sink": sink.name, "tree": sink.tree}))
             }
-            Order::ChangeSink { name, tree, settings } => {
+            AdminCommand::ChangeSink { name, tree, settings } => {
                 let tree = self.tree_or_that_of_sink(tree, &name)?;
                 self.change_sink(&tree, &name, settings).await?;
                 Ok(json!({"sink": name, "tree": tree}))
             }
-            Order::Resend { name, tree, keys } => {
+            AdminCommand::Resend { name, tree, keys } => {
                 self.resend_as_json(&self.tree_or_that_of_sink(tree, &name)?, &name, keys).await
             }
-            Order::Skip { name, tree, dot } => {
+            AdminCommand::Skip { name, tree, dot } => {
                 let tree = self.tree_or_that_of_sink(tree, &name)?;
                 self.skip_sink_record(&tree, &name, &dot).await?;
                 Ok(json!({"sink": name, "tree": tree, "dot": dot}))
             }
-            Order::ListReaders => Ok(self.readers_as_json()),
-            Order::RemoveReader { name, tree } => {
+            AdminCommand::ListReaders => Ok(self.readers_as_json()),
+            AdminCommand::RemoveReader { name, tree } => {
                 let tree = self.tree_or_that_of_reader(tree, &name)?;
                 let freed = self.remove_reader(&tree, &name).await?;
                 Ok(json!({"reader": name, "tree": tree, "freed_bytes": freed}))
@@ -137,32 +137,32 @@ impl Site for Cluster {
         Self::readiness_without_sinks(self)
     }
 
-    async fn carry_out(&self, order: Order) -> Result<Value, Error> {
+    async fn carry_out(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
-            order @ (Order::Sink { .. }
-            | Order::DeadLetters { .. }
-            | Order::AddSink(_)
-            | Order::ChangeSink { .. }
-            | Order::Resend { .. }
-            | Order::Skip { .. }
-            | Order::ListReaders
-            | Order::RemoveReader { .. }) => self.carry_out_of_sinks(order).await,
-            Order::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
-            Order::Backup { name } => self.backup(&name).await,
-            Order::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
-            order @ (Order::StreamHome { .. }
-            | Order::LeftOut { .. }
-            | Order::ListTrees
-            | Order::CreateTree(_)
-            | Order::SetTree { .. }
-            | Order::DeleteTree { .. }) => self.carry_out_of_trees(order).await,
-            Order::AddPeer(peer) => {
+            order @ (AdminCommand::Sink { .. }
+            | AdminCommand::DeadLetters { .. }
+            | AdminCommand::AddSink(_)
+            | AdminCommand::ChangeSink { .. }
+            | AdminCommand::Resend { .. }
+            | AdminCommand::Skip { .. }
+            | AdminCommand::ListReaders
+            | AdminCommand::RemoveReader { .. }) => self.carry_out_of_sinks(order).await,
+            AdminCommand::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
+            AdminCommand::Backup { name } => self.backup(&name).await,
+            AdminCommand::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
+            order @ (AdminCommand::StreamHome { .. }
+            | AdminCommand::LeftOut { .. }
+            | AdminCommand::ListTrees
+            | AdminCommand::CreateTree(_)
+            | AdminCommand::SetTree { .. }
+            | AdminCommand::DeleteTree { .. }) => self.carry_out_of_trees(order).await,
+            AdminCommand::AddPeer(peer) => {
                 let id = peer.id.clone();
                 self.check_peer(&peer)?;
                 self.keep_peer(peer).await?;
                 Ok(json!({"peer": id}))
             }
-            Order::Peer { id, action } => {
+            AdminCommand::Peer { id, action } => {
                 let mut freed = 0;
                 match action {
                     PeerAction::Pause => self.pause_peer(&id).await?,
@@ -172,11 +172,11 @@ impl Site for Cluster {
                 }
                 Ok(json!({"peer": id, "freed_bytes": freed}))
             }
-            Order::ReseedPeer { id, tree } => {
+            AdminCommand::ReseedPeer { id, tree } => {
                 let trees = self.reseed(&id, tree.as_deref()).await?;
                 Ok(json!({"peer": id, "trees": trees}))
             }
-            Order::RemovePeer { id, until_restart } => {
+            AdminCommand::RemovePeer { id, until_restart } => {
                 if !until_restart {
                     self.demand_unlisted(&id)?;
                 }

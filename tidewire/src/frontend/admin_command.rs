@@ -1,4 +1,4 @@
-//! [`Order`]: what operators have a cluster do.
+//! [`AdminCommand`]: what operators have a cluster do.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ pub enum LetterAction {
 
 /// An order of an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum AdminCommand {
     /// Something with a sink; without a tree, the only one of that name.
     Sink {
         /// Its name.

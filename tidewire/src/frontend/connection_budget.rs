@@ -1,4 +1,4 @@
-//! [`Connections`]: how many there may be, and which of them gives way to the next.
+//! [`ConnectionBudget`]: how many there may be, and which of them gives way to the next.
 //!
 //! A browser, a pool or somebody who means no good keeps connections open on which nothing happens. Where there is no place
 //! left, the one that has been idle for longest is closed: one that has sent no request, or next to nothing of a body for a
@@ -14,23 +14,23 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
 /// How long one that was asked to give way may take; it may have got a request meanwhile, and then another one is asked.
-const GIVE_WAY_TIME: Duration = Duration::from_millis(50);
+const EVICTION_WAIT: Duration = Duration::from_millis(50);
 
-/// How long a body may take for the next [`SHARE`] before its connection counts as idle.
-const PAUSE: Duration = Duration::from_secs(1);
+/// How long a body may take for the next [`UPLOAD_STEP_BYTES`] before its connection counts as idle.
+const UPLOAD_PAUSE: Duration = Duration::from_secs(1);
 /// Bytes of a body without which nothing counts as having come.
-const SHARE: usize = 4 * 1024;
+const UPLOAD_STEP_BYTES: usize = 4 * 1024;
 
 /// The open connections of a server.
-pub(crate) struct Connections {
+pub(crate) struct ConnectionBudget {
     /// The name of the protocol, for log messages.
     protocol: &'static str,
-    places: Arc<Semaphore>,
-    open: Mutex<Open>,
+    slots: Arc<Semaphore>,
+    open: Mutex<OpenConnections>,
 }
 
 #[derive(Default)]
-struct Open {
+struct OpenConnections {
     next: u64,
     activities: BTreeMap<u64, Arc<Activity>>,
 }
@@ -41,7 +41,7 @@ struct Activity {
     idle_from: Mutex<Option<Instant>>,
     /// Whether a part of an answer waits for the client to take it.
     unsent: Arc<AtomicBool>,
-    give_way: Notify,
+    evicted: Notify,
 }
 
 impl Activity {
@@ -51,27 +51,27 @@ impl Activity {
     }
 }
 
-impl Connections {
+impl ConnectionBudget {
     pub(crate) fn new(protocol: &'static str, limit: usize) -> Arc<Self> {
-        Arc::new(Self { protocol, places: Arc::new(Semaphore::new(limit)), open: Mutex::default() })
+        Arc::new(Self { protocol, slots: Arc::new(Semaphore::new(limit)), open: Mutex::default() })
     }
 
     /// Takes a place; if there is none, of a connection that is idle, or else of the first that ends. Cancel-safe.
-    pub(crate) async fn enter(self: &Arc<Self>) -> Place {
-        let mut told = false;
+    pub(crate) async fn admit(self: &Arc<Self>) -> ConnectionSlot {
+        let mut warned = false;
         let permit = loop {
-            if let Ok(permit) = self.places.clone().try_acquire_owned() {
+            if let Ok(permit) = self.slots.clone().try_acquire_owned() {
                 break permit;
             }
             match self.longest_idle() {
-                Some(idle) => idle.give_way.notify_one(),
-                None if told => {}
+                Some(idle) => idle.evicted.notify_one(),
+                None if warned => {}
                 None => {
                     tracing::warn!("every {} connection is at work; the next one waits", self.protocol);
-                    told = true;
+                    warned = true;
                 }
             }
-            let freed = timeout(GIVE_WAY_TIME, self.places.clone().acquire_owned()).await;
+            let freed = timeout(EVICTION_WAIT, self.slots.clone().acquire_owned()).await;
             if let Ok(Ok(permit)) = freed {
                 break permit;
             }
@@ -79,13 +79,13 @@ impl Connections {
         let activity = Arc::new(Activity {
             idle_from: Mutex::new(Some(Instant::now())),
             unsent: Arc::default(),
-            give_way: Notify::new(),
+            evicted: Notify::new(),
         });
         let mut open = self.open.lock();
         let id = open.next;
         open.next += 1;
         open.activities.insert(id, activity.clone());
-        Place { id, activity, connections: self.clone(), _permit: permit }
+        ConnectionSlot { id, activity, connections: self.clone(), _permit: permit }
     }
 
     fn longest_idle(&self) -> Option<Arc<Activity>> {
@@ -96,18 +96,18 @@ impl Connections {
 }
 
 /// The place of one connection, for as long as it is held.
-pub(crate) struct Place {
+pub(crate) struct ConnectionSlot {
     id: u64,
     activity: Arc<Activity>,
-    connections: Arc<Connections>,
+    connections: Arc<ConnectionBudget>,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Place {
+impl ConnectionSlot {
     /// A request is being answered until this is dropped.
-    pub(crate) fn work(&self) -> Work {
+    pub(crate) fn begin_request(&self) -> ActiveRequest {
         *self.activity.idle_from.lock() = None;
-        Work(self.activity.clone())
+        ActiveRequest(self.activity.clone())
     }
 
     /// Starts tracking the upload of the current request.
@@ -121,9 +121,9 @@ impl Place {
     }
 
     /// Waits until the connection is idle and has to end for another one.
-    pub(crate) async fn give_way(&self) {
+    pub(crate) async fn evicted(&self) {
         loop {
-            self.activity.give_way.notified().await;
+            self.activity.evicted.notified().await;
             if self.activity.idle_since().is_some() {
                 return;
             }
@@ -131,16 +131,16 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.connections.open.lock().activities.remove(&self.id);
     }
 }
 
 /// A request that is being answered.
-pub(crate) struct Work(Arc<Activity>);
+pub(crate) struct ActiveRequest(Arc<Activity>);
 
-impl Drop for Work {
+impl Drop for ActiveRequest {
     fn drop(&mut self) {
         *self.0.idle_from.lock() = Some(Instant::now());
     }
@@ -157,11 +157,11 @@ impl UploadProgress {
     /// Records that `bytes` more have arrived, possibly zero, and that the upload is still incomplete.
     pub(crate) fn advance(&mut self, bytes: usize) {
         self.received += bytes;
-        if self.received >= SHARE {
+        if self.received >= UPLOAD_STEP_BYTES {
             self.received = 0;
-            *self.activity.idle_from.lock() = Some(Instant::now() + PAUSE);
+            *self.activity.idle_from.lock() = Some(Instant::now() + UPLOAD_PAUSE);
         } else {
-            self.activity.idle_from.lock().get_or_insert_with(|| Instant::now() + PAUSE);
+            self.activity.idle_from.lock().get_or_insert_with(|| Instant::now() + UPLOAD_PAUSE);
         }
     }
 
@@ -185,33 +185,33 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_idle_gives_way_and_one_at_work_never_does() {
-        let connections = Connections::new("test", 3);
-        let mut places = Vec::new();
+        let connections = ConnectionBudget::new("test", 3);
+        let mut slots = Vec::new();
         for _ in 0..3 {
-            places.push(connections.enter().await);
+            slots.push(connections.admit().await);
             tokio::time::sleep(SOON).await;
         }
-        let [busy, taking, idle] = [places.remove(0), places.remove(0), places.remove(0)];
-        let work = busy.work();
+        let [busy, taking, idle] = [slots.remove(0), slots.remove(0), slots.remove(0)];
+        let work = busy.begin_request();
         taking.unsent().store(true, Ordering::Relaxed);
         let next = {
-            let entering = connections.enter();
+            let entering = connections.admit();
             tokio::pin!(entering);
             assert!(timeout(SOON, &mut entering).await.is_err(), "there is no place yet");
-            assert!(timeout(SOON, busy.give_way()).await.is_err());
-            assert!(timeout(SOON, taking.give_way()).await.is_err());
-            timeout(SOON, idle.give_way()).await.expect("asked");
+            assert!(timeout(SOON, busy.evicted()).await.is_err());
+            assert!(timeout(SOON, taking.evicted()).await.is_err());
+            timeout(SOON, idle.evicted()).await.expect("asked");
             drop(idle);
             timeout(SOON, entering).await.expect("a place")
         };
-        let _work = next.work();
+        let _work = next.begin_request();
         // Nobody is idle: it waits for the first that ends, or becomes idle.
-        let entering = connections.enter();
+        let entering = connections.admit();
         tokio::pin!(entering);
         assert!(timeout(SOON * 100, &mut entering).await.is_err());
         drop(work);
         assert!(timeout(SOON * 10, &mut entering).await.is_err());
-        timeout(SOON, busy.give_way()).await.expect("asked");
+        timeout(SOON, busy.evicted()).await.expect("asked");
         drop(busy);
         timeout(SOON, entering).await.expect("a place");
     }

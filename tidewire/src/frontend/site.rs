@@ -9,7 +9,7 @@ use tidewire_core::metrics::Metrics;
 use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
 
-use super::admin_command::Order;
+use super::admin_command::AdminCommand;
 use crate::status::Status;
 
 /// A cluster as the API sees it. Every call but [`gc`](Site::gc) and an order is answered from memory and may happen once
@@ -55,8 +55,8 @@ pub trait Site: Send + Sync + 'static {
     ///
     /// # Errors
     /// When it cannot be done; here, always.
-    async fn carry_out(&self, order: Order) -> Result<serde_json::Value, Error> {
-        drop(order);
+    async fn carry_out(&self, command: AdminCommand) -> Result<serde_json::Value, Error> {
+        drop(command);
         Err(Error::new(ErrorKind::NotFound, "this server takes no orders"))
     }
 

@@ -1,4 +1,4 @@
-//! [`Patient`]: a connection that gives up on a client that does not take its answers.
+//! [`WriteTimeout`]: a connection that gives up on a client that does not take its answers.
 //!
 //! Without it, a client that reads a byte a second could hold a connection, a stream and a chunk of lines for ever. The
 //! clock runs while bytes wait for the client. It starts anew with every [`SHARE`] that the client takes.
@@ -17,7 +17,7 @@ use tokio::time::{Sleep, sleep};
 const SHARE: usize = 64 * 1024;
 
 /// A connection with an end to its patience.
-pub(crate) struct Patient<S> {
+pub(crate) struct WriteTimeout<S> {
     stream: S,
     time: Duration,
     /// Runs while something waits to be taken.
@@ -28,7 +28,7 @@ pub(crate) struct Patient<S> {
     unsent: Arc<AtomicBool>,
 }
 
-impl<S> Patient<S> {
+impl<S> WriteTimeout<S> {
     /// A client of the stream has so long for each share of an answer. `unsent` is true while something waits for it.
     pub(crate) fn new(stream: S, time: Duration, unsent: Arc<AtomicBool>) -> Self {
         Self { stream, time, waiting: None, taken: 0, unsent }
@@ -60,13 +60,13 @@ impl<S> Patient<S> {
     }
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for Patient<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for WriteTimeout<S> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Patient<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let written = Pin::new(&mut this.stream).poll_write(cx, buf);
@@ -117,7 +117,7 @@ mod tests {
             }
         };
         let server = async {
-            let mut stream = Patient::new(here, TIME, Arc::default());
+            let mut stream = WriteTimeout::new(here, TIME, Arc::default());
             while stream.write_all(&[7; 16 * 1024]).await.is_ok() {}
         };
         let ended = async {
@@ -138,7 +138,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_stream_on_which_nothing_waits_may_be_quiet_for_ever() {
         let (here, mut there) = duplex(4 * 1024);
-        let mut stream = Patient::new(here, TIME, Arc::default());
+        let mut stream = WriteTimeout::new(here, TIME, Arc::default());
         for _ in 0..5 {
             stream.write_all(b"a line").await.expect("taken");
             tokio::time::sleep(TIME * 10).await;

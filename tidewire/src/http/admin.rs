@@ -12,11 +12,11 @@ use super::api::Api;
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
 use super::query::Query;
-use super::sink_orders::sink_order;
-use crate::frontend::admin_command::{LetterAction, Order, PeerAction, SinkAction};
+use super::sink_orders::sink_command;
+use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
 
 /// Largest body of an order.
-const ORDER_BYTES: usize = 64 * 1024;
+const COMMAND_BYTES: usize = 64 * 1024;
 
 /// A resource below `/v1/admin/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,7 +183,7 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let mut query = Query::parse(query, resource.parameters(method))?;
-        let received = self.receive(body, ORDER_BYTES, "the limit of an order").await?;
+        let received = self.receive(body, COMMAND_BYTES, "the limit of an order").await?;
         if !resource.takes_body(method) && !received.bytes.is_empty() {
             let said = "this order takes no body: what it needs stands in its path and its parameters";
             return Err(invalid(said).into());
@@ -191,57 +191,59 @@ impl Api {
         let tree = query.take_text("tree")?;
         let until_restart = flag(&mut query, "until_restart")?;
         let settings = || settings_of(&received.bytes);
-        let order = match resource {
-            AdminResource::Sinks if *method == Method::POST => Order::AddSink(settings()?),
-            AdminResource::SinkChange(name) => Order::ChangeSink { name, tree, settings: settings()? },
+        let command = match resource {
+            AdminResource::Sinks if *method == Method::POST => AdminCommand::AddSink(settings()?),
+            AdminResource::SinkChange(name) => AdminCommand::ChangeSink { name, tree, settings: settings()? },
             AdminResource::Sinks => return Ok(json_answer(&json!({"sinks": self.site.status().sinks}))),
             AdminResource::Sink(_)
             | AdminResource::SinkAction(..)
             | AdminResource::SinkReset(_)
             | AdminResource::SinkResend(_)
-            | AdminResource::SinkSkip(_) => sink_order(resource, tree, &mut query)?,
-            AdminResource::DeadLetters(name) => Order::DeadLetters { name, tree, action: LetterAction::List },
+            | AdminResource::SinkSkip(_) => sink_command(resource, tree, &mut query)?,
+            AdminResource::DeadLetters(name) => {
+                AdminCommand::DeadLetters { name, tree, action: LetterAction::List }
+            }
             AdminResource::SinkLetter(name, dot) => {
-                Order::DeadLetters { name, tree, action: letter_action(method, dot) }
+                AdminCommand::DeadLetters { name, tree, action: letter_action(method, dot) }
             }
             AdminResource::SinkLetterReplay(name, dot) => {
-                Order::DeadLetters { name, tree, action: LetterAction::Replay(dot) }
+                AdminCommand::DeadLetters { name, tree, action: LetterAction::Replay(dot) }
             }
-            AdminResource::Readers => Order::ListReaders,
-            AdminResource::Reader(name) => Order::RemoveReader { name, tree },
-            AdminResource::TreeLetters(tree) => Order::Letters { tree, action: LetterAction::List },
+            AdminResource::Readers => AdminCommand::ListReaders,
+            AdminResource::Reader(name) => AdminCommand::RemoveReader { name, tree },
+            AdminResource::TreeLetters(tree) => AdminCommand::Letters { tree, action: LetterAction::List },
             AdminResource::TreeLetter(tree, dot) => {
-                Order::Letters { tree, action: letter_action(method, dot) }
+                AdminCommand::Letters { tree, action: letter_action(method, dot) }
             }
             AdminResource::TreeLetterReplay(tree, dot) => {
-                Order::Letters { tree, action: LetterAction::Replay(dot) }
+                AdminCommand::Letters { tree, action: LetterAction::Replay(dot) }
             }
-            AdminResource::Trees if *method == Method::POST => Order::CreateTree(settings()?),
-            AdminResource::Trees => Order::ListTrees,
+            AdminResource::Trees if *method == Method::POST => AdminCommand::CreateTree(settings()?),
+            AdminResource::Trees => AdminCommand::ListTrees,
             AdminResource::TreeSet(tree) => {
                 let (settings, force) = (settings()?, flag(&mut query, "force")?);
-                Order::SetTree { tree, settings, force }
+                AdminCommand::SetTree { tree, settings, force }
             }
-            AdminResource::Tree(tree) => Order::DeleteTree { tree, force: flag(&mut query, "force")? },
+            AdminResource::Tree(tree) => AdminCommand::DeleteTree { tree, force: flag(&mut query, "force")? },
             AdminResource::StreamHome(tree, change) => home_order(tree, change, &mut query)?,
             AdminResource::LeftOut(tree) => {
                 let path = query.take_text("path")?.ok_or_else(|| invalid("path is missing"))?;
-                Order::LeftOut { tree, path, append: *method == Method::POST }
+                AdminCommand::LeftOut { tree, path, append: *method == Method::POST }
             }
             AdminResource::Peers if *method == Method::POST => {
                 let peer = serde_json::from_slice(&received.bytes)
                     .map_err(|error| invalid(format!("the body is no peer: {error}")))?;
-                Order::AddPeer(peer)
+                AdminCommand::AddPeer(peer)
             }
             AdminResource::Peers => {
                 let status = self.site.status();
                 return Ok(json_answer(&json!({"peers": status.peers, "members": status.members})));
             }
-            AdminResource::Peer(id) => Order::RemovePeer { id, until_restart },
-            AdminResource::PeerAction(id, action) => Order::Peer { id, action },
-            AdminResource::PeerReseed(id) => Order::ReseedPeer { id, tree },
+            AdminResource::Peer(id) => AdminCommand::RemovePeer { id, until_restart },
+            AdminResource::PeerAction(id, action) => AdminCommand::Peer { id, action },
+            AdminResource::PeerReseed(id) => AdminCommand::ReseedPeer { id, tree },
         };
-        Ok(json_answer(&self.site.carry_out(order).await?))
+        Ok(json_answer(&self.site.carry_out(command).await?))
     }
 }
 
@@ -252,13 +254,13 @@ fn settings_of(body: &[u8]) -> Result<BTreeMap<String, Value>, Error> {
 }
 
 /// Another home for streams.
-fn home_order(tree: String, change: HomeChange, query: &mut Query) -> Result<Order, Error> {
+fn home_order(tree: String, change: HomeChange, query: &mut Query) -> Result<AdminCommand, Error> {
     let (prefix, to) = (query.take_text("prefix")?, query.take_text("to")?);
     if change == HomeChange::Move && to.is_none() {
         return Err(invalid("to is missing: the cluster that the streams move to"));
     }
     let prefix = prefix.ok_or_else(|| invalid("prefix is missing; an empty one is for all streams"))?;
-    Ok(Order::StreamHome { tree, prefix, to })
+    Ok(AdminCommand::StreamHome { tree, prefix, to })
 }
 
 /// A parameter that is true or false; without it, false.

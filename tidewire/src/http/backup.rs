@@ -6,7 +6,7 @@ use tidewire_core::error::Error;
 use super::api::Api;
 use super::json::json_answer;
 use super::query::Query;
-use crate::frontend::admin_command::Order;
+use crate::frontend::admin_command::AdminCommand;
 
 /// The name of a backup that gets none.
 const NAME: &str = "backup";
@@ -15,6 +15,6 @@ impl Api {
     pub(super) async fn backup(&self, query: Option<&str>) -> Result<Response, Error> {
         let name = Query::parse(query, &["name"])?.take_text("name")?;
         let name = name.unwrap_or_else(|| NAME.to_owned());
-        Ok(json_answer(&self.site.carry_out(Order::Backup { name }).await?))
+        Ok(json_answer(&self.site.carry_out(AdminCommand::Backup { name }).await?))
     }
 }

@@ -44,8 +44,10 @@ mod verify;
 #[cfg(test)]
 mod tests;
 
-pub use crate::frontend::admin_command::{LetterAction, Order, PeerAction, SinkAction};
+pub use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
 pub use crate::frontend::site::Site;
+#[doc(hidden)]
+pub use AdminCommand as Order;
 pub use config::{AccessToken, HttpConfig};
 pub(crate) use opening::Opening;
 pub use server::HttpServer;

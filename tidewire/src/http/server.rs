@@ -30,9 +30,9 @@ use super::config::HttpConfig;
 use super::request_line::{CutShort, RequestLine};
 use super::tls::secure;
 use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
-use crate::frontend::connection_budget::{Connections, Place};
+use crate::frontend::connection_budget::{ConnectionBudget, ConnectionSlot};
 use crate::frontend::site::Site;
-use crate::frontend::write_timeout::Patient;
+use crate::frontend::write_timeout::WriteTimeout;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
 pub(super) const PROTOCOL: &str = "http";
@@ -42,7 +42,7 @@ const MAX_CONNECTIONS: usize = 1_024;
 /// How long a client may take from connecting, or from an answer, to the end of its next request's headers.
 const HEADER_TIME: Duration = Duration::from_secs(30);
 /// How long a client may take for each 64 KiB of an answer that waits for it.
-const TAKE_TIME: Duration = Duration::from_secs(30);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a request's first line and headers: a key of 4 KiB takes 12 KiB when all of it is encoded, a token 9 KiB.
 const HEADER_BYTES: usize = 64 * 1024;
 /// How long a server that stops goes on answering, and takes its leave with each answer: what clients had sent before they could
@@ -88,10 +88,10 @@ impl HttpServer {
         if let Some(certificate) = config.certificate.clone() {
             tasks.spawn("http certificate", keep_current(certificate, tasks.clone()));
         }
-        let (stop, places) = (site.stop_token(), connections());
+        let (stop, limit) = (site.stop_token(), connections());
         let acceptor = Acceptor {
-            api: Arc::new(Api::new(site, config, tasks.clone(), places)),
-            connections: Connections::new(PROTOCOL, places),
+            api: Arc::new(Api::new(site, config, tasks.clone(), limit)),
+            connections: ConnectionBudget::new(PROTOCOL, limit),
             stop,
         };
         tasks.spawn("http", acceptor.run(listener, accepted));
@@ -129,15 +129,15 @@ fn cannot_bind(address: SocketAddr, error: io::Error) -> Error {
 
 struct Acceptor {
     api: Arc<Api>,
-    connections: Arc<Connections>,
+    connections: Arc<ConnectionBudget>,
     stop: CancellationToken,
 }
 
 impl Acceptor {
     async fn run(self, listener: TcpListener, accepted: Vec<TcpStream>) {
         for stream in accepted {
-            let place = self.connections.enter().await;
-            self.serve(stream, place);
+            let slot = self.connections.admit().await;
+            self.serve(stream, slot);
         }
         let mut left = pin!(left(&self.stop));
         loop {
@@ -145,29 +145,29 @@ impl Acceptor {
                 biased;
                 () = &mut left => break,
                 accepted = self.accept(&listener) => {
-                    let (stream, place) = accepted;
-                    self.serve(stream, place);
+                    let (stream, slot) = accepted;
+                    self.serve(stream, slot);
                 }
             }
         }
         // Those who have connected already are served; the next ones are refused at once.
         for _ in 0..LATE {
-            let Some((stream, place)) = self.accept(&listener).now_or_never() else { break };
-            self.serve(stream, place);
+            let Some((stream, slot)) = self.accept(&listener).now_or_never() else { break };
+            self.serve(stream, slot);
         }
     }
 
-    fn serve(&self, stream: TcpStream, place: Place) {
-        let served = serve(stream, place, self.api.clone(), self.stop.clone());
+    fn serve(&self, stream: TcpStream, slot: ConnectionSlot) {
+        let served = serve(stream, slot, self.api.clone(), self.stop.clone());
         self.api.tasks.spawn("http connection", served);
     }
 
-    async fn accept(&self, listener: &TcpListener) -> (TcpStream, Place) {
+    async fn accept(&self, listener: &TcpListener) -> (TcpStream, ConnectionSlot) {
         let log = |error: &io::Error| {
             tracing::warn!(%error, "http connection not accepted; the limit of open files may be too low");
         };
         let (stream, _) = next_connection(listener, ACCEPT_RETRY, log).await;
-        (stream, self.connections.enter().await)
+        (stream, self.connections.admit().await)
     }
 }
 
@@ -177,23 +177,23 @@ async fn left(stop: &CancellationToken) {
     tokio::time::sleep(LEAVE).await;
 }
 
-async fn serve(stream: TcpStream, place: Place, api: Arc<Api>, stop: CancellationToken) {
+async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, stop: CancellationToken) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "http connection without nodelay");
     }
     // Below TLS, so that it counts what the client really takes.
-    let patient = |stream| Patient::new(stream, TAKE_TIME, place.unsent());
+    let with_timeout = |stream| WriteTimeout::new(stream, WRITE_TIMEOUT, slot.unsent());
     let Some(certificate) = api.config.certificate.clone() else {
-        return converse(patient(stream), &place, api, stop).await;
+        return converse(with_timeout(stream), &slot, api, stop).await;
     };
     let secured = tokio::select! {
         biased;
         () = left(&stop) => return,
-        () = place.give_way() => return,
-        secured = secure(stream, &certificate, patient) => secured,
+        () = slot.evicted() => return,
+        secured = secure(stream, &certificate, with_timeout) => secured,
     };
     match secured {
-        Ok(stream) => converse(stream, &place, api, stop).await,
+        Ok(stream) => converse(stream, &slot, api, stop).await,
         Err(error) => tracing::debug!(%error, "http connection closed before its first request"),
     }
 }
@@ -205,15 +205,15 @@ enum Reason {
 }
 
 /// Answers the requests of a connection, until it ends.
-async fn converse<S>(stream: S, place: &Place, api: Arc<Api>, stop: CancellationToken)
+async fn converse<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, stop: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let line = Arc::new(RequestLine::default());
     let service = service_fn(|request: hyper::Request<Incoming>| {
-        let (api, work, cut) = (api.clone(), place.work(), line.was_cut());
+        let (api, work, cut) = (api.clone(), slot.begin_request(), line.was_cut());
         let mut request =
-            request.map(|body| Body::new(TrackedRequestBody::new(body, place.upload(), line.clone())));
+            request.map(|body| Body::new(TrackedRequestBody::new(body, slot.upload(), line.clone())));
         if cut {
             request.extensions_mut().insert(CutShort);
         }
@@ -237,7 +237,7 @@ where
     // Looked at when one of them stirs, and not with each request: that would take the lock that all connections share.
     let mut reasons = FuturesUnordered::from_iter([
         left(&stop).map(|()| Reason::Stop).boxed(),
-        place.give_way().map(|()| Reason::OtherConnection).boxed(),
+        slot.evicted().map(|()| Reason::OtherConnection).boxed(),
     ]);
     let ended = tokio::select! {
         biased;

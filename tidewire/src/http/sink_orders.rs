@@ -8,17 +8,17 @@ use super::admin::AdminResource;
 use super::failure::invalid;
 use super::path::check_key;
 use super::query::Query;
-use crate::frontend::admin_command::{Order, SinkAction};
+use crate::frontend::admin_command::{AdminCommand, SinkAction};
 
 /// The order that a resource of one sink stands for.
-pub(super) fn sink_order(
+pub(super) fn sink_command(
     resource: AdminResource,
     tree: Option<String>,
     query: &mut Query,
-) -> Result<Order, Error> {
+) -> Result<AdminCommand, Error> {
     Ok(match resource {
-        AdminResource::Sink(name) => Order::Sink { name, tree, action: SinkAction::Remove },
-        AdminResource::SinkAction(name, action) => Order::Sink { name, tree, action },
+        AdminResource::Sink(name) => AdminCommand::Sink { name, tree, action: SinkAction::Remove },
+        AdminResource::SinkAction(name, action) => AdminCommand::Sink { name, tree, action },
         AdminResource::SinkReset(name) => {
             let to = match query.take_text("to")?.as_deref() {
                 Some("beginning") => Start::Beginning,
@@ -26,11 +26,11 @@ pub(super) fn sink_order(
                 Some(cursor) => Start::At(cursor.parse()?),
                 None => return Err(invalid("to is missing: beginning, now, or a cursor")),
             };
-            Order::Sink { name, tree, action: SinkAction::Reset(to) }
+            AdminCommand::Sink { name, tree, action: SinkAction::Reset(to) }
         }
-        AdminResource::SinkResend(name) => Order::Resend { name, tree, keys: keys_of(query)? },
+        AdminResource::SinkResend(name) => AdminCommand::Resend { name, tree, keys: keys_of(query)? },
         AdminResource::SinkSkip(name) => match query.take_text("dot")? {
-            Some(dot) => Order::Skip { name, tree, dot },
+            Some(dot) => AdminCommand::Skip { name, tree, dot },
             None => {
                 return Err(invalid("dot is missing: the identity of the record, which the status names"));
             }

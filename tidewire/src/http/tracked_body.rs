@@ -12,7 +12,7 @@ use bytes::Bytes;
 use hyper::body::{Frame, Incoming, SizeHint};
 
 use super::request_line::RequestLine;
-use crate::frontend::connection_budget::{UploadProgress, Work};
+use crate::frontend::connection_budget::{ActiveRequest, UploadProgress};
 
 /// A request body whose connection counts as idle while the client sends almost nothing.
 pub(super) struct TrackedRequestBody {
@@ -60,7 +60,7 @@ impl HttpBody for TrackedRequestBody {
 /// A response body that keeps its request active until the last byte has been handed to the connection.
 pub(super) struct TrackedResponseBody {
     pub(super) body: Body,
-    pub(super) _request: Work,
+    pub(super) _request: ActiveRequest,
 }
 
 impl HttpBody for TrackedResponseBody {

@@ -7,14 +7,14 @@ use super::api::Api;
 use super::failure::invalid;
 use super::json::json_answer;
 use super::query::Query;
-use crate::frontend::admin_command::Order;
+use crate::frontend::admin_command::AdminCommand;
 
 impl Api {
     pub(super) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
         let peer = Query::parse(query, &["peer"])?.take_text("peer")?;
         let peer = peer.ok_or_else(|| invalid("peer is missing: the id of the cluster to compare with"))?;
         self.tree(tree)?;
-        let found = self.site.carry_out(Order::Verify { tree: tree.to_owned(), peer }).await?;
+        let found = self.site.carry_out(AdminCommand::Verify { tree: tree.to_owned(), peer }).await?;
         Ok(json_answer(&found))
     }
 }
