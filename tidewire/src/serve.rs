@@ -1,6 +1,5 @@
 //! `serve`: one cluster in this process, until a signal ends it.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -13,15 +12,12 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::CommandFailure;
 use crate::cluster::{Cluster, Reloaded};
-use crate::config::{self, ClusterConfig, Role, TlsSettings, TokenConfig, Types};
-use crate::http::{AccessToken, HttpConfig, HttpServer, Opening};
+use crate::config::{self, ClusterConfig, TlsSettings, Types};
+use crate::frontend::token_files::read_tokens;
+use crate::http::{HttpConfig, HttpServer, Opening};
 use crate::local::runtime;
 use crate::log_lines;
 use crate::memory::{share_of_what_there_is, used_bytes};
-
-/// A token that is shorter can be guessed; a longer one does not fit the headers.
-const MIN_TOKEN_BYTES: usize = 16;
-const MAX_TOKEN_BYTES: usize = 4_096;
 
 /// The arguments of `serve`.
 #[derive(Debug, Args)]
@@ -59,7 +55,7 @@ fn raise_open_files() {
 async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result<ExitCode, Error> {
     let mut signals = Signals::new()?;
     let mut http = HttpConfig::new(config.listen.http, &config.limits());
-    http.tokens = tokens(&config)?;
+    http.tokens = read_tokens(&config)?;
     http.metrics_token = config.listen.metrics_token;
     http.names.clone_from(&config.listen.names);
     http.cors_origins.clone_from(&config.listen.cors_origins);
@@ -143,7 +139,7 @@ pub(crate) fn unusable_files(config: &ClusterConfig) -> Vec<String> {
         }
         _ => Ok(()),
     };
-    let all = [links, http_certificate(config).map(drop), tokens(config).map(drop)];
+    let all = [links, http_certificate(config).map(drop), read_tokens(config).map(drop)];
     all.into_iter().filter_map(|read| Some(read.err()?.to_string())).collect()
 }
 
@@ -154,62 +150,6 @@ fn http_certificate(config: &ClusterConfig) -> Result<Option<Arc<ServerCertifica
     let pair = own.or_else(|| tls.certificate.clone().zip(tls.key.clone()));
     let Some((certificate, key)) = pair.filter(|_| listen.http_tls) else { return Ok(None) };
     Ok(Some(Arc::new(ServerCertificate::read(certificate, key)?)))
-}
-
-/// The tokens that requests may present: that of `listen.token_file` for everything, and `[[tokens]]`.
-fn tokens(config: &ClusterConfig) -> Result<Vec<AccessToken>, Error> {
-    let mut tokens = Vec::new();
-    if let Some(file) = &config.listen.token_file {
-        let secrets = secrets("listen.token_file", file)?;
-        tokens.push(AccessToken {
-            name: "listen.token_file".to_owned(),
-            secrets,
-            role: Role::Admin,
-            trees: Vec::new(),
-        });
-    }
-    for TokenConfig { name, file, role, trees } in &config.tokens {
-        let secrets = secrets(&format!("token {name}"), file)?;
-        tokens.push(AccessToken { name: name.clone(), secrets, role: *role, trees: trees.clone() });
-    }
-    let mut seen = BTreeMap::new();
-    for token in &tokens {
-        for secret in &token.secrets {
-            if let Some(other) = seen.insert(secret, &token.name) {
-                let said = format!(
-                    "the tokens {other} and {} are the same in one line; give each its own",
-                    token.name
-                );
-                return Err(Error::new(ErrorKind::Invalid, said));
-            }
-        }
-    }
-    Ok(tokens)
-}
-
-/// The tokens in a file that nobody else should be able to read, one a line: each is valid, for the time of a change.
-fn secrets(key: &str, file: &Path) -> Result<Vec<String>, Error> {
-    #[expect(clippy::disallowed_methods, reason = "what is read once at the start of the process is no data")]
-    let text = std::fs::read_to_string(file).map_err(|error| {
-        let said = format!(
-            "{key}: {} cannot be read: {error}; write the token into it, or leave the key out",
-            file.display()
-        );
-        Error::new(ErrorKind::Invalid, said)
-    })?;
-    let secrets: Vec<&str> = text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-    let fits = |secret: &&str| {
-        (MIN_TOKEN_BYTES..=MAX_TOKEN_BYTES).contains(&secret.len())
-            && secret.bytes().all(|byte| byte.is_ascii_graphic())
-    };
-    if secrets.is_empty() || !secrets.iter().all(fits) {
-        let said = format!(
-            "{key}: {} holds no token: {MIN_TOKEN_BYTES} to {MAX_TOKEN_BYTES} visible ASCII characters on one line, for example of `openssl rand -hex 32`",
-            file.display()
-        );
-        return Err(Error::new(ErrorKind::Invalid, said));
-    }
-    Ok(secrets.into_iter().map(str::to_owned).collect())
 }
 
 /// The request of a signal.

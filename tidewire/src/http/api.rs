@@ -13,7 +13,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::access::Caller;
+use super::access::authorize;
 use super::body::discard;
 use super::browsers::UsualHost;
 use super::changes::{acknowledge, changes_head};
@@ -29,6 +29,7 @@ use super::query::Query;
 use super::request_line::CutShort;
 use super::snapshot::snapshot;
 use super::ui::{Ui, check_page};
+use crate::frontend::access::Caller;
 use crate::frontend::site::Site;
 
 /// Which pages may embed an answer.
@@ -142,7 +143,7 @@ impl Api {
         let path = parts.uri.path();
         let caller = self.caller(path, headers)?;
         let resource = self.resource(path)?;
-        caller.check(&resource, &parts.method)?;
+        authorize(caller, &resource, &parts.method)?;
         if let Some(tree) =
             resource.tree().filter(|tree| caller.is_limited() && self.site.find_tree(tree).is_none())
         {
@@ -223,7 +224,7 @@ impl Api {
             _ => false,
         };
         if !is_guarded || self.config.asks_for_token() && holds_lease() {
-            return Ok(Caller::Anybody);
+            return Ok(Caller::Unrestricted);
         }
         self.config.caller(headers)
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::limits::Limits;
 
-use crate::config::Role;
+use crate::frontend::access::AccessToken;
 
 /// The settings of the HTTP API.
 #[derive(Clone)]
@@ -55,26 +55,6 @@ impl HttpConfig {
             // Base64 takes four bytes for three, and the names of the fields come on top.
             max_batch_bytes: limits.pending_bytes.max(limits.max_record_bytes).saturating_mul(2),
         }
-    }
-}
-
-/// A token that is good for a part of the API.
-#[derive(Clone)]
-pub struct AccessToken {
-    /// Its name, for people.
-    pub name: String,
-    /// What requests present. Several are valid at once for the time of a change.
-    pub secrets: Vec<String>,
-    /// What it allows.
-    pub role: Role,
-    /// The trees that it is good for; empty: all.
-    pub trees: Vec<String>,
-}
-
-impl fmt::Debug for AccessToken {
-    /// Says what it is good for, not what it is.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({} {:?})", self.name, self.role, self.trees)
     }
 }
 

@@ -44,10 +44,11 @@ mod verify;
 #[cfg(test)]
 mod tests;
 
+pub use crate::frontend::access::AccessToken;
 pub use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
 pub use crate::frontend::site::Site;
 #[doc(hidden)]
 pub use AdminCommand as Order;
-pub use config::{AccessToken, HttpConfig};
+pub use config::HttpConfig;
 pub(crate) use opening::Opening;
 pub use server::HttpServer;

@@ -4,10 +4,10 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
-use super::access::Caller;
 use super::api::Api;
 use super::json::json_answer;
 use super::ui::{asks_for_page, page};
+use crate::frontend::access::Caller;
 
 const PAGE: &str = "
 PUT GET DELETE  /v1/trees/{tree}/keys/{key}   the key percent-encoded, the value as it is

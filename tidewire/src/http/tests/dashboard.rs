@@ -4,7 +4,7 @@ use tidewire_core::tasks::Threads;
 
 use super::harness::{Parts, Served};
 use crate::config::Role;
-use crate::http::config::AccessToken;
+use crate::http::AccessToken;
 use crate::http::ui::FILES;
 
 const BROWSER: (&str, &str) = ("Accept", "text/html,application/xhtml+xml,*/*;q=0.8");

@@ -23,11 +23,11 @@ pub(super) use files::{asks_for_page, page};
 
 use files::{PageFile, is_opened};
 
-use super::access::Caller;
 use super::api::Api;
 use super::browsers;
 use super::config::HttpConfig;
 use super::json::{json_answer, json_body};
+use crate::frontend::access::Caller;
 use crate::frontend::site::Site;
 use crate::history::{EVERY, History, Moment};
 use crate::status::Status;
