@@ -13,6 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::cli::CommandFailure;
 use crate::cluster::{Cluster, Reloaded};
 use crate::config::{self, ClusterConfig, TlsSettings, Types};
+use crate::frontend::tls::read_certificate;
 use crate::frontend::token_files::read_tokens;
 use crate::http::{HttpConfig, HttpServer, Opening};
 use crate::local::runtime;
@@ -145,11 +146,10 @@ pub(crate) fn unusable_files(config: &ClusterConfig) -> Vec<String> {
 
 /// What HTTP clients are shown: a certificate of its own, or that for links.
 fn http_certificate(config: &ClusterConfig) -> Result<Option<Arc<ServerCertificate>>, Error> {
-    let (listen, tls) = (&config.listen, &config.tls);
-    let own = listen.certificate.clone().zip(listen.key.clone());
-    let pair = own.or_else(|| tls.certificate.clone().zip(tls.key.clone()));
-    let Some((certificate, key)) = pair.filter(|_| listen.http_tls) else { return Ok(None) };
-    Ok(Some(Arc::new(ServerCertificate::read(certificate, key)?)))
+    if !config.listen.http_tls {
+        return Ok(None);
+    }
+    Ok(read_certificate(config)?.map(Arc::new))
 }
 
 /// The request of a signal.

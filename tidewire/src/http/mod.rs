@@ -36,7 +36,6 @@ mod sink_orders;
 mod snapshot;
 mod status;
 mod streams;
-mod tls;
 mod tracked_body;
 mod ui;
 mod verify;

@@ -27,9 +27,9 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::failure::RequestFailure;
-use super::server::bind;
+use super::server::{HTTPS_REQUIRED, bind};
 use super::status::not_ready;
-use super::tls::secure;
+use crate::frontend::tls::handshake;
 
 /// Connections at a time; more wait in the listen queue.
 const CONNECTIONS: usize = 512;
@@ -135,7 +135,7 @@ async fn receive_secured(
         _ = stream.peek(&mut first) => {}
     }
     let served = async {
-        match secure(stream, certificate, |stream| stream).await {
+        match handshake(stream, certificate, HTTPS_REQUIRED, |stream| stream).await {
             Ok(stream) => serve(stream).await,
             Err(error) => tracing::debug!(%error, "http connection closed before its first request"),
         }

@@ -28,14 +28,17 @@ use tokio_util::sync::CancellationToken;
 use super::api::Api;
 use super::config::HttpConfig;
 use super::request_line::{CutShort, RequestLine};
-use super::tls::secure;
 use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
 use crate::frontend::connection_budget::{ConnectionBudget, ConnectionSlot};
 use crate::frontend::site::Site;
+use crate::frontend::tls::handshake;
 use crate::frontend::write_timeout::WriteTimeout;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
 pub(super) const PROTOCOL: &str = "http";
+/// The response to a client that sends plain HTTP to a TLS port.
+pub(super) const HTTPS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: 52\r\nconnection: close\r\n\r\n\
+    this address takes https alone: use https:// in URLs";
 /// Open connections; the next one takes the place of one that is idle, or waits. Never more than half of the files that
 /// the process may open, so that the log can always open its own.
 const MAX_CONNECTIONS: usize = 1_024;
@@ -190,7 +193,7 @@ async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, stop: Can
         biased;
         () = left(&stop) => return,
         () = slot.evicted() => return,
-        secured = secure(stream, &certificate, with_timeout) => secured,
+        secured = handshake(stream, &certificate, HTTPS_REQUIRED, with_timeout) => secured,
     };
     match secured {
         Ok(stream) => converse(stream, &slot, api, stop).await,
