@@ -21,6 +21,14 @@ const UPLOAD_PAUSE: Duration = Duration::from_secs(1);
 /// Bytes of a body without which nothing counts as having come.
 const UPLOAD_STEP_BYTES: usize = 4 * 1024;
 
+/// Returns `max`, or less if that many connections would use more than `1 / divisor` of the files that the
+/// process may open. The log needs the remaining file descriptors.
+pub(crate) fn connection_limit(max: usize, divisor: u64) -> usize {
+    let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    let share = files.and_then(|files| usize::try_from(files / divisor).ok());
+    share.map_or(max, |share| share.clamp(1, max))
+}
+
 /// The open connections of a server.
 pub(crate) struct ConnectionBudget {
     /// The name of the protocol, for log messages.

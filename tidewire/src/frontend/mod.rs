@@ -1,8 +1,15 @@
-//! The parts of a server that every client protocol needs.
+//! The parts of a server that every client protocol needs. A house rule keeps HTTP types out of this module.
+//!
+//! A protocol binds its address and accepts connections with [`listener`]. Each connection holds a slot of
+//! the [`connection_budget`], may be wrapped in [`write_timeout`] and [`tls`], and follows [`drain`] at
+//! shutdown. Requests are checked with [`access`] and reach the cluster through [`site`], which also runs
+//! each [`admin_command`]. `http/server/mod.rs` shows how the parts fit together.
 
 pub(crate) mod access;
 pub(crate) mod admin_command;
 pub(crate) mod connection_budget;
+pub(crate) mod drain;
+pub(crate) mod listener;
 pub(crate) mod site;
 pub(crate) mod tls;
 // Only `serve` reads token files, and it needs the feature.

@@ -27,8 +27,9 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::failure::RequestFailure;
-use super::server::{HTTPS_REQUIRED, bind};
+use super::server::{HTTPS_REQUIRED, PROTOCOL};
 use super::status::not_ready;
+use crate::frontend::listener::bind;
 use crate::frontend::tls::handshake;
 
 /// Connections at a time; more wait in the listen queue.
@@ -61,7 +62,7 @@ impl Opening {
         address: SocketAddr,
         certificate: Option<Arc<ServerCertificate>>,
     ) -> Result<Self, Error> {
-        Ok(Self { listener: bind(address).await?, certificate, waiting: Arc::default() })
+        Ok(Self { listener: bind(PROTOCOL, address).await?, certificate, waiting: Arc::default() })
     }
 
     /// Answers callers until the cluster is open, or cannot be opened.

@@ -1,7 +1,6 @@
 //! [`HttpServer`]: the socket, its connections, and their end.
 
 use std::convert::Infallible;
-use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,20 +15,20 @@ use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tidewire_connectors::accept::{AcceptRetry, next_connection};
 use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::io::InspectReader;
-use tokio_util::sync::CancellationToken;
 
 use super::api::Api;
 use super::config::HttpConfig;
 use super::request_line::{CutShort, RequestLine};
 use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
-use crate::frontend::connection_budget::{ConnectionBudget, ConnectionSlot};
+use crate::frontend::connection_budget::{ConnectionSlot, connection_limit};
+use crate::frontend::drain::Drain;
+use crate::frontend::listener::{ClientListener, bind, bind_error};
 use crate::frontend::site::Site;
 use crate::frontend::tls::handshake;
 use crate::frontend::write_timeout::WriteTimeout;
@@ -48,14 +47,6 @@ const HEADER_TIME: Duration = Duration::from_secs(30);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a request's first line and headers: a key of 4 KiB takes 12 KiB when all of it is encoded, a token 9 KiB.
 const HEADER_BYTES: usize = 64 * 1024;
-/// How long a server that stops goes on answering, and takes its leave with each answer: what clients had sent before they could
-/// know is not cut off.
-const LEAVE: Duration = Duration::from_millis(200);
-/// Connections that are taken in the last moment. Some clients come back as soon as they are served.
-const LATE: usize = 128;
-/// How long requests in flight may take when the server stops.
-const STOP_BUDGET: Duration = Duration::from_secs(5);
-const ACCEPT_RETRY: AcceptRetry = AcceptRetry { pause: Duration::from_millis(200), ignore_aborted: true };
 
 /// The API of one cluster on one address. It stops with its site; this handle only says where it is.
 #[derive(Clone, Debug)]
@@ -69,7 +60,7 @@ impl HttpServer {
     /// # Errors
     /// `Invalid` when the address cannot be bound or the token is empty; the message says what to do.
     pub async fn start(config: HttpConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
-        let listener = bind(config.address).await?;
+        let listener = bind(PROTOCOL, config.address).await?;
         Self::start_on((listener, Vec::new()), config, site, tasks)
     }
 
@@ -86,18 +77,18 @@ impl HttpServer {
                 "the token for http is empty; anybody could present it",
             ));
         }
-        let address = listener.local_addr().map_err(|error| cannot_bind(config.address, error))?;
+        let address = listener.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
         config.address = address;
         if let Some(certificate) = config.certificate.clone() {
             tasks.spawn("http certificate", keep_current(certificate, tasks.clone()));
         }
-        let (stop, limit) = (site.stop_token(), connections());
-        let acceptor = Acceptor {
-            api: Arc::new(Api::new(site, config, tasks.clone(), limit)),
-            connections: ConnectionBudget::new(PROTOCOL, limit),
-            stop,
+        let (drain, limit) = (Drain::new(site.stop_token()), connection_limit(MAX_CONNECTIONS, 2));
+        let api = Arc::new(Api::new(site, config, tasks.clone(), limit));
+        let listener = ClientListener::new(PROTOCOL, listener, limit, drain.clone());
+        let spawn_connection = move |stream, slot| {
+            api.tasks.spawn("http connection", serve(stream, slot, api.clone(), drain.clone()));
         };
-        tasks.spawn("http", acceptor.run(listener, accepted));
+        tasks.spawn("http", listener.run(accepted, spawn_connection));
         Ok(Self { address })
     }
 
@@ -107,96 +98,23 @@ impl HttpServer {
     }
 }
 
-fn connections() -> usize {
-    let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    let half = files.and_then(|files| usize::try_from(files / 2).ok());
-    half.map_or(MAX_CONNECTIONS, |half| half.clamp(1, MAX_CONNECTIONS))
-}
-
-/// Binds an address, or says what to do.
-pub(super) async fn bind(address: SocketAddr) -> Result<TcpListener, Error> {
-    TcpListener::bind(address).await.map_err(|error| cannot_bind(address, error))
-}
-
-fn cannot_bind(address: SocketAddr, error: io::Error) -> Error {
-    let advice = match error.kind() {
-        io::ErrorKind::AddrInUse => {
-            "another process listens there; stop it or set listen.http to a free port (0 picks one)"
-        }
-        io::ErrorKind::AddrNotAvailable => "set listen.http to an address of this machine",
-        io::ErrorKind::PermissionDenied => "set listen.http to a port from 1024 up, or allow this one",
-        _ => "check listen.http",
-    };
-    Error::new(ErrorKind::Invalid, format!("cannot serve http on {address}: {advice}")).with_source(error)
-}
-
-struct Acceptor {
-    api: Arc<Api>,
-    connections: Arc<ConnectionBudget>,
-    stop: CancellationToken,
-}
-
-impl Acceptor {
-    async fn run(self, listener: TcpListener, accepted: Vec<TcpStream>) {
-        for stream in accepted {
-            let slot = self.connections.admit().await;
-            self.serve(stream, slot);
-        }
-        let mut left = pin!(left(&self.stop));
-        loop {
-            tokio::select! {
-                biased;
-                () = &mut left => break,
-                accepted = self.accept(&listener) => {
-                    let (stream, slot) = accepted;
-                    self.serve(stream, slot);
-                }
-            }
-        }
-        // Those who have connected already are served; the next ones are refused at once.
-        for _ in 0..LATE {
-            let Some((stream, slot)) = self.accept(&listener).now_or_never() else { break };
-            self.serve(stream, slot);
-        }
-    }
-
-    fn serve(&self, stream: TcpStream, slot: ConnectionSlot) {
-        let served = serve(stream, slot, self.api.clone(), self.stop.clone());
-        self.api.tasks.spawn("http connection", served);
-    }
-
-    async fn accept(&self, listener: &TcpListener) -> (TcpStream, ConnectionSlot) {
-        let log = |error: &io::Error| {
-            tracing::warn!(%error, "http connection not accepted; the limit of open files may be too low");
-        };
-        let (stream, _) = next_connection(listener, ACCEPT_RETRY, log).await;
-        (stream, self.connections.admit().await)
-    }
-}
-
-/// Until a server that stops has taken its leave.
-async fn left(stop: &CancellationToken) {
-    stop.cancelled().await;
-    tokio::time::sleep(LEAVE).await;
-}
-
-async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, stop: CancellationToken) {
+async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Drain) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "http connection without nodelay");
     }
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = |stream| WriteTimeout::new(stream, WRITE_TIMEOUT, slot.unsent());
     let Some(certificate) = api.config.certificate.clone() else {
-        return converse(with_timeout(stream), &slot, api, stop).await;
+        return converse(with_timeout(stream), &slot, api, drain).await;
     };
     let secured = tokio::select! {
         biased;
-        () = left(&stop) => return,
+        () = drain.grace_period_over() => return,
         () = slot.evicted() => return,
         secured = handshake(stream, &certificate, HTTPS_REQUIRED, with_timeout) => secured,
     };
     match secured {
-        Ok(stream) => converse(stream, &slot, api, stop).await,
+        Ok(stream) => converse(stream, &slot, api, drain).await,
         Err(error) => tracing::debug!(%error, "http connection closed before its first request"),
     }
 }
@@ -208,7 +126,7 @@ enum Reason {
 }
 
 /// Answers the requests of a connection, until it ends.
-async fn converse<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, stop: CancellationToken)
+async fn converse<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, drain: Drain)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -220,10 +138,10 @@ where
         if cut {
             request.extensions_mut().insert(CutShort);
         }
-        let stop = stop.clone();
+        let drain = drain.clone();
         async move {
             let mut answer = api.answer(request).await;
-            if stop.is_cancelled() {
+            if drain.has_started() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
             Ok::<_, Infallible>(answer.map(|body| TrackedResponseBody { body, _request: work }))
@@ -239,7 +157,7 @@ where
     );
     // Looked at when one of them stirs, and not with each request: that would take the lock that all connections share.
     let mut reasons = FuturesUnordered::from_iter([
-        left(&stop).map(|()| Reason::Stop).boxed(),
+        drain.grace_period_over().map(|()| Reason::Stop).boxed(),
         slot.evicted().map(|()| Reason::OtherConnection).boxed(),
     ]);
     let ended = tokio::select! {
@@ -257,9 +175,9 @@ where
         Some(ended) => ended,
         None => {
             connection.as_mut().graceful_shutdown();
-            match tokio::time::timeout(STOP_BUDGET, connection).await {
-                Ok(ended) => ended,
-                Err(_) => {
+            match drain.finish(connection).await {
+                Some(ended) => ended,
+                None => {
                     tracing::debug!("http request cut off: it took too long for a stop");
                     return;
                 }
