@@ -5,6 +5,7 @@
 
 mod docs;
 mod facade;
+mod frontend;
 mod grafana;
 mod order;
 mod packages;
@@ -79,6 +80,7 @@ fn findings_of(path: &str, text: &str) -> Vec<String> {
         findings.extend(rules::test_names(&source));
         findings.extend(order::rooms_of_core(&source));
         findings.extend(order::provider_of_a_tree(&source));
+        findings.extend(frontend::http_names(&source));
         findings.extend(packages::includes(&source));
         if !QUOTED.iter().any(|folder| path.starts_with(folder)) {
             findings.extend(wording::dialect(&source));
