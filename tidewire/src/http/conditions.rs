@@ -10,9 +10,9 @@ use tidewire_core::id::{ClusterId, Hlc, Version};
 use tidewire_core::tree::{Condition, Page, Tree};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-use super::data::text_of;
 use super::failure::invalid;
 use super::json::{bytes_of, tag_text};
+use super::keys::text_of;
 use super::path::check_key;
 
 /// The entity tag of a value: its version.

@@ -8,37 +8,25 @@
 mod access;
 mod admin;
 mod api;
-mod backup;
-mod batch;
 mod body;
 mod browsers;
 mod changes;
-mod collect;
+mod compression;
 mod conditions;
 mod config;
 mod cors;
-mod data;
-mod digest;
 mod failure;
 mod json;
+mod keys;
 mod metrics;
 mod openapi;
-mod opening;
-mod packing;
 mod path;
 mod preconditions;
 mod query;
-mod request_line;
-mod rows;
-mod scan;
 mod server;
-mod sink_orders;
-mod snapshot;
 mod status;
 mod streams;
-mod tracked_body;
 mod ui;
-mod verify;
 
 #[cfg(test)]
 mod tests;
@@ -49,5 +37,5 @@ pub use crate::frontend::site::Site;
 #[doc(hidden)]
 pub use AdminCommand as Order;
 pub use config::HttpConfig;
-pub(crate) use opening::Opening;
 pub use server::HttpServer;
+pub(crate) use server::startup::Opening;

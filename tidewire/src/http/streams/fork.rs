@@ -5,12 +5,12 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::tree::{Fork, ForkPart, Stream, StreamInfo, StreamStart, Tree};
 
 use super::super::api::Api;
-use super::super::data::text_of;
 use super::super::failure::{RequestFailure, invalid};
 use super::super::path::Resource;
 use super::read::start_of;
 use super::write::{Wanted, whole_number};
 use super::{FORK_OFFSET, FORK_PART, FORKED_FROM, essence, is_json};
+use crate::http::keys::text_of;
 
 /// Which stream a new one continues, and from where on.
 pub(super) struct Forking {

@@ -16,11 +16,11 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::tree::{Claimed, Consumer, ConsumerOptions, Outcome, Source, StreamPosition, Tree};
 
 use super::super::api::Api;
-use super::super::batch::{OperationJson, batch_of};
 use super::super::failure::{RequestFailure, error_json, invalid};
 use super::super::json::json_answer;
 use super::claim_tokens::{self, ClaimToken};
 use super::subscription_json::{LISTED, delivery_json, info_json, skipped_json, streams_json};
+use crate::http::keys::batch::{OperationJson, batch_of};
 
 /// What the paths of subscriptions begin with.
 const SUBSCRIPTIONS: &str = "__ds/subscriptions";

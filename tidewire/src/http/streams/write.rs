@@ -15,13 +15,13 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::super::api::Api;
-use super::super::data::text_of;
 use super::super::failure::{RequestFailure, invalid};
 use super::fork::{Forking, taken};
 use super::{
     CLOSED, EXPIRES_AT, OCTETS, PRODUCER_EPOCH, PRODUCER_EXPECTED, PRODUCER_ID, PRODUCER_RECEIVED,
     PRODUCER_SEQ, SEQUENCE, TTL, content_type_of, essence, is_json, missing, with_offset,
 };
+use crate::http::keys::text_of;
 
 /// The greatest number that every client can hold exactly.
 const MOST: u64 = (1 << 53) - 1;

@@ -8,7 +8,7 @@ use super::harness::Served;
 use crate::http::path::Resource;
 
 const FILE: &str = "tidewire/src/http/openapi.json";
-const ADMIN: &str = include_str!("../admin.rs");
+const ADMIN: &str = include_str!("../admin/mod.rs");
 const PATH: &str = include_str!("../path.rs");
 /// HEAD and OPTIONS work on every path, so the description leaves them out.
 const EVERYWHERE: [&str; 2] = ["head", "options"];

@@ -9,11 +9,11 @@ use memchr::memchr;
 
 /// Marks a request whose target was longer than what the parser made of it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct CutShort;
+pub(in crate::http) struct CutShort;
 
 /// What a connection sees of the first line of each request, before the parser does.
 #[derive(Debug)]
-pub(super) struct RequestLine {
+pub(in crate::http) struct RequestLine {
     /// The next bytes begin a request.
     awaited: AtomicBool,
     cut: AtomicBool,
@@ -28,7 +28,7 @@ impl Default for RequestLine {
 impl RequestLine {
     /// Whether the next bytes begin a request, because the last byte of the one before has come. One that was sent right behind
     /// it, and has come with it, is not looked at.
-    pub(super) fn expect(&self, next: bool) {
+    pub(in crate::http) fn expect(&self, next: bool) {
         self.awaited.store(next, Ordering::Relaxed);
     }
 

@@ -2,6 +2,8 @@
 //!
 //! The connection pulls the stream, so it holds one read of the log and one chunk of lines, however slow the client is.
 
+mod rows;
+
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::time::Duration;
@@ -21,11 +23,11 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use self::rows::RowWriter;
 use super::api::Api;
 use super::failure::{error_json, invalid};
 use super::json::{json_answer, write_change, write_line, write_resolved};
 use super::query::Query;
-use super::rows::RowWriter;
 
 /// What a request for changes can say.
 const PARAMETERS: &[&str] = &["cursor", "from", "format", "resolved", "as", "ttl"];

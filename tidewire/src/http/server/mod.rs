@@ -1,5 +1,9 @@
 //! [`HttpServer`]: the socket, its connections, and their end.
 
+pub(super) mod request_line;
+pub(super) mod startup;
+mod tracked_body;
+
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -22,10 +26,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::io::InspectReader;
 
+use self::request_line::{CutShort, RequestLine};
+use self::tracked_body::{TrackedRequestBody, TrackedResponseBody};
 use super::api::Api;
 use super::config::HttpConfig;
-use super::request_line::{CutShort, RequestLine};
-use super::tracked_body::{TrackedRequestBody, TrackedResponseBody};
 use crate::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use crate::frontend::drain::Drain;
 use crate::frontend::listener::{ClientListener, bind, bind_error};
@@ -34,9 +38,9 @@ use crate::frontend::tls::handshake;
 use crate::frontend::write_timeout::WriteTimeout;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
-pub(super) const PROTOCOL: &str = "http";
+const PROTOCOL: &str = "http";
 /// The response to a client that sends plain HTTP to a TLS port.
-pub(super) const HTTPS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: 52\r\nconnection: close\r\n\r\n\
+const HTTPS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: 52\r\nconnection: close\r\n\r\n\
     this address takes https alone: use https:// in URLs";
 /// Open connections; the next one takes the place of one that is idle, or waits. Never more than half of the files that
 /// the process may open, so that the log can always open its own.

@@ -12,12 +12,12 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
 use tidewire_core::tree::{Batch, Committed, Condition, Operation, PutOptions, Tree};
 
-use super::api::Api;
-use super::conditions::ConditionJson;
-use super::failure::{RequestFailure, invalid};
-use super::json::{bytes_of, json_answer, version_text};
-use super::path::check_key;
-use super::preconditions::times_packed;
+use crate::http::api::Api;
+use crate::http::conditions::ConditionJson;
+use crate::http::failure::{RequestFailure, invalid};
+use crate::http::json::{bytes_of, json_answer, version_text};
+use crate::http::path::check_key;
+use crate::http::preconditions::times_packed;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -72,7 +72,7 @@ enum OperationKind {
 /// One operation in JSON.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct OperationJson {
+pub(in crate::http) struct OperationJson {
     op: OperationKind,
     /// Of an append, in the place of a key.
     stream: Option<String>,
@@ -93,7 +93,7 @@ enum DeadlineJson {
 }
 
 impl Api {
-    pub(super) async fn batch(
+    pub(in crate::http) async fn batch(
         &self,
         tree: &Tree,
         headers: &HeaderMap,
@@ -148,7 +148,7 @@ async fn one_by_one(tree: &Tree, steps: Vec<Step>) -> Result<Committed, Error> {
 }
 
 /// Operations that are written at once.
-pub(super) fn batch_of(operations: Vec<OperationJson>) -> Result<Batch, Error> {
+pub(in crate::http) fn batch_of(operations: Vec<OperationJson>) -> Result<Batch, Error> {
     let mut batch = Batch::new();
     for step in steps_of(operations)? {
         step.add_to(&mut batch);

@@ -1,5 +1,12 @@
 //! The HTTP calls of operators: sinks, dead letters, peers.
 
+mod backup;
+mod digest;
+mod gc;
+mod sink_commands;
+pub(super) mod snapshot;
+mod verification;
+
 use std::collections::BTreeMap;
 
 use axum::body::Body;
@@ -8,11 +15,11 @@ use axum::response::Response;
 use serde_json::{Value, json};
 use tidewire_core::error::Error;
 
+use self::sink_commands::sink_command;
 use super::api::Api;
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
 use super::query::Query;
-use super::sink_orders::sink_command;
 use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
 
 /// Largest body of an order.

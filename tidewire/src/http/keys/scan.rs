@@ -8,11 +8,11 @@ use tidewire_core::error::Error;
 use tidewire_core::tree::Tree;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::api::Api;
-use super::conditions::{is_known, not_modified, tag_of_page};
-use super::failure::invalid;
-use super::json::{json_body, page_json};
-use super::query::Query;
+use crate::http::api::Api;
+use crate::http::conditions::{is_known, not_modified, tag_of_page};
+use crate::http::failure::invalid;
+use crate::http::json::{json_body, page_json};
+use crate::http::query::Query;
 
 /// Entries of a page that does not say.
 const DEFAULT_LIMIT: usize = 100;
@@ -23,7 +23,7 @@ const MAX_LIMIT: usize = 10_000;
 const PAGE_BYTES: usize = 2 * 1024 * 1024;
 
 impl Api {
-    pub(super) async fn scan(
+    pub(in crate::http) async fn scan(
         &self,
         tree: Tree,
         headers: &HeaderMap,

@@ -3,16 +3,16 @@
 use axum::response::Response;
 use tidewire_core::error::Error;
 
-use super::api::Api;
-use super::json::json_answer;
-use super::query::Query;
 use crate::frontend::admin_command::AdminCommand;
+use crate::http::api::Api;
+use crate::http::json::json_answer;
+use crate::http::query::Query;
 
 /// The name of a backup that gets none.
 const NAME: &str = "backup";
 
 impl Api {
-    pub(super) async fn backup(&self, query: Option<&str>) -> Result<Response, Error> {
+    pub(in crate::http) async fn backup(&self, query: Option<&str>) -> Result<Response, Error> {
         let name = Query::parse(query, &["name"])?.take_text("name")?;
         let name = name.unwrap_or_else(|| NAME.to_owned());
         Ok(json_answer(&self.site.carry_out(AdminCommand::Backup { name }).await?))

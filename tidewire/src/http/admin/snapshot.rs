@@ -5,10 +5,10 @@ use serde_json::json;
 use tidewire_core::error::Error;
 use tidewire_core::tree::Tree;
 
-use super::json::json_answer;
+use crate::http::json::json_answer;
 
 /// Writes a snapshot and answers when it is durable.
-pub(super) async fn snapshot(tree: &Tree) -> Result<Response, Error> {
+pub(in crate::http) async fn snapshot(tree: &Tree) -> Result<Response, Error> {
     let report = tree.snapshot().await?;
     Ok(json_answer(&json!({
         "tree": tree.identity().tree.to_string(),

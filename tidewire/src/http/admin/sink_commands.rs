@@ -4,11 +4,11 @@ use tidewire_core::error::Error;
 use tidewire_core::feed::KeyRange;
 use tidewire_core::tree::Start;
 
-use super::admin::AdminResource;
-use super::failure::invalid;
-use super::path::check_key;
-use super::query::Query;
+use super::AdminResource;
 use crate::frontend::admin_command::{AdminCommand, SinkAction};
+use crate::http::failure::invalid;
+use crate::http::path::check_key;
+use crate::http::query::Query;
 
 /// The order that a resource of one sink stands for.
 pub(super) fn sink_command(

@@ -6,12 +6,12 @@ use serde_json::json;
 use tidewire_core::error::Error;
 use tidewire_core::tree::Tree;
 
-use super::api::Api;
-use super::conditions::{unless_known, weak_tag};
-use super::json::{frontier_json, json_answer};
+use crate::http::api::Api;
+use crate::http::conditions::{unless_known, weak_tag};
+use crate::http::json::{frontier_json, json_answer};
 
 impl Api {
-    pub(super) async fn digest(&self, tree: Tree, headers: &HeaderMap) -> Result<Response, Error> {
+    pub(in crate::http) async fn digest(&self, tree: Tree, headers: &HeaderMap) -> Result<Response, Error> {
         let _turn = self.digests.acquire().await.map_err(|_| Error::shutting_down())?;
         let read = tree.clone();
         let digest = self.tasks.blocking(move || read.digest()).await?;

@@ -3,14 +3,14 @@
 use axum::response::Response;
 use tidewire_core::error::Error;
 
-use super::api::Api;
-use super::failure::invalid;
-use super::json::json_answer;
-use super::query::Query;
 use crate::collected::Collected;
+use crate::http::api::Api;
+use crate::http::failure::invalid;
+use crate::http::json::json_answer;
+use crate::http::query::Query;
 
 impl Api {
-    pub(super) async fn gc(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
+    pub(in crate::http) async fn gc(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
         let dry_run = match Query::parse(query, &["dry_run"])?.take_text("dry_run")?.as_deref() {
             None | Some("false") => false,
             Some("true") => true,

@@ -2,7 +2,7 @@
 //!
 //! `/healthz` says that the process lives, so that a supervisor does not end it for being slow. Other requests wait for the
 //! cluster for some seconds, and are 503 after that. Then the socket and the connections that still wait go on to the
-//! [`HttpServer`](super::HttpServer), which reads their requests as if they had just come.
+//! [`HttpServer`](crate::http::HttpServer), which reads their requests as if they had just come.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -26,11 +26,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::failure::RequestFailure;
-use super::server::{HTTPS_REQUIRED, PROTOCOL};
-use super::status::not_ready;
+use super::{HTTPS_REQUIRED, PROTOCOL};
 use crate::frontend::listener::bind;
 use crate::frontend::tls::handshake;
+use crate::http::failure::RequestFailure;
+use crate::http::status::not_ready;
 
 /// Connections at a time; more wait in the listen queue.
 const CONNECTIONS: usize = 512;

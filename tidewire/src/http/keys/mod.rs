@@ -1,5 +1,8 @@
 //! One key: put, get, delete.
 
+pub(super) mod batch;
+mod scan;
+
 use std::time::Duration;
 
 use axum::body::Body;

@@ -3,14 +3,14 @@
 use axum::response::Response;
 use tidewire_core::error::Error;
 
-use super::api::Api;
-use super::failure::invalid;
-use super::json::json_answer;
-use super::query::Query;
 use crate::frontend::admin_command::AdminCommand;
+use crate::http::api::Api;
+use crate::http::failure::invalid;
+use crate::http::json::json_answer;
+use crate::http::query::Query;
 
 impl Api {
-    pub(super) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
+    pub(in crate::http) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
         let peer = Query::parse(query, &["peer"])?.take_text("peer")?;
         let peer = peer.ok_or_else(|| invalid("peer is missing: the id of the cluster to compare with"))?;
         self.tree(tree)?;
