@@ -15,7 +15,7 @@ use crate::cluster::{Cluster, Reloaded};
 use crate::config::{self, ClusterConfig, TlsSettings, Types};
 use crate::frontend::tls::read_certificate;
 use crate::frontend::token_files::read_tokens;
-use crate::http::{HttpConfig, HttpServer, Opening};
+use crate::http::{HttpConfig, HttpServer, StartupListener};
 use crate::local::runtime;
 use crate::log_lines;
 use crate::memory::{share_of_what_there_is, used_bytes};
@@ -73,7 +73,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
         is_new = !data_dir.join("VERSION").exists(),
         "starting"
     );
-    let opening = Opening::bind(http.address, http.certificate.clone()).await?;
+    let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
     let mut limits = config.limits();
     if config.limits.max_memory_bytes.is_none() {
         limits.memory = Arc::new(MemoryBound::new(share_of_what_there_is().unwrap_or_default(), used_bytes));

@@ -27,7 +27,7 @@ use super::openapi::description;
 use super::path::Resource;
 use super::preconditions::{check_write, host_of, special};
 use super::query::Query;
-use super::server::request_line::CutShort;
+use super::server::request_line::TruncatedTarget;
 use super::ui::{Ui, check_page};
 use crate::frontend::access::Caller;
 use crate::frontend::site::Site;
@@ -128,7 +128,7 @@ impl Api {
 
     async fn route(&self, parts: &Parts, body: &mut Body) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
-        if parts.extensions.get::<CutShort>().is_some() {
+        if parts.extensions.get::<TruncatedTarget>().is_some() {
             return Err(invalid("an address ends before a '#'; one in a key is sent as %23").into());
         }
         let special = special(headers);

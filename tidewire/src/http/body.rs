@@ -31,7 +31,7 @@ const UNPACKED_AT_ONCE: u64 = 64 * 1024;
 
 /// A body, and its part of the budget for as long as it is held.
 #[derive(Debug)]
-pub(super) struct Received {
+pub(super) struct ReceivedBody {
     pub(super) bytes: Bytes,
     _held: Option<OwnedSemaphorePermit>,
 }
@@ -48,7 +48,7 @@ impl Api {
         body: &mut Body,
         limit: usize,
         bound: &str,
-    ) -> Result<Received, RequestFailure> {
+    ) -> Result<ReceivedBody, RequestFailure> {
         let claimed = body.size_hint().upper().map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
         if claimed.is_some_and(|claimed| claimed > limit) {
             return Err(too_large(bound, limit).into());
@@ -61,7 +61,7 @@ impl Api {
         let mut stream = std::mem::take(body).into_data_stream();
         loop {
             let Ok(chunk) = timeout_at(due, stream.next()).await else { return Err(late()) };
-            let Some(chunk) = chunk else { return Ok(Received { bytes: bytes.freeze(), _held: held }) };
+            let Some(chunk) = chunk else { return Ok(ReceivedBody { bytes: bytes.freeze(), _held: held }) };
             let chunk = chunk.map_err(|error| invalid("the body broke off").with_source(error))?;
             let length = bytes.len() + chunk.len();
             if length > limit {
@@ -86,7 +86,7 @@ impl Api {
             }
             bytes.extend_from_slice(&chunk);
             if stream.is_end_stream() {
-                return Ok(Received { bytes: bytes.freeze(), _held: held });
+                return Ok(ReceivedBody { bytes: bytes.freeze(), _held: held });
             }
         }
     }
@@ -99,16 +99,16 @@ impl Api {
     /// `Invalid` for what is no gzip or is cut off, `TooLarge` above the limit, `Busy` above the budget.
     pub(super) async fn unpack(
         &self,
-        packed: &Received,
+        packed: &ReceivedBody,
         limit: usize,
         bound: &str,
-    ) -> Result<Received, Error> {
+    ) -> Result<ReceivedBody, Error> {
         let mut reader = MultiGzDecoder::new(&packed.bytes[..]);
         let (mut bytes, mut held): (Vec<u8>, Option<OwnedSemaphorePermit>) = (Vec::new(), None);
         loop {
             let came = reader.by_ref().take(UNPACKED_AT_ONCE).read_to_end(&mut bytes);
             match came.map_err(|error| invalid("the body is no whole gzip").with_source(error))? {
-                0 => return Ok(Received { bytes: bytes.into(), _held: held }),
+                0 => return Ok(ReceivedBody { bytes: bytes.into(), _held: held }),
                 _ if bytes.len() > limit => return Err(too_large(bound, limit)),
                 came if bytes.len() > FIRST_BYTES => match (self.hold(came)?, &mut held) {
                     (more, Some(held)) => held.merge(more),

@@ -42,14 +42,14 @@ impl Api {
         headers.remove(CONTENT_LENGTH);
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         response.map(|body| {
-            let packing = Packing {
+            let packing = GzipBody {
                 plain: body.into_data_stream(),
                 rest: Bytes::new(),
                 encoder: GzEncoder::new(Vec::new(), Compression::fast()),
                 is_over: false,
                 _place: place,
             };
-            Body::from_stream(futures::stream::unfold(packing, Packing::next))
+            Body::from_stream(futures::stream::unfold(packing, GzipBody::next))
         })
     }
 }
@@ -74,7 +74,7 @@ fn takes_gzip(headers: &HeaderMap) -> bool {
 }
 
 /// A body that is being packed.
-struct Packing {
+struct GzipBody {
     plain: BodyDataStream,
     /// What is left of the piece that came last.
     rest: Bytes,
@@ -83,7 +83,7 @@ struct Packing {
     _place: OwnedSemaphorePermit,
 }
 
-impl Packing {
+impl GzipBody {
     async fn next(mut self) -> Option<(Result<Bytes, axum::Error>, Self)> {
         const TAKES_ALL: &str = "memory takes every byte";
         loop {

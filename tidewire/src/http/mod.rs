@@ -38,4 +38,4 @@ pub use crate::frontend::site::Site;
 pub use AdminCommand as Order;
 pub use config::HttpConfig;
 pub use server::HttpServer;
-pub(crate) use server::startup::Opening;
+pub(crate) use server::startup::StartupListener;

@@ -39,8 +39,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 const CHUNK_BYTES: usize = 64 * 1024;
 
 /// An event, and where reading goes on behind it.
-type Told = (Event, ReadPosition);
-type Events = Pin<Box<dyn Stream<Item = Result<Told, Error>> + Send>>;
+type PositionedEvent = (Event, ReadPosition);
+type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
 impl Api {
     pub(super) async fn changes(&self, tree: &Tree, raw: Option<&str>) -> Result<Response, Error> {
@@ -73,7 +73,7 @@ impl Api {
         let mut events: Events = Box::pin(told(reading));
         // A cursor that is not of this log is known at once, while there still is a status to say it with.
         let first = events.next().now_or_never().flatten().transpose()?;
-        let lines = Lines {
+        let lines = ChangeLines {
             tree: tree.clone(),
             events,
             first,
@@ -85,7 +85,7 @@ impl Api {
             _place: place,
             _reader: reader,
         };
-        let body = Body::from_stream(futures::stream::unfold(lines, Lines::next));
+        let body = Body::from_stream(futures::stream::unfold(lines, ChangeLines::next));
         Ok(([(CONTENT_TYPE, TYPE)], body).into_response())
     }
 }
@@ -129,7 +129,7 @@ pub(super) async fn acknowledge(tree: &Tree, name: &str, raw: Option<&str>) -> R
 }
 
 /// The events of a reading; they end after an error.
-fn told(reading: Changes) -> impl Stream<Item = Result<Told, Error>> + Send {
+fn told(reading: Changes) -> impl Stream<Item = Result<PositionedEvent, Error>> + Send {
     futures::stream::unfold(Some(reading), |reading| async {
         let mut reading = reading?;
         match reading.next().await {
@@ -139,10 +139,10 @@ fn told(reading: Changes) -> impl Stream<Item = Result<Told, Error>> + Send {
     })
 }
 
-struct Lines {
+struct ChangeLines {
     tree: Tree,
     events: Events,
-    first: Option<Told>,
+    first: Option<PositionedEvent>,
     resolved: bool,
     /// For other formats than `json`.
     rows: Option<RowWriter>,
@@ -154,7 +154,7 @@ struct Lines {
     _reader: Option<OpenReader>,
 }
 
-impl Lines {
+impl ChangeLines {
     /// The next piece: everything that is there already, up to a size.
     async fn next(mut self) -> Option<(Result<Bytes, Infallible>, Self)> {
         let mut chunk = Vec::new();
@@ -187,14 +187,14 @@ impl Lines {
         Some((Ok(chunk.into()), self))
     }
 
-    fn take(&mut self, chunk: &mut Vec<u8>, event: Option<Result<Told, Error>>) {
+    fn take(&mut self, chunk: &mut Vec<u8>, event: Option<Result<PositionedEvent, Error>>) {
         match event {
             Some(event) => self.write(chunk, event),
             None => self.ended = true,
         }
     }
 
-    fn write(&mut self, chunk: &mut Vec<u8>, event: Result<Told, Error>) {
+    fn write(&mut self, chunk: &mut Vec<u8>, event: Result<PositionedEvent, Error>) {
         match event {
             Ok((Event::Change(change), position)) => match &mut self.rows {
                 Some(rows) => rows.write(chunk, &change, position),

@@ -32,22 +32,22 @@ struct BatchJson {
 
 /// What a request asks for.
 #[derive(Debug)]
-struct Asked {
+struct BatchRequest {
     atomic: bool,
     conditions: Vec<(Bytes, Condition)>,
-    steps: Vec<Step>,
+    steps: Vec<BatchStep>,
 }
 
 /// One operation of a request.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum BatchStep {
     /// A write of a key, and when its value expires if that is given as a moment.
     Write(Operation, Option<u64>),
     /// An item for a stream.
     Append(String, Bytes),
 }
 
-impl Step {
+impl BatchStep {
     fn add_to(self, batch: &mut Batch) {
         match self {
             Self::Write(operation, deadline_ms) => batch.operation_until(operation, deadline_ms),
@@ -105,7 +105,7 @@ impl Api {
             received = self.unpack(&received, most, bound).await?;
         }
         let bytes = received.bytes.clone();
-        let Asked { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
+        let BatchRequest { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
         let count = steps.len();
         let Committed { version, appended, .. } = if atomic {
             let mut batch = Batch::new();
@@ -130,7 +130,7 @@ impl Api {
 }
 
 /// Each operation by itself, in order; the version of the last one.
-async fn one_by_one(tree: &Tree, steps: Vec<Step>) -> Result<Committed, Error> {
+async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Error> {
     let (count, mut appended) = (steps.len(), Vec::new());
     let mut last = Err(invalid("a batch needs at least one operation"));
     for (done, step) in steps.into_iter().enumerate() {
@@ -156,14 +156,14 @@ pub(in crate::http) fn batch_of(operations: Vec<OperationJson>) -> Result<Batch,
     Ok(batch)
 }
 
-fn steps_of(operations: Vec<OperationJson>) -> Result<Vec<Step>, Error> {
+fn steps_of(operations: Vec<OperationJson>) -> Result<Vec<BatchStep>, Error> {
     let steps = operations.into_iter().enumerate().map(|(at, operation)| {
         operation.check().map_err(|error| error.reworded(format!("ops[{at}]: {error}")))
     });
     steps.collect()
 }
 
-fn parse(bytes: &[u8]) -> Result<Asked, Error> {
+fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
     // Serde would read a list as the fields of a batch in their order, which no client means.
     if bytes.trim_ascii_start().first() == Some(&b'[') {
         return Err(invalid(
@@ -185,7 +185,7 @@ fn parse(bytes: &[u8]) -> Result<Asked, Error> {
     let conditions = batch.conditions.into_iter().enumerate().map(|(at, condition)| {
         condition.check().map_err(|error| error.reworded(format!("if[{at}]: {error}")))
     });
-    Ok(Asked {
+    Ok(BatchRequest {
         atomic: batch.atomic,
         steps: steps_of(batch.ops)?,
         conditions: conditions.collect::<Result<_, _>>()?,
@@ -193,7 +193,7 @@ fn parse(bytes: &[u8]) -> Result<Asked, Error> {
 }
 
 impl OperationJson {
-    fn check(mut self) -> Result<Step, Error> {
+    fn check(mut self) -> Result<BatchStep, Error> {
         if matches!(self.op, OperationKind::Append) {
             return self.append();
         }
@@ -214,10 +214,10 @@ impl OperationJson {
         if deadline.is_some() && matches!(self.op, OperationKind::Delete) {
             return Err(invalid("a delete has no deadline_ms"));
         }
-        Ok(Step::Write(self.operation()?, deadline))
+        Ok(BatchStep::Write(self.operation()?, deadline))
     }
 
-    fn append(self) -> Result<Step, Error> {
+    fn append(self) -> Result<BatchStep, Error> {
         let Self { stream, key, key_base64, ttl_seconds, deadline_ms, .. } = self;
         if key.is_some() || key_base64.is_some() || ttl_seconds.is_some() || deadline_ms.is_some() {
             return Err(invalid("an append has a stream and a value"));
@@ -225,7 +225,7 @@ impl OperationJson {
         let stream = stream.ok_or_else(|| invalid("a stream is missing"))?;
         let item = bytes_of("value", self.value, self.value_base64)?;
         let item = item.ok_or_else(|| invalid("a value is missing: value or value_base64"))?;
-        Ok(Step::Append(stream, item.into()))
+        Ok(BatchStep::Append(stream, item.into()))
     }
 
     fn operation(self) -> Result<Operation, Error> {
@@ -259,11 +259,11 @@ mod tests {
     fn a_batch_is_atomic_unless_it_says_otherwise() {
         let ops =
             r#""ops":[{"op":"set","key":"a","value_base64":"/w=="},{"op":"delete","key_base64":"/w=="}]"#;
-        let Asked { atomic, steps, .. } = parse(format!("{{{ops}}}").as_bytes()).expect("fine");
+        let BatchRequest { atomic, steps, .. } = parse(format!("{{{ops}}}").as_bytes()).expect("fine");
         assert!(atomic);
         let bytes = |bytes: &'static [u8]| Bytes::from_static(bytes);
         let (set, delete) = (Operation::Set(bytes(b"a"), bytes(b"\xff")), Operation::Delete(bytes(b"\xff")));
-        assert_eq!(steps, [Step::Write(set, None), Step::Write(delete, None)]);
+        assert_eq!(steps, [BatchStep::Write(set, None), BatchStep::Write(delete, None)]);
         assert!(!parse(format!("{{\"atomic\":false,{ops}}}").as_bytes()).expect("fine").atomic);
     }
 

@@ -26,7 +26,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::io::InspectReader;
 
-use self::request_line::{CutShort, RequestLine};
+use self::request_line::{RequestLine, TruncatedTarget};
 use self::tracked_body::{TrackedRequestBody, TrackedResponseBody};
 use super::api::Api;
 use super::config::HttpConfig;
@@ -109,7 +109,7 @@ async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Dr
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = |stream| WriteTimeout::new(stream, WRITE_TIMEOUT, slot.unsent());
     let Some(certificate) = api.config.certificate.clone() else {
-        return converse(with_timeout(stream), &slot, api, drain).await;
+        return serve_requests(with_timeout(stream), &slot, api, drain).await;
     };
     let secured = tokio::select! {
         biased;
@@ -118,19 +118,19 @@ async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Dr
         secured = handshake(stream, &certificate, HTTPS_REQUIRED, with_timeout) => secured,
     };
     match secured {
-        Ok(stream) => converse(stream, &slot, api, drain).await,
+        Ok(stream) => serve_requests(stream, &slot, api, drain).await,
         Err(error) => tracing::debug!(%error, "http connection closed before its first request"),
     }
 }
 
 /// Why a connection ends that its client would keep.
-enum Reason {
+enum CloseReason {
     Stop,
     OtherConnection,
 }
 
 /// Answers the requests of a connection, until it ends.
-async fn converse<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, drain: Drain)
+async fn serve_requests<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, drain: Drain)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -140,7 +140,7 @@ where
         let mut request =
             request.map(|body| Body::new(TrackedRequestBody::new(body, slot.upload(), line.clone())));
         if cut {
-            request.extensions_mut().insert(CutShort);
+            request.extensions_mut().insert(TruncatedTarget);
         }
         let drain = drain.clone();
         async move {
@@ -161,14 +161,14 @@ where
     );
     // Looked at when one of them stirs, and not with each request: that would take the lock that all connections share.
     let mut reasons = FuturesUnordered::from_iter([
-        drain.grace_period_over().map(|()| Reason::Stop).boxed(),
-        slot.evicted().map(|()| Reason::OtherConnection).boxed(),
+        drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
+        slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
     ]);
     let ended = tokio::select! {
         biased;
         Some(reason) = reasons.next() => match reason {
-            Reason::Stop => None,
-            Reason::OtherConnection => {
+            CloseReason::Stop => None,
+            CloseReason::OtherConnection => {
                 tracing::debug!("idle http connection closed for another one");
                 return;
             }

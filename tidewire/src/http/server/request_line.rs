@@ -9,7 +9,7 @@ use memchr::memchr;
 
 /// Marks a request whose target was longer than what the parser made of it.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::http) struct CutShort;
+pub(in crate::http) struct TruncatedTarget;
 
 /// What a connection sees of the first line of each request, before the parser does.
 #[derive(Debug)]

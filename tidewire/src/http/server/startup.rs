@@ -1,4 +1,4 @@
-//! [`Opening`]: the API's address while the trees are being opened, which takes half a minute with ten million keys.
+//! [`StartupListener`]: the API's address while the trees are being opened, which takes half a minute with ten million keys.
 //!
 //! `/healthz` says that the process lives, so that a supervisor does not end it for being slow. Other requests wait for the
 //! cluster for some seconds, and are 503 after that. Then the socket and the connections that still wait go on to the
@@ -46,14 +46,14 @@ const PROBES: [&[u8]; 4] = [b"GET /healthz", b"GET /readyz", b"HEAD /healthz", b
 
 /// A bound address without a cluster behind it yet.
 #[derive(Debug)]
-pub(crate) struct Opening {
+pub(crate) struct StartupListener {
     listener: TcpListener,
     certificate: Option<Arc<ServerCertificate>>,
     /// Connections whose requests nobody has read yet.
     waiting: Arc<Mutex<Vec<TcpStream>>>,
 }
 
-impl Opening {
+impl StartupListener {
     /// Binds the address.
     ///
     /// # Errors
@@ -221,7 +221,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn the_process_is_alive_and_not_ready_while_the_trees_open() {
-        let opening = Opening::bind("127.0.0.1:0".parse().expect("an address"), None).await.expect("bound");
+        let opening =
+            StartupListener::bind("127.0.0.1:0".parse().expect("an address"), None).await.expect("bound");
         let address = opening.listener.local_addr().expect("bound");
         let tasks = Tasks::new(Threads::Spawn);
         let asked = tasks.blocking(move || {
