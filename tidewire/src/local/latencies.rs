@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-/// Measured durations.
+use super::quantile::{QuantileMethod, quantile};
+
+/// Measured durations, in nanoseconds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Latencies(Vec<Duration>);
+pub(crate) struct Latencies(Vec<f64>);
 
 impl Latencies {
     /// Adds one.
     pub(crate) fn record(&mut self, took: Duration) {
-        self.0.push(took);
+        self.0.push(took.as_nanos() as f64);
     }
 
     /// Adds all of another.
@@ -24,9 +26,8 @@ impl Latencies {
 
     /// The smallest duration that at least this share of all does not exceed; zero without any.
     pub(crate) fn quantile(&mut self, share: f64) -> Duration {
-        self.0.sort_unstable();
-        let rank = (self.0.len() as f64 * share).ceil() as usize;
-        self.0.get(rank.saturating_sub(1)).or(self.0.last()).copied().unwrap_or_default()
+        let nanos = quantile(&mut self.0, share, QuantileMethod::NearestRank);
+        Duration::from_nanos(nanos.unwrap_or_default() as u64)
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod latencies;
 mod probes;
+pub(crate) mod quantile;
 mod quartiles;
 mod site;
 

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use super::quantile::{QuantileMethod, quantile};
+
 /// Median and quartiles: each is a measured value, or lies half way between two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub(crate) struct Quartiles {
@@ -14,22 +16,13 @@ impl Quartiles {
     /// Of these values; all zero without any.
     pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Self {
         let mut values: Vec<f64> = values.into_iter().collect();
-        values.sort_by(f64::total_cmp);
-        let (lower, upper) = (&values[..values.len() / 2], &values[values.len().div_ceil(2)..]);
-        let median = middle(&values);
-        if lower.is_empty() {
-            return Self { first: median, median, third: median };
-        }
-        Self { first: middle(lower), median, third: middle(upper) }
-    }
-}
-
-fn middle(sorted: &[f64]) -> f64 {
-    let half = sorted.len() / 2;
-    match (sorted.len() % 2, sorted.get(half)) {
-        (_, None) => 0.0,
-        (1, Some(value)) => *value,
-        (_, Some(value)) => f64::midpoint(sorted[half - 1], *value),
+        let middle = |samples: &mut [f64]| quantile(samples, 0.5, QuantileMethod::Linear);
+        // This also sorts the values, so that they can be split into a lower and an upper half.
+        let median = middle(&mut values).unwrap_or_default();
+        let count = values.len();
+        let first = middle(&mut values[..count / 2]).unwrap_or(median);
+        let third = middle(&mut values[count.div_ceil(2)..]).unwrap_or(median);
+        Self { first, median, third }
     }
 }
 

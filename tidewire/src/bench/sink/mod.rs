@@ -27,6 +27,7 @@ use self::brokers::Brokers;
 use crate::cli::Table;
 use crate::config::TRANSACTION_WINDOW_BYTES;
 use crate::local::LocalSite;
+use crate::local::quantile::{QuantileMethod, quantile};
 
 const VALUE_BYTES: usize = 256;
 const BATCH: u64 = 1_000;
@@ -91,7 +92,7 @@ pub(super) async fn measure(dir: &Path, plan: &Plan) -> Result<SinkFigures, Erro
     };
     let row = |who, which| {
         let runs = rates(which);
-        let median = quantile(&runs, 0.5);
+        let median = quantile(&mut runs.clone(), 0.5, QuantileMethod::Linear).unwrap_or(f64::NAN);
         RateRow {
             who,
             entries: plan.entries,
@@ -101,8 +102,9 @@ pub(super) async fn measure(dir: &Path, plan: &Plan) -> Result<SinkFigures, Erro
         }
     };
     let ratio = |against, which| {
-        let pairs: Vec<f64> = rates(0).iter().zip(rates(which)).map(|(sink, loops)| sink / loops).collect();
-        let at = |share| quantile(&pairs, share);
+        let mut pairs: Vec<f64> =
+            rates(0).iter().zip(rates(which)).map(|(sink, loops)| sink / loops).collect();
+        let mut at = |share| quantile(&mut pairs, share, QuantileMethod::Linear).unwrap_or(f64::NAN);
         RateRatio { against, lower_quartile: at(0.25), median: at(0.5), upper_quartile: at(0.75) }
     };
     Ok(SinkFigures {
@@ -202,18 +204,6 @@ async fn drain(tree: &Tree, config: KafkaConfig) -> Result<Duration, Error> {
     Err(Error::new(ErrorKind::Unavailable, format!("the sink did not deliver everything: {said}")))
 }
 
-/// By linear interpolation between the neighbours.
-fn quantile(values: &[f64], share: f64) -> f64 {
-    let mut sorted = values.to_vec();
-    sorted.sort_by(f64::total_cmp);
-    let at = share * sorted.len().saturating_sub(1) as f64;
-    let (low, high) = (at.floor() as usize, at.ceil() as usize);
-    match (sorted.get(low), sorted.get(high)) {
-        (Some(low), Some(high)) => low + (high - low) * at.fract(),
-        _ => f64::NAN,
-    }
-}
-
 /// The figures for people.
 pub(super) fn table(figures: &SinkFigures) -> Table {
     let mut table = Table::new(["WHO", "ENTRIES", "ENTRIES/S", "SINK BY IT", "QUARTILES"]);
@@ -231,19 +221,4 @@ pub(super) fn table(figures: &SinkFigures) -> Table {
         ]);
     }
     table
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quartiles_lie_between_their_neighbours() {
-        let values = [5.0, 1.0, 3.0, 2.0, 4.0];
-        assert_eq!(
-            [0.0, 0.25, 0.5, 0.75, 1.0].map(|share| quantile(&values, share)),
-            [1.0, 2.0, 3.0, 4.0, 5.0]
-        );
-        assert!((quantile(&[1.0, 2.0], 0.25) - 1.25).abs() < 1e-9);
-    }
 }
