@@ -1,4 +1,5 @@
-//! Has a peer append to streams whose home it is. All appends to a peer share one link, which is there while there are some.
+//! Forwards stream appends to the peer that is the stream's home. All appends to a peer share one link, which
+//! stays open only while it is in use.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,9 +1,10 @@
-//! [`PageCompressor`]: decides which pages to compress, and compresses them. Pure.
+//! [`PageCompressor`]: decides which pages to compress, and compresses them. Does no I/O.
 //!
-//! Packing trades processor time for bytes, so it pays where the link is the bottleneck. Each acknowledgement is
-//! checked for that: pages wait to be sent, the window is full, and few of its bytes wait at the peer. And only where a
-//! full window takes its time; over a loopback or a short cable it never does. When most acknowledgements say so, the
-//! first part of a page is tried; if it does not shrink enough, the next pages are not.
+//! Compression costs CPU time, so it helps only when the link is the bottleneck. An acknowledgement suggests
+//! this if pages are waiting, the window is full, few of its bytes are queued at the peer, and a full window
+//! is slow to transfer, which is never the case on loopback or a short cable. When most acknowledgements
+//! suggest it, the start of a page is compressed as a trial. If it does not shrink enough, the next pages are
+//! sent uncompressed.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Reaches a peer: dials, checks who has answered, and says hello.
+//! Connects to a peer: dials it, verifies its identity and sends the Hello.
 
 use std::sync::Arc;
 use std::time::Duration;

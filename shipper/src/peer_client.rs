@@ -1,5 +1,5 @@
-//! [`PeerClient`]: asks a peer what its tree shows, to compare it. One question and one answer on a link of its own, beside
-//! the one that ships.
+//! [`PeerClient`]: queries a peer's tree in order to compare it with the local one. Each query uses its own
+//! link, separate from replication.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

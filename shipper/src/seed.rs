@@ -1,8 +1,8 @@
-//! A session that seeds a peer: it sends the whole applied state instead of pages.
+//! Seeds a peer by sending the whole applied state instead of log pages.
 //!
-//! First it makes sure that the log is kept from its present end on, then it notes the position, then it reads the
-//! state. In any other order the log could be trimmed between the position and the end, and the peer would miss those
-//! records. Then the session ends, and the next one continues from the position.
+//! The shipper first retains the log from its current end, then records the position, and then reads the
+//! state. In any other order, records after the position could be trimmed before the peer receives them. The
+//! session ends after the seed, and the next one resumes from the recorded position.
 
 use std::sync::Arc;
 

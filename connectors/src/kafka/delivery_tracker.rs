@@ -1,7 +1,7 @@
-//! [`DeliveryTracker`]: the arrived messages and faults, shared by the polling thread and the sink.
+//! [`DeliveryTracker`]: delivery reports and errors, shared between the polling thread and the sink.
 //!
-//! librdkafka calls back on the polling thread for every message. Each arrival sets one bit under a mutex, which the
-//! sink rarely takes. The sink is woken only when the message that it awaits has arrived.
+//! librdkafka calls back on the polling thread for every message. Each delivery sets one bit under a mutex
+//! that the sink rarely takes. The sink is woken only when the message it is waiting for has been delivered.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The headers of messages, as the client has them.
+//! Converts message headers to and from the types of the Kafka client.
 
 use rdkafka::message::{BorrowedHeaders, Header, Headers as _, OwnedHeaders};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};

@@ -1,4 +1,5 @@
-//! How a run recognises its topic, and starts its client when there is something to deliver.
+//! The start of a run: verifies that the topic is the same as before, and starts the client once there is
+//! something to deliver.
 
 use std::time::Duration;
 

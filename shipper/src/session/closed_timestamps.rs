@@ -1,8 +1,9 @@
-//! [`ClosedTimestamps`]: which closed timestamps may be sent now. Pure.
+//! [`ClosedTimestamps`]: decides when a closed timestamp may be sent. Does no I/O.
 //!
-//! A closed timestamp is a promise: everything of an origin up to an HLC lies before some tails. It is sent after every
-//! page with a record before those tails, never ahead of one. Tails and closed timestamps are read from the log
-//! together, for its present end. They wait here until the session has read the log up to that end.
+//! A closed timestamp guarantees that all of an origin's writes up to an HLC lie before certain partition
+//! tails. It must therefore be sent after every page with a record before those tails. The timestamp and the
+//! tails are read together at the current end of the log, and are held here until the session has read that
+//! far.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! [`FlowState`]: the state of the flow on a link, except for the window. Pure.
+//! [`FlowState`]: the flow control state of a link, apart from the send window. Does no I/O.
 //!
-//! It holds the pause that the peer asks for, the turn of the open page batch under a rate limit, whether pages are
-//! packed, how much of the log lies beyond a page, and when the next latency probe is due.
+//! It tracks a pause requested by the peer, the open page batch's turn under the rate limit, whether pages
+//! are compressed, how much of the log remains after a page, and when the next latency probe is due.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! How a session takes groups of the log over: which records are sent, and which are only covered.
+//! Adds log groups to a session, deciding which records are sent and which are only marked as covered.
 
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, OriginTag};

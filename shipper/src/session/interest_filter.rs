@@ -1,9 +1,8 @@
-//! [`InterestFilter`]: selects the records of an origin's blocks that a peer wants, and covers the rest. Pure.
+//! [`InterestFilter`]: selects the records of an origin that match a peer's interest. Does no I/O.
 //!
-//! A block that the peer wants whole is sent unchanged; one that it wants in part is encoded anew; one that it does not
-//! want is left out. The offsets that were left out are covered by a block of their own, sent before the next group and
-//! before the next closed timestamp. So at the end of each group that is sent, everything of its origin before it is
-//! covered.
+//! A block is sent unchanged if all its records match, re-encoded if some do, and skipped if none do. A
+//! separate block marks the skipped offsets as covered. It is sent before the next group and before the next
+//! closed timestamp, so the peer has no gaps at the end of any group it receives.
 
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Incarnation, OriginTag};

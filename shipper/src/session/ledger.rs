@@ -1,6 +1,6 @@
-//! [`Ledger`]: the pages in flight, and which of them an acknowledgement makes durable. Pure.
+//! [`Ledger`]: tracks the pages in flight and which of them an acknowledgement makes durable. Does no I/O.
 //!
-//! Only a contiguous prefix counts: a page is durable when the peer covers its range and that of every page before it.
+//! A page is durable only when the peer covers both its range and the ranges of all earlier pages.
 
 use std::collections::{BTreeMap, VecDeque};
 

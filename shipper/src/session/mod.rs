@@ -1,8 +1,8 @@
-//! [`Session`]: one link after its Welcome, as a state machine: groups in, pages and heartbeats out, acknowledgements
-//! back. Pure: the caller passes the time.
+//! [`Session`]: the state machine of a link after the handshake. It turns log groups into pages and
+//! heartbeats, and processes acknowledgements. It does no I/O, and the caller passes in the time.
 //!
-//! The log is read once for all origins that the link carries, and sent in its order. A page covers only offsets that
-//! this log holds, or that it held once and the peer covers already.
+//! The log is read once for all origins on the link and sent in log order. A page covers only offsets that
+//! this log contains, or that it has trimmed and the peer already covers.
 
 mod closed_timestamps;
 mod flow;

@@ -1,4 +1,4 @@
-//! [`OriginProgress`]: how far a session has sent one origin. Pure.
+//! [`OriginProgress`]: the send progress of one origin in a session. Does no I/O.
 
 use std::collections::BTreeMap;
 

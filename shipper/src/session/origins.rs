@@ -1,4 +1,4 @@
-//! [`Origins`]: how far a session has sent each origin that it carries. Pure.
+//! [`Origins`]: the send progress of all origins that a session carries. Does no I/O.
 
 use std::collections::BTreeMap;
 

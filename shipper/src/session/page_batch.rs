@@ -1,7 +1,8 @@
-//! [`PageBatch`]: the pages that are being filled and are sent together. Pure.
+//! [`PageBatch`]: pages that are being filled and will be sent together. Does no I/O.
 //!
-//! A page holds records of one origin, and pages keep the order of the log. So the dependencies of a record are in
-//! front of it or with the peer already, and the peer never waits for a record that comes later in the same stream.
+//! Each page holds records of one origin, and pages follow log order. A record's dependencies have therefore
+//! been sent earlier or are already at the peer, so the peer never waits for a later record of the same
+//! stream.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Claims about a session that carries several origins; without a link.
+//! Tests, without a link, of a session that carries several origins.
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::feed::{FeedReader, FeedSource};

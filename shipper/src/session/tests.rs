@@ -1,4 +1,4 @@
-//! Claims about the session: when pages leave, what they cover, and how a session ends; without a link.
+//! Tests, without a link, of when a session sends pages, what they cover, and how it ends.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! [`Window`]: decides when a page is sent, by its size and the bytes in flight. Pure.
+//! [`Window`]: decides when to send a page, based on its size and the bytes in flight. Does no I/O.
 
 use crate::settings::Settings;
 

@@ -1,4 +1,4 @@
-//! [`AdminCommand`]: what operators have a cluster do.
+//! [`AdminCommand`]: the commands that operators can run on a site, independent of the client protocol.
 
 use std::collections::BTreeMap;
 
@@ -51,7 +51,7 @@ pub enum LetterAction {
     Drop(String),
 }
 
-/// An order of an operator.
+/// A command from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminCommand {
     /// Something with a sink; without a tree, the only one of that name.

@@ -1,8 +1,8 @@
-//! [`ConnectionBudget`]: how many there may be, and which of them gives way to the next.
+//! [`ConnectionBudget`]: limits the number of open connections and evicts idle ones to make room.
 //!
-//! A browser, a pool or somebody who means no good keeps connections open on which nothing happens. Where there is no place
-//! left, the one that has been idle for longest is closed: one that has sent no request, or next to nothing of a body for a
-//! while, and has no answer on its way.
+//! Browsers, connection pools and hostile clients keep unused connections open. When all slots are taken, the
+//! connection that has been idle the longest is asked to close. A connection is idle if it has no response
+//! left to send and either has no active request or has almost stopped uploading one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
-/// How long one that was asked to give way may take; it may have got a request meanwhile, and then another one is asked.
+/// How long to wait for an evicted connection to close. It may have become busy, so another is then chosen.
 const EVICTION_WAIT: Duration = Duration::from_millis(50);
 
 /// How long a body may take for the next [`UPLOAD_STEP_BYTES`] before its connection counts as idle.
 const UPLOAD_PAUSE: Duration = Duration::from_secs(1);
-/// Bytes of a body without which nothing counts as having come.
+/// The number of uploaded bytes that resets the idle timer.
 const UPLOAD_STEP_BYTES: usize = 4 * 1024;
 
 /// Returns `max`, or less if that many connections would use more than `1 / divisor` of the files that the
@@ -64,7 +64,7 @@ impl ConnectionBudget {
         Arc::new(Self { protocol, slots: Arc::new(Semaphore::new(limit)), open: Mutex::default() })
     }
 
-    /// Takes a place; if there is none, of a connection that is idle, or else of the first that ends. Cancel-safe.
+    /// Takes a free slot. If there is none, evicts an idle connection or waits for one to close. Cancel-safe.
     pub(crate) async fn admit(self: &Arc<Self>) -> ConnectionSlot {
         let mut warned = false;
         let permit = loop {
@@ -103,7 +103,7 @@ impl ConnectionBudget {
     }
 }
 
-/// The place of one connection, for as long as it is held.
+/// One connection's share of the budget, released on drop.
 pub(crate) struct ConnectionSlot {
     id: u64,
     activity: Arc<Activity>,
@@ -112,7 +112,7 @@ pub(crate) struct ConnectionSlot {
 }
 
 impl ConnectionSlot {
-    /// A request is being answered until this is dropped.
+    /// Marks the connection as busy until the result is dropped.
     pub(crate) fn begin_request(&self) -> ActiveRequest {
         *self.activity.idle_from.lock() = None;
         ActiveRequest(self.activity.clone())
@@ -123,12 +123,12 @@ impl ConnectionSlot {
         UploadProgress { activity: self.activity.clone(), received: 0 }
     }
 
-    /// Where the connection notes whether a part of an answer waits.
+    /// The flag that the connection sets while a response is waiting to be written.
     pub(crate) fn unsent(&self) -> Arc<AtomicBool> {
         self.activity.unsent.clone()
     }
 
-    /// Waits until the connection is idle and has to end for another one.
+    /// Waits until the connection is idle and must close to make room for another.
     pub(crate) async fn evicted(&self) {
         loop {
             self.activity.evicted.notified().await;

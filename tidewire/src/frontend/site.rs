@@ -1,4 +1,4 @@
-//! [`Site`]: the functions of a cluster that the API needs.
+//! [`Site`]: the interface through which client protocols use a cluster.
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;

@@ -1,7 +1,7 @@
-//! [`WriteTimeout`]: a connection that gives up on a client that does not take its answers.
+//! [`WriteTimeout`]: a stream wrapper that disconnects clients that read too slowly.
 //!
-//! Without it, a client that reads a byte a second could hold a connection, a stream and a chunk of lines for ever. The
-//! clock runs while bytes wait for the client. It starts anew with every [`SHARE`] that the client takes.
+//! Without it, a client that reads one byte per second could hold a connection and its buffers indefinitely.
+//! The timer runs while a write is blocked, and restarts each time the client has read [`SHARE`] bytes.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -16,7 +16,7 @@ use tokio::time::{Sleep, sleep};
 /// Bytes that a client has to take within the time that it is given.
 const SHARE: usize = 64 * 1024;
 
-/// A connection with an end to its patience.
+/// A stream whose writes fail if the client reads too slowly.
 pub(crate) struct WriteTimeout<S> {
     stream: S,
     time: Duration,

@@ -1,7 +1,8 @@
-//! Answers packed with gzip, for clients that accept it.
+//! Compresses responses with gzip for clients that accept it.
 //!
-//! An answer is packed while it is sent, piece by piece, and what the server hands over by itself, such as the lines of a change
-//! stream, leaves by itself. Values and the items of streams stay as they are: their strong `ETag` names these bytes.
+//! A response is compressed as it is sent, and each chunk, such as the lines of a change stream, is flushed
+//! separately. Values and stream items are never compressed, because their strong `ETag` identifies the exact
+//! bytes.
 
 use std::io::Write;
 

@@ -1,5 +1,8 @@
-//! [`NewestWrite`]: the newest write of the sink's own cluster below a position, which stands beside it in the progress
-//! topic. A log that was restored from an older copy and written on since has another one in that place.
+//! [`NewestWrite`]: the latest local write before a position, stored with that position in the progress
+//! topic.
+//!
+//! It reveals a log that was restored from an older backup and then written to, because such a log has a
+//! different write there.
 
 use rdkafka::message::{BorrowedHeaders, Header, OwnedHeaders};
 use tidewire_core::causal::OriginMarks;

@@ -1,4 +1,4 @@
-//! [`ProgressRecord`]: the position of a sink as its progress topic has it. Pure.
+//! [`ProgressRecord`]: a sink's position as it is stored in the progress topic. Does no I/O.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! How a run says in the progress topic where it is. A sink that delivers at least once does so behind what is durable, if
-//! the topic is set.
+//! Writes a run's position to the progress topic. An at-least-once sink does this only if a progress topic is
+//! configured, and only for positions that are already durable.
 
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::BaseRecord;

@@ -1,4 +1,4 @@
-//! [`ProgressWriter`]: what the next record of the progress topic says.
+//! [`ProgressWriter`]: builds the next record for the progress topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! [`Continuity`]: whether messages still arrive in the topic that has the earlier ones. Pure.
+//! [`Continuity`]: detects a topic that is deleted and recreated during a run. Does no I/O.
 //!
-//! A topic that is deleted and created again has the same name, and its offsets begin at 0. So a message counts as
-//! delivered only if its offset is behind that of an earlier one in its partition. Where no earlier one is known, the
-//! brokers are asked whether the topic still has another message that is known: only then does it count.
+//! A recreated topic has the same name, but its offsets restart at 0. A message therefore counts as delivered
+//! only if its offset is higher than that of an earlier message in its partition. If no earlier one is known,
+//! it counts only after the brokers confirm that the topic still contains another known message.
 
 /// A message and its place in the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

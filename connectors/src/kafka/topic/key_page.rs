@@ -1,4 +1,4 @@
-//! [`KeyPage`]: some of the keys that a partition of the topic holds, with their versions.
+//! [`KeyPage`]: one page of the keys in a topic partition, with their versions.
 
 use std::collections::BTreeMap;
 

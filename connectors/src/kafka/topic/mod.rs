@@ -1,4 +1,5 @@
-//! The topic: how many partitions it has, and its creation. Every call blocks, so it runs on threads for blocking work.
+//! The destination topic: looks up its partition count and creates it. These calls block, so they run on the
+//! blocking thread pool.
 
 pub(super) mod continuity;
 pub(super) mod key_page;

@@ -1,4 +1,4 @@
-//! The names of topics: templates, filled in with the names of the tree and of the sink.
+//! Expands topic name templates with the names of the tree and the sink.
 
 /// The one placeholder for the topic of the changes.
 const TREE: &str = "{tree}";

@@ -1,5 +1,5 @@
-//! [`TopicReader`]: reads single partitions of the topic, for a sink that recognises it or lists its keys. Every call
-//! blocks, so it runs on threads for blocking work.
+//! [`TopicReader`]: reads individual partitions, so that a sink can recognise its topic or list its keys.
+//! These calls block, so they run on the blocking thread pool.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! [`TopicState`]: the last message that a sink delivered, by which it recognises its topic. Pure.
+//! [`TopicState`]: the last message that a sink delivered, which it uses to recognise its topic after a
+//! restart. Does no I/O.
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::SinkError;

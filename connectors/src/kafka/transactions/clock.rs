@@ -1,4 +1,4 @@
-//! [`TransactionClock`]: when a transaction ends. Pure.
+//! [`TransactionClock`]: decides when to commit a transaction. Does no I/O.
 
 use std::time::Duration;
 

@@ -1,7 +1,8 @@
-//! [`ExactlyOnce`]: how a run finds its position at the brokers, and ends its transactions.
+//! [`ExactlyOnce`]: recovers a run's position from the brokers and commits its transactions.
 //!
-//! The position is committed with the messages before it. A run first reads it; with the first change it ends every earlier
-//! client of the sink, and reads it again, because that one may have committed meanwhile. Any failure ends the client.
+//! The position is committed in the same transaction as the messages before it. A run reads the position at
+//! startup. On the first change it fences all earlier clients of the sink and reads the position again,
+//! because one of them may have committed in the meantime. Any failure closes the client.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The transactions of a client: each call blocks, so it runs on threads for blocking work, while the polling thread takes
-//! in what the client reports.
+//! Kafka transaction calls. They block, so they run on the blocking thread pool while the polling thread
+//! handles the client's callbacks.
 
 pub(super) mod clock;
 pub(super) mod exactly_once;

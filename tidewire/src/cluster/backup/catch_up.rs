@@ -1,8 +1,9 @@
-//! The start of a cluster that was restored from a backup: its peers may hold later writes of it than the copy does.
+//! Blocks writes after a restore until the site has caught up with its peers.
 //!
-//! Until each peer that it sends to has been heard, or sealed, and none holds more of its writes, callers may not write: a new
-//! write would take the place of one that was answered. A peer that holds more gives it back with a seed, which is asked for
-//! here.
+//! Peers may hold writes that this site made after the backup was taken, and a new write would reuse the
+//! position of one that was already acknowledged. Writes therefore stay blocked until every peer that this
+//! site sends to has responded or been sealed, and none is ahead. If a peer is ahead, this module requests a
+//! seed from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Reads a file piece by piece, with its checksum.
+//! Reads a file in chunks and computes its checksum.
 
 use std::io;
 

@@ -1,8 +1,9 @@
-//! Backups of a running cluster, and the start of one that was restored.
+//! Backups of a running site, and the first start after a restore.
 //!
-//! A backup is a directory of numbered files and a list of them ([`BackupList`]), which is written last and in one step. So
-//! what has a list is whole, and a backup that fails leaves the one before as it was. `writing` makes one, `restoring` reads one
-//! back; `catching_up` keeps a restored cluster from writing until its peers have given back what it lacks.
+//! A backup is a directory of numbered files and a [`BackupList`] that names them. The list is written last
+//! and atomically, so a backup with a list is complete, and a failed backup leaves the previous one intact.
+//! `writer` creates a backup and `restore` reads one. `catch_up` blocks writes on a restored site until it
+//! has recovered its later writes from its peers.
 
 mod catch_up;
 #[cfg(feature = "server")]

@@ -1,4 +1,4 @@
-//! Reads a backup back: to check it, or into a new data directory.
+//! Checks a backup, or restores it into a new data directory.
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};

@@ -1,4 +1,4 @@
-//! Writes a backup of a running cluster.
+//! Creates a backup while the site is running.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice};

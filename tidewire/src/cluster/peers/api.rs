@@ -1,4 +1,4 @@
-//! The calls of [`Cluster`](crate::cluster::Cluster) about peers.
+//! The [`Cluster`] methods that manage peers.
 
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;

@@ -1,4 +1,4 @@
-//! What proves the names of peers, and when the certificate of this cluster expires.
+//! Determines which certificate identifies each peer, and reports when this site's certificate expires.
 
 use std::sync::Arc;
 

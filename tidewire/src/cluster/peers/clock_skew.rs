@@ -1,4 +1,4 @@
-//! Whether the clock here is the wrong one, as far as links show that were refused for it. Pure.
+//! Decides whether the local clock is the likely cause when links are refused for clock skew. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! [`FlowControl`]: the rate limits and latency probes of the links to each peer; [`PeerFreshness`]: how far the state here lags
-//! behind each peer.
+//! [`FlowControl`] holds the rate limits and latency probes for each peer. [`PeerFreshness`] tracks how far
+//! this site lags behind each peer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! [`JoinedListener`]: the listeners of all transports of a cluster as one, for its receiving side.
+//! [`JoinedListener`]: combines the listeners of all transports into one for the receiving side.
 
 use async_trait::async_trait;
 use futures::future::{join_all, select_all};

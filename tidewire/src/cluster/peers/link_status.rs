@@ -1,4 +1,4 @@
-//! The status of links: one entry for each peer, tree and direction.
+//! Reports the status of replication links, with one entry per peer, tree and direction.
 
 use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
 use tidewire_core::id::{ClusterId, TreeName};

@@ -1,4 +1,4 @@
-//! [`Links`]: all replication of a cluster, sending and receiving.
+//! [`Links`]: runs the sending and receiving sides of replication for all trees and peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
-//! [`NamedTransport`]: a transport that the configuration names.
+//! [`NamedTransport`]: a transport defined in the configuration.
 //!
-//! If the far side of a link proves no name, the link carries the name of the transport instead. That is enough only for a peer
-//! whose `transport` is this one and that has no `certificate`.
+//! If the remote end of a link is not authenticated, the link is labelled with the transport's name instead.
+//! That label is accepted only for a peer whose `transport` setting names this transport and that has no
+//! `certificate` setting.
 
 use std::sync::Arc;
 

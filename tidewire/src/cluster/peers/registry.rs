@@ -1,9 +1,8 @@
-//! [`PeerRegistry`]: the clusters that this one replicates with, where each of them was listed, and the operators' orders about
-//! it.
+//! [`PeerRegistry`]: the only list of the peers that this site replicates with.
 //!
-//! A peer is either listed, by the configuration file or the program, or kept: added by an operator at run time and
-//! stored in the metadata. Orders about a cluster (a pause, a seal) are stored too, whether it is listed or not. A
-//! change takes effect only once it is stored. This is the only list of peers in the cluster.
+//! A peer is either *listed* in the configuration (by the file or by the embedding program) or *kept*: added
+//! by an admin command and stored in the metadata. Whether a peer is paused or sealed is stored for both
+//! kinds. A change takes effect only after it has been stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,7 +29,7 @@ pub(in crate::cluster) struct StoredPeer {
     pub(in crate::cluster) kept: Option<Peer>,
 }
 
-/// One cluster on the roll.
+/// One peer in the registry.
 #[derive(Clone, Debug, Default)]
 pub(in crate::cluster) struct PeerEntry {
     /// As the configuration file or the program lists it.

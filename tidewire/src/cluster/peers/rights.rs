@@ -1,4 +1,4 @@
-//! What peers may do, as the receiving side of a cluster knows it.
+//! Passes each peer's replication rights to the receiving side.
 
 use std::collections::BTreeSet;
 

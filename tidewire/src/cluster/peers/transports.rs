@@ -1,7 +1,7 @@
-//! [`Transports`]: the transport over which each peer is dialled, and one listener for all of them.
+//! [`Transports`]: selects the transport for dialling each peer, and listens on all transports.
 //!
-//! A cluster has one of its own, gRPC unless a program gives another one. The configuration can name more, and peers that
-//! are reached over them.
+//! The default transport is gRPC unless the embedding program supplies another. The configuration can define
+//! additional transports and assign peers to them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

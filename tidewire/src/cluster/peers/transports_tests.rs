@@ -1,5 +1,5 @@
-//! Clusters that are linked over two transports: their own, on which callers prove their names, and `ship`, which the
-//! configuration names and which proves nothing.
+//! Tests for sites linked over two transports: the default one, which authenticates callers, and a configured
+//! one named `ship`, which does not.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! Changes of the peers of [`Links`] at run time: adding, changing, pausing, resuming and removing.
+//! Adds, changes, pauses, resumes and removes the peers of [`Links`] at run time.
 //!
-//! One change at a time. A change is stored durably before it takes effect. The links and the logs then follow from the
-//! roll, so a change that was interrupted is finished by repeating the order.
+//! Updates run one at a time, and each is stored durably before it takes effect. Links and log retention are
+//! then derived from the peer registry, so repeating the command completes an interrupted update.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The calls of [`Cluster`](crate::cluster::Cluster) about sinks.
+//! The [`Cluster`] methods that manage sinks.
 
 use std::sync::Arc;
 

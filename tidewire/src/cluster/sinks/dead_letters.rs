@@ -1,7 +1,7 @@
-//! Lists, shows, replays and drops the dead letters of sinks.
+//! Admin commands that list, show, replay and drop the dead letters of a sink.
 //!
-//! A sink takes over a log in its order, and one position says how far it is durable. A parked record lies below that
-//! position; delivered afterwards it would come behind newer changes of its key. So a replay sends what the key holds now.
+//! A sink delivers in log order and has already moved past its dead letters. Delivering the original record
+//! later could overwrite newer changes to its key, so a replay sends the key's current value instead.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

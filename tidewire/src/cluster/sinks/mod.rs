@@ -1,4 +1,4 @@
-//! [`Sinks`]: the destinations that the trees of a cluster feed.
+//! [`Sinks`]: runs the sinks that deliver the changes of each tree to external systems.
 
 mod api;
 #[cfg(feature = "server")]

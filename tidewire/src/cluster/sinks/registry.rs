@@ -1,8 +1,9 @@
-//! Sinks that are added and changed while the cluster runs.
+//! Adds and changes sinks at run time, and stores their settings.
 //!
-//! A sink is either listed, by the configuration, or kept: added by an order and stored in the metadata with its settings, as
-//! the order gave them. If both have it, the list counts. A sink that gets other settings is closed, and goes on at its
-//! position if the destination is the one that it knows.
+//! A sink is either *listed* in the configuration or *kept*: added by an admin command and stored in the
+//! metadata with the settings as they were given. If it is both, the configuration takes precedence. When its
+//! settings change, the sink is closed and then resumes from its position, provided that the destination is
+//! still the same.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{SinkName, TreeName};

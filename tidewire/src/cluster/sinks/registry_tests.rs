@@ -1,4 +1,4 @@
-//! Claims about orders on sinks when the metadata store fails at any moment, or the process ends there.
+//! Tests for sink commands that are interrupted at any point by a metadata failure or a crash.
 
 use std::sync::Arc;
 use std::time::Duration;

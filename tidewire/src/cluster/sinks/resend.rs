@@ -1,4 +1,4 @@
-//! The calls of [`Cluster`](crate::cluster::Cluster) that send keys to a sink once more, or leave a record out.
+//! The [`Cluster`] methods that resend keys to a sink or skip a record.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::feed::KeyRange;

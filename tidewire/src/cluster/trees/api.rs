@@ -1,4 +1,4 @@
-//! The calls of [`Cluster`] that create and change trees while it runs.
+//! The [`Cluster`] methods that create and change trees at run time.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::Interest;

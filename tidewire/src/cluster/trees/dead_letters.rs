@@ -1,4 +1,4 @@
-//! Lists, shows, replays and drops the dead letters of trees.
+//! Admin commands that list, show, replay and drop the dead letters of a tree.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! Garbage collection of a cluster's logs: which consumers each log has, and the passes over it.
+//! Garbage collection of logs: finds the consumers of each log and runs collection passes.
 
 use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};

@@ -1,4 +1,4 @@
-//! Changes which keys a tree holds while the cluster runs.
+//! Changes a tree's interest, the key prefixes that it stores, at run time.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;

@@ -1,4 +1,4 @@
-//! Background work for the consumers of a log: stores their positions, and runs garbage collection.
+//! Background tasks for each log that store the positions of its consumers and run garbage collection.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! [`LogProviders`]: which provider has the log of each tree.
+//! [`LogProviders`]: decides which provider stores the log of each tree.
 //!
-//! Its name is pinned in the metadata when a tree is created: another one would open an empty log under the old name, and
-//! peers would refuse it. A tree without such a note has files.
+//! The provider's name is recorded in the metadata when the tree is created, because a different provider
+//! would open an empty log under the same name and peers would reject it. A tree without this record uses log
+//! files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Lists and removes named readers for operators.
+//! Admin commands that list and remove named change readers.
 
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};

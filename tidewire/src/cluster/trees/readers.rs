@@ -1,4 +1,4 @@
-//! The named readers of changes: who they are, and the end of those that were silent for too long.
+//! Tracks named change readers, and expires those that have been inactive for too long.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! [`TreeRegistry`]: where the trees of a cluster come from that the configuration does not list, and what is stored of them.
+//! [`TreeRegistry`]: the trees created at run time, and the metadata stored for them.
 //!
-//! A tree is either listed, by the configuration file or the program, or kept: created by an order at run time and stored in
-//! the metadata with its settings. If both have it, the list counts. The configuration that runs names them all.
+//! A tree is either *listed* in the configuration (by the file or by the embedding program) or *kept*:
+//! created by an admin command and stored in the metadata with its settings. If it is both, the configuration
+//! takes precedence. The running configuration contains both kinds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,7 +1,8 @@
-//! Deletes a tree while the cluster runs.
+//! Deletes a tree at run time.
 //!
-//! First it is noted durably that the tree is being deleted. From then on it is gone: what a crash leaves is removed by the
-//! next start, before anything is opened. The note goes last, in one transaction with everything that is stored of the tree.
+//! The deletion is first recorded in the metadata, and from then on the tree counts as deleted. If the
+//! process crashes, the next start removes the remaining files before it opens anything. The record is
+//! removed last, in the same transaction as the rest of the tree's metadata.
 
 use tidewire_core::cursors::{Registry, SINK};
 use tidewire_core::disk::remove_all;

@@ -1,4 +1,4 @@
-//! Seeds the trees of a cluster from a peer on request, and shows the progress.
+//! Reseeds trees from a peer's snapshot on request, and reports the progress.
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};

@@ -1,4 +1,4 @@
-//! Gives the streams of a tree another home, and shows what a return of the old one has left out.
+//! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
 #[cfg(feature = "server")]
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Compares trees with those of peers, and lets peers that may read a tree compare theirs.
+//! Compares a tree with a peer's copy, and allows peers with read access to do the same.
 
 use std::sync::{Arc, Weak};
 

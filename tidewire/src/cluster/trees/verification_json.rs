@@ -1,4 +1,4 @@
-//! The result of a comparison as JSON.
+//! Formats the result of a tree comparison as JSON.
 
 use std::collections::BTreeMap;
 

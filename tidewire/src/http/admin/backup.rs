@@ -1,4 +1,4 @@
-//! Writing a backup of the running server.
+//! The endpoint that creates a backup of the running server.
 
 use axum::response::Response;
 use tidewire_core::error::Error;

@@ -1,4 +1,4 @@
-//! The digest of a tree, which two clusters compare.
+//! The endpoint that returns a tree's digest, for comparing sites.
 
 use axum::http::HeaderMap;
 use axum::response::Response;

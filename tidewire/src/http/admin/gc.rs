@@ -1,4 +1,4 @@
-//! One pass of the collector, on demand.
+//! The endpoint that runs one garbage collection pass.
 
 use axum::response::Response;
 use tidewire_core::error::Error;

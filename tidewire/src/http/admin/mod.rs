@@ -1,4 +1,5 @@
-//! The HTTP calls of operators: sinks, dead letters, peers.
+//! The admin endpoints. This file translates requests under `/v1/admin/` into admin commands, and the
+//! submodules add the maintenance endpoints.
 
 mod backup;
 mod digest;

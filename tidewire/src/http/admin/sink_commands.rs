@@ -1,4 +1,4 @@
-//! Orders about one sink, from what a request says.
+//! Builds the admin command for a request about a single sink.
 
 use tidewire_core::error::Error;
 use tidewire_core::feed::KeyRange;

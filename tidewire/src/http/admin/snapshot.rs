@@ -1,4 +1,4 @@
-//! Writing a snapshot on demand.
+//! The endpoint that writes a snapshot of a tree.
 
 use axum::response::Response;
 use serde_json::json;

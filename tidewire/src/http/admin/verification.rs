@@ -1,4 +1,4 @@
-//! Comparing a tree with that of a peer.
+//! The endpoint that compares a tree with a peer's copy.
 
 use axum::response::Response;
 use tidewire_core::error::Error;

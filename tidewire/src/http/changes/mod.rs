@@ -1,6 +1,7 @@
-//! Streams the changes of a tree as JSON lines.
+//! The endpoint that streams the changes of a tree as JSON lines.
 //!
-//! The connection pulls the stream, so it holds one read of the log and one chunk of lines, however slow the client is.
+//! The connection pulls data on demand, so even a slow client holds only one log read and one chunk of lines
+//! in memory.
 
 mod rows;
 

@@ -1,4 +1,4 @@
-//! [`RowWriter`]: changes as lines in the formats `flat` and `debezium`, which say nothing of positions.
+//! [`RowWriter`]: writes changes as lines in the `flat` and `debezium` formats, which have no position field.
 
 use std::sync::Arc;
 

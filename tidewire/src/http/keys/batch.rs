@@ -1,4 +1,4 @@
-//! Several operations in one request.
+//! The endpoint that runs several operations in one request.
 
 use std::time::Duration;
 

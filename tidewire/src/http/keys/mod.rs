@@ -1,4 +1,5 @@
-//! One key: put, get, delete.
+//! The key-value endpoints. This file puts, gets and deletes single keys, and the submodules add scans and
+//! batches.
 
 pub(super) mod batch;
 mod scan;

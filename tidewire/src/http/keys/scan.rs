@@ -1,4 +1,4 @@
-//! The keys of a tree, page by page.
+//! The endpoint that lists the keys of a tree in pages.
 
 use axum::http::HeaderMap;
 use axum::http::header::ETAG;

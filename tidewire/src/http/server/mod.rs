@@ -1,4 +1,4 @@
-//! [`HttpServer`]: the socket, its connections, and their end.
+//! [`HttpServer`]: serves HTTP/1.1 on the connections that the frontend listener accepts.
 
 pub(super) mod request_line;
 pub(super) mod startup;

@@ -1,7 +1,7 @@
-//! [`RequestLine`]: whether the target of a request was cut short.
+//! [`RequestLine`]: detects a request target that the parser truncated at a `#`.
 //!
-//! What follows a `#` in an address is not part of it, so the parser drops it. A client that does not encode its keys would
-//! then write, or delete, another key than it means.
+//! The parser drops the fragment of a URL. Without this check, a client that does not percent-encode its keys
+//! would write or delete the wrong key.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

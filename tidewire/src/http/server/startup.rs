@@ -1,8 +1,10 @@
-//! [`StartupListener`]: the API's address while the trees are being opened, which takes half a minute with ten million keys.
+//! [`StartupListener`]: answers HTTP requests while the trees are being opened, which takes about half a
+//! minute with ten million keys.
 //!
-//! `/healthz` says that the process lives, so that a supervisor does not end it for being slow. Other requests wait for the
-//! cluster for some seconds, and are 503 after that. Then the socket and the connections that still wait go on to the
-//! [`HttpServer`](crate::http::HttpServer), which reads their requests as if they had just come.
+//! `/healthz` succeeds, so that a supervisor does not kill a slowly starting process. `/readyz` returns 503
+//! immediately, and other requests wait a few seconds for the cluster first. Once the cluster is open, the
+//! socket and the waiting connections are handed to the [`HttpServer`](super::HttpServer), which reads their
+//! requests as usual.
 
 use std::convert::Infallible;
 use std::future::Future;
