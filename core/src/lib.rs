@@ -4,11 +4,9 @@
 //! [`wal`] makes groups of blocks durable; the [`tree`] applies what is durable and answers reads; every consumer of
 //! the log, for example the shipper to another cluster, is a [`sink`] of the [`feed`].
 //!
-//! The modules are ordered as data flows through them, and a module uses only those above it: the basic types
-//! ([`limits`], [`id`], [`error`], [`random`], [`latest`], [`clock`], [`metrics`], [`tasks`], [`units`]), then
-//! [`causal`], [`record`], [`disk`], [`meta`], [`wal`], [`feed`], [`tree`], [`sink`]. [`transport`] uses the basic
-//! types, `record` and `causal` only. Programs that embed Tidewire use the crate `tidewire`. This one is for code that
-//! implements a disk, a metadata store, a transport or a sink.
+//! This crate holds the [`tree`] and garbage collection ([`gc`]). It re-exports the other modules from its two lower
+//! layers, `tidewire-core-log` and `tidewire-core-feed`. Programs that embed Tidewire use the crate `tidewire`. This one
+//! is for code that implements a disk, a metadata store, a transport or a sink.
 //!
 //! ```
 //! use tidewire_core::causal::VersionVector;
@@ -31,30 +29,20 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-pub mod causal;
-pub mod clock;
-pub mod contract;
-pub mod cursors;
-pub mod dead_letters;
-pub mod disk;
-pub mod error;
-pub mod feed;
 pub mod gc;
-pub mod id;
-pub mod latest;
-pub mod limits;
-pub mod meta;
-pub mod metrics;
-pub mod random;
-pub mod record;
-pub mod sink;
-pub mod tasks;
-#[cfg(any(test, feature = "test-util"))]
-pub mod testing;
-pub mod transport;
 pub mod tree;
-pub mod units;
-pub mod wal;
+
+use tidewire_core_feed::contract;
+#[doc(inline)]
+pub use tidewire_core_feed::{cursors, feed, sink, transport};
+#[cfg(any(test, feature = "test-util"))]
+#[doc(inline)]
+pub use tidewire_core_log::testing;
+#[doc(inline)]
+pub use tidewire_core_log::{
+    causal, clock, dead_letters, disk, error, id, latest, limits, meta, metrics, random, record, tasks,
+    units, wal,
+};
 
 // Names of earlier versions.
 #[doc(hidden)]

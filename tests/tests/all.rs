@@ -45,7 +45,6 @@ mod sinks;
 mod snapshots;
 mod starting;
 mod streams;
-mod tidy;
 mod trees;
 mod verbatim;
 mod verify;

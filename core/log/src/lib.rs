@@ -1,0 +1,23 @@
+//! The write-ahead log of Tidewire, and the basic types that every other crate uses.
+//!
+//! A write is encoded once, into a [`record::Block`]. The [`wal`] makes groups of blocks durable on a [`disk`], and
+//! [`meta`] stores small values that must survive a restart. Programs use these modules through `tidewire-core`, which
+//! re-exports them.
+
+pub mod causal;
+pub mod clock;
+pub mod dead_letters;
+pub mod disk;
+pub mod error;
+pub mod id;
+pub mod latest;
+pub mod limits;
+pub mod meta;
+pub mod metrics;
+pub mod random;
+pub mod record;
+pub mod tasks;
+#[cfg(any(test, feature = "test-util"))]
+pub mod testing;
+pub mod units;
+pub mod wal;
