@@ -5,8 +5,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::consumers::ConsumerMetrics;
-use super::gc_metrics::GcMetrics;
-use super::reaping::Graves;
+use super::lifecycle::gc_metrics::GcMetrics;
+use super::lifecycle::reaping::Graves;
 use super::streams::StreamMetrics;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};

@@ -4,72 +4,18 @@
 //! group is applied whole, in log order, before its writers are woken: if a caller drops its write, the write happens
 //! wholly or not at all, and the state agrees with the log either way.
 
-mod applied;
-mod apply;
-mod batch;
-mod cells;
-mod changes;
-mod conditions;
 mod consumers;
-mod copying;
-mod core;
-mod deadlines;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
-mod dropping;
-mod ending;
-mod entries;
-mod entry;
-mod feeding;
-mod filtered;
-mod gc_metrics;
-mod holding;
-mod image;
-mod index;
-mod key_order;
-mod key_table;
-mod known_origins;
-mod members;
-#[cfg(any(test, feature = "test-util"))]
-mod memory;
+mod handle;
+mod lifecycle;
 mod metrics;
-mod named;
-mod observer;
-mod open;
-mod operation;
-mod packed;
-mod parking;
-mod position;
-mod range_delete;
-mod ranges;
-mod reaping;
-mod recovery;
-mod replay;
-mod replica;
-mod retention;
-mod seed;
-mod seen;
-mod slots;
-mod snapshot;
-mod state;
+mod read;
+mod replication;
+mod store;
 mod streams;
-mod superseded;
-mod token;
-mod verify;
-mod write_times;
+mod write;
 
-#[cfg(test)]
-mod changes_tests;
-#[cfg(test)]
-mod holding_tests;
-#[cfg(test)]
-mod observer_tests;
-#[cfg(test)]
-mod reading_tests;
-#[cfg(test)]
-mod relay_tests;
-#[cfg(test)]
-mod state_tests;
 #[cfg(test)]
 mod tests;
 
@@ -81,40 +27,40 @@ pub use crate::contract::{
 };
 pub use crate::contract::{BatchPart, Change, ChangeView};
 pub use crate::contract::{Consistency, TreeIdentity};
-pub use batch::{Batch, Committed};
-pub use changes::{Changes, Event};
-pub use conditions::Condition;
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
     Handling, Lease, Outcome, SkippedItem, Source,
 };
-#[doc(hidden)]
-pub use copying::settle_restored;
-pub use core::{Digest, Page, Tree, TreeSize};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-pub use entry::{Row, Value};
-pub use filtered::{FilteredFeed, PartitionPage};
-pub use members::Members;
-#[cfg(any(test, feature = "test-util"))]
-pub use memory::MemTarget;
+pub use handle::{Digest, Page, Tree, TreeSize};
+#[doc(hidden)]
+pub use lifecycle::backup::settle_restored;
+pub use lifecycle::open::TreeConfig;
+pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
+pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
 pub use metrics::TreeMetrics;
-pub use named::{NamedChanges, NamedStart};
-pub use observer::{ObservedWrite, Observer, Observing};
-pub use open::TreeConfig;
-pub use operation::{Operation, PutOptions};
-pub use position::ReadPosition;
-pub use reaping::{Graves, ReapHold, ReapReport, ReapTerms};
-pub use seed::{LateRows, SeedLack};
-pub use snapshot::{SnapshotInfo, SnapshotReport};
+pub use read::changes::{Changes, Event};
+pub use read::filtered_feed::{FilteredFeed, PartitionPage};
+pub use read::named_changes::{NamedChanges, NamedStart};
+pub use read::position::ReadPosition;
+pub use read::token::Token;
+#[cfg(any(test, feature = "test-util"))]
+pub use replication::mem_target::MemTarget;
+pub use replication::members::Members;
+pub use replication::seed::{LateRows, SeedLack};
+pub use replication::verify::{
+    DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
+    Replica, SumTerms, Verified,
+};
+pub use store::{Row, Value};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,
     StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
-pub use token::Token;
-pub use verify::{
-    DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
-    Replica, SumTerms, Verified,
-};
+pub use write::batch::{Batch, Committed};
+pub use write::conditions::Condition;
+pub use write::observer::{ObservedWrite, Observer, Observing};
+pub use write::operation::{Operation, PutOptions};
 
 pub use crate::record::{MergeMode, ReadyGroup};

@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::contract::{Sink, SinkContext};
 use super::fault::RunFault;
+use super::pump::worker::Worker;
 use super::resnapshot::OnPositionLost;
-use super::restored_log::RestoredLog;
-use super::runner_state::RunnerState;
-use super::worker::Worker;
+use super::runner::restored_log::RestoredLog;
+use super::runner::state::RunnerState;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Cursor, FeedError};

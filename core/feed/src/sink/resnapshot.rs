@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::contract::Sink;
 use super::fault::RunFault;
-use super::worker::Worker;
+use super::pump::worker::Worker;
 use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;

@@ -31,7 +31,8 @@ impl Decoder {
     }
 
     /// Replaces the last four bytes by the checksum of all before them.
-    #[doc(hidden)] pub fn seal_end(bytes: &mut [u8], checksum: impl Fn(&[u8]) -> u32) {
+    #[doc(hidden)]
+    pub fn seal_end(bytes: &mut [u8], checksum: impl Fn(&[u8]) -> u32) {
         if let Some((body, end)) = bytes.split_last_chunk_mut::<4>() {
             *end = checksum(body).to_le_bytes();
         }

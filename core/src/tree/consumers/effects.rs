@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::tree::batch::Batch;
+use crate::tree::write::batch::Batch;
 
 /// What became of an item.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use super::records::{Checkpoint, ConsumerRecord};
 use super::registry::Slot;
 use super::source::Source;
 use crate::error::{Error, ErrorKind};
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
+use crate::tree::read::token::Token;
 use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, read, write};
-use crate::tree::token::Token;
 
 /// Streams that a consumer can name.
 const MAX_STREAMS: usize = 1_000;

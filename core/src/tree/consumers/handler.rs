@@ -15,8 +15,8 @@ use super::handle::{Consumer, ConsumerOptions};
 use super::source::Source;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::latest::Latest;
-use crate::tree::batch::Batch;
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
+use crate::tree::write::batch::Batch;
 
 /// Items out of a seed, or of the dead letters, wake no consumer: one that waits looks again so often.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);

@@ -8,7 +8,7 @@ use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
 
 /// Consumers that are looked at for the gauges of a tree.
 const SHOWN: usize = 1_000;

@@ -11,8 +11,8 @@ use super::pending::{Found, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
-use crate::tree::batch::Batch;
 use crate::tree::streams::{StreamPosition, read, write};
+use crate::tree::write::batch::Batch;
 
 /// An item that a consumer was made to pass over.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use super::claims::MAX_ATTEMPTS;
 use super::handle::{Consumer, ConsumerState, ConsumerStream};
 use super::records::{Checkpoint, ConsumerRecord};
 use crate::error::{Error, ErrorDetail};
+use crate::tree::read::token::Token;
 use crate::tree::streams::{Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
-use crate::tree::token::Token;
 
 /// Items of one stream in a row while others have some, too.
 const IN_A_ROW: u32 = 100;

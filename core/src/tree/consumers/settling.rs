@@ -13,8 +13,8 @@ use super::pending::{Found, Next, start};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::record::Mutation;
-use crate::tree::batch::Batch;
 use crate::tree::streams::{StreamPosition, StreamStart, write};
+use crate::tree::write::batch::Batch;
 
 /// The bytes that are kept of an error.
 const ERROR_BYTES: usize = 1_024;

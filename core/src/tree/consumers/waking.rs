@@ -11,9 +11,9 @@ use super::handle::Consumer;
 use super::pending::{Found, Next};
 use crate::error::{Error, ErrorDetail};
 use crate::record::Mutation;
-use crate::tree::batch::Batch;
-use crate::tree::core::{Tree, TreeInner};
+use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::write;
+use crate::tree::write::batch::Batch;
 
 /// A holder may have vanished, and a seed may have brought something.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);

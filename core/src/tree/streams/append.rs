@@ -16,7 +16,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
 
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;

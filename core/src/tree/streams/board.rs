@@ -20,9 +20,9 @@ use crate::id::{ClusterId, Hlc, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
-use crate::tree::core::Tree;
-use crate::tree::open::TreeConfig;
-use crate::tree::state::State;
+use crate::tree::handle::Tree;
+use crate::tree::lifecycle::open::TreeConfig;
+use crate::tree::store::State;
 
 /// Slots that stay when nobody uses them, at about a KiB each: an append over HTTP uses its stream for a moment only, and to find
 /// out which epochs it consists of takes longer than the append.

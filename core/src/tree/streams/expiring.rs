@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::handle::{Stream, StreamOptions};
 use crate::error::Error;
-use crate::tree::core::{Tree, TreeInner};
+use crate::tree::handle::{Tree, TreeInner};
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use super::keys::{self, MAX_PATH_BYTES, Part};
 use super::position::StreamPosition;
 use super::records::{EpochRecord, StreamState, read};
 use crate::error::{Error, ErrorKind};
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
 
 /// An ordered list of items under a path. Cheap to clone.
 ///

@@ -9,7 +9,7 @@ use super::handle::Stream;
 use super::keys::{self};
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 use crate::error::{Error, ErrorKind};
-use crate::tree::core::Tree;
+use crate::tree::handle::Tree;
 
 /// Entries that are counted under one lock.
 const COUNTED_AT_ONCE: usize = 4_096;

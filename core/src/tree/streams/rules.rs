@@ -9,7 +9,7 @@ use super::handle::Stream;
 use super::position::StreamEpoch;
 use crate::error::Error;
 use crate::limits::StreamRule;
-use crate::tree::core::{Tree, TreeInner};
+use crate::tree::handle::{Tree, TreeInner};
 
 /// Between two looks at the streams that have changed, or have items that are too old now.
 const PAUSE: Duration = Duration::from_secs(5);

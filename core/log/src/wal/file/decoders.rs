@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::footer::{decode_footer, encode_footer};
+use super::format::footer::{decode_footer, encode_footer};
+use super::format::group_parser::{Parsed, parse_group};
+use super::format::segment_header::{HEADER_BYTES, SegmentHeader, SegmentNumber};
+use super::format::trim_point::TrimPoint;
 use super::index::Contents;
-use super::log_files::LogFiles;
-use super::parse::{Parsed, parse_group};
-use super::segment::{HEADER_BYTES, SegmentHeader, SegmentNumber};
-use super::trim_point::TrimPoint;
+use super::offline::log_files::LogFiles;
 use crate::disk::{Disk, MemDisk, OpenMode};
 use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
 use crate::limits::Limits;

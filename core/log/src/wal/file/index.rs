@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::format::segment_header::{HEADER_BYTES, SegmentHeader};
 use super::places::Places;
-use super::segment::{HEADER_BYTES, SegmentHeader};
 use super::segments::Sums;
 use crate::causal::OriginMarks;
 use crate::disk::DiskFile;

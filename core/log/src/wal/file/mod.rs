@@ -8,31 +8,21 @@
 mod ahead;
 mod append;
 mod buffers;
-mod chain;
-mod checkup;
 mod copying;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod filling;
-mod footer;
+mod format;
 mod index;
-mod log_files;
-mod manifest;
+mod offline;
 mod opening;
-mod parse;
 mod places;
 mod reading;
 mod recovery;
-mod repair;
-mod scan;
-mod segment;
 mod segments;
-mod small_file;
 mod source;
 mod spare;
 mod storage;
-mod tail;
-mod trim_point;
 mod trimming;
 mod writing;
 mod zeros;
@@ -42,10 +32,10 @@ mod tests;
 
 pub use ahead::LogReader;
 pub use buffers::ReadBuffers;
-pub use checkup::{Checkup, Damage, Lost, OriginRange, SegmentReport};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-pub use log_files::{CheckProgress, LogFiles};
+pub use offline::checkup::{Checkup, Damage, Lost, OriginRange, SegmentReport};
+pub use offline::log_files::{CheckProgress, LogFiles};
 pub use source::FileSource;
 pub use storage::{FileStorage, OpenedLog};
 

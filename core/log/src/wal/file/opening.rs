@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use super::format::segment_header::SegmentNumber;
+use super::format::trim_point::TrimPoint;
 use super::index::SegmentIndex;
 use super::recovery::{LogRecovery, Visitor};
-use super::segment::SegmentNumber;
 use super::segments::Segments;
 use super::storage::{FileStorage, OpenedLog, failed};
-use super::trim_point::TrimPoint;
 use crate::disk::{Disk, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::Lsn;

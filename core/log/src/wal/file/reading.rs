@@ -10,8 +10,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::buffers::ReadBuffers;
+use super::format::group_parser::{Parsed, parse_group};
 use super::index::SegmentIndex;
-use super::parse::{Parsed, parse_group};
 use super::storage::{FileStorage, failed};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{Lsn, Offset};

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use super::filling::Filling;
+use super::format::segment_header::{HEADER_BYTES, SegmentNumber};
+use super::format::trim_point::TrimPoint;
 use super::index::SegmentIndex;
 use super::recovery::RecoveredLog;
-use super::segment::{HEADER_BYTES, SegmentNumber};
 use super::spare::Spare;
-use super::trim_point::TrimPoint;
 use crate::id::{GroupSequence, Lsn, Offset};
 use crate::wal::provider::storage::Bounds;
 use crate::wal::read::selection::PartitionKey;

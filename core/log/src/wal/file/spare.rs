@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::segment::SegmentNumber;
+use super::format::segment_header::SegmentNumber;
 use crate::disk::{Disk, DiskFile, OpenMode};
 
 /// So many spares a log keeps whatever its pace.

@@ -1,9 +1,9 @@
 //! Removes the old segments of a [`FileStorage`], or keeps their files for new segments.
 
+use super::format::trim_point::TrimPoint;
 use super::index::SegmentIndex;
 use super::spare::{FEW_SPARES, Spare};
 use super::storage::{FileStorage, failed};
-use super::trim_point::TrimPoint;
 use crate::disk::Removed;
 use crate::error::StorageError;
 use crate::id::{Hlc, Lsn};

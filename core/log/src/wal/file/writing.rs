@@ -6,9 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::append::write_group;
-use super::footer::encode_footer;
+use super::format::footer::encode_footer;
+use super::format::segment_header::{SegmentHeader, SegmentNumber};
 use super::index::SegmentIndex;
-use super::segment::{SegmentHeader, SegmentNumber};
 use super::spare::Spare;
 use super::storage::{FileStorage, failed};
 use super::zeros::write_zeros;

@@ -36,7 +36,8 @@ impl LogIdentity {
     ///
     /// # Errors
     /// `Unsupported`, with both values.
-    #[doc(hidden)] pub fn check_pinned(&self, wanted: &Self) -> Result<(), StorageError> {
+    #[doc(hidden)]
+    pub fn check_pinned(&self, wanted: &Self) -> Result<(), StorageError> {
         let refuse = |what: &str, pinned: &dyn std::fmt::Display, asked: &dyn std::fmt::Display| {
             Err(StorageError::new(
                 StorageErrorKind::Unsupported,

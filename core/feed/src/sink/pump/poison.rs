@@ -1,0 +1,65 @@
+//! What the worker does about a record that the destination refuses: finds it, and parks it if that is the policy.
+
+use super::OnPoison;
+use super::isolation::{Isolation, Refused};
+use super::worker::Worker;
+use crate::error::SinkError;
+use crate::feed::Cursor;
+use crate::sink::dead_letter::DeadLetter;
+use crate::sink::fault::RunFault;
+
+/// What the worker does after a failed run.
+pub(super) enum Next {
+    /// Another one, at once.
+    Again,
+    /// Another one, after a wait that the fault decides.
+    Wait(RunFault),
+}
+
+impl Worker {
+    /// A record is to blame: looks for it in smaller pieces, and parks it when it is found, if that is the policy.
+    pub(super) async fn isolate(&mut self, fault: RunFault) -> Next {
+        let Some(error) = fault.record().cloned() else { return Next::Wait(fault) };
+        let durable = self.durable();
+        let Some(isolation) = &mut self.isolation else {
+            let records = self.written.since(durable.lsn);
+            if records == 0 {
+                return Next::Wait(fault);
+            }
+            tracing::info!(consumer = self.pump.name, records, %error, "looking for a record that is not taken");
+            self.isolation = Some(Isolation::new(self.written, records));
+            return Next::Again;
+        };
+        match isolation.refused() {
+            Refused::Nothing => Next::Wait(fault),
+            Refused::Narrowed => Next::Again,
+            Refused::Found(lsn) => match self.found(Cursor { lsn, ..durable }, error).await {
+                Ok(()) => Next::Again,
+                Err(fault) => Next::Wait(fault),
+            },
+        }
+    }
+
+    /// The record that is not taken is this one.
+    async fn found(&mut self, at: Cursor, error: SinkError) -> Result<(), RunFault> {
+        let batch = self.pump.log.feed(at).next().await?;
+        let changes = self.pump.log.decode(&batch.slice(at.lsn, at.lsn.next()), at.lsn);
+        let change = changes.first();
+        let dot = change
+            .and_then(|change| change.dot)
+            .map(|dot| format!("{}/{}/{}", self.pump.log.origin_name(dot.origin), dot.partition, dot.offset));
+        let parking = self.pump.settings.on_poison == OnPoison::DeadLetter;
+        let named = change.and_then(|change| Some((change, change.dot?)));
+        let Some((named, (letters, wall))) = named.zip(self.pump.letters.as_ref()) else {
+            return Err(RunFault::Poison { lsn: at.lsn, dot, error });
+        };
+        let letter = DeadLetter::new(at, named, error.to_string(), wall.now_millis());
+        if !parking {
+            self.identity.iter().for_each(|identity| identity.board.asked.refuse(letter.clone()));
+            return Err(RunFault::Poison { lsn: at.lsn, dot, error });
+        }
+        letters.park(&letter).await.map_err(RunFault::Parking)?;
+        tracing::warn!(consumer = self.pump.name, lsn = %at.lsn, dot, %error, "record parked");
+        Ok(())
+    }
+}

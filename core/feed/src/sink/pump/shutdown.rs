@@ -1,0 +1,81 @@
+//! How a run of a pump ends when the pump is stopped: quickly, whatever the destination does.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use futures::FutureExt;
+use tokio::time::{Instant, timeout};
+
+use super::in_flight::InFlightBatches;
+use super::worker::Worker;
+use crate::feed::Batch;
+use crate::sink::contract::Sink;
+use crate::sink::fault::RunFault;
+
+/// The time that a pump has from its stop on.
+#[derive(Debug)]
+pub(super) struct StopBudget {
+    most: Duration,
+    over: OnceLock<Instant>,
+}
+
+impl StopBudget {
+    pub(super) fn new(most: Duration) -> Self {
+        Self { most, over: OnceLock::new() }
+    }
+
+    /// What is left of it; the first call begins it.
+    fn left(&self) -> Duration {
+        let now = Instant::now();
+        self.over.get_or_init(|| now + self.most).saturating_duration_since(now)
+    }
+}
+
+impl Worker {
+    pub(super) async fn close(&self, sink: &mut dyn Sink) {
+        let consumer = &self.pump.name;
+        let patience = if self.is_stopped() { self.ending.left() } else { self.pump.settings.stop_budget };
+        match AssertUnwindSafe(timeout(patience, sink.close())).catch_unwind().await {
+            Ok(Ok(Ok(()))) => {}
+            Ok(Ok(Err(error))) => tracing::warn!(consumer, %error, "sink not closed cleanly"),
+            Ok(Err(_)) => tracing::warn!(consumer, "sink not closed in time"),
+            Err(_) => tracing::error!(consumer, "sink panicked while it was closed"),
+        }
+    }
+
+    /// Writes; false when that was given up because the pump stops.
+    pub(crate) async fn write(&self, sink: &mut dyn Sink, batch: Batch) -> Result<bool, RunFault> {
+        let mut write = sink.write(batch);
+        tokio::select! { biased;
+            () = self.stop.cancelled() => {}
+            written = &mut write => return Ok(written.map(|()| true)?),
+        }
+        match timeout(self.ending.left(), write).await {
+            Ok(written) => Ok(written.map(|()| true)?),
+            Err(_) => Ok(false),
+        }
+    }
+
+    /// The end of a run by a stop: what was taken over becomes durable if that goes quickly.
+    pub(super) async fn finish(
+        &mut self,
+        sink: &mut dyn Sink,
+        taken: &mut InFlightBatches,
+    ) -> Result<(), RunFault> {
+        let patience = if self.is_stopped() { self.ending.left() } else { self.pump.settings.stop_budget };
+        match timeout(patience, sink.sync()).await {
+            Ok(Ok(cursor)) => {
+                self.remember(sink)?;
+                self.advance(taken, cursor)?;
+            }
+            Ok(Err(error)) => {
+                tracing::info!(consumer = self.pump.name, %error, "sink not synced at the stop")
+            }
+            Err(_) => {
+                tracing::info!(consumer = self.pump.name, "sink not synced within the budget of the stop")
+            }
+        }
+        Ok(())
+    }
+}

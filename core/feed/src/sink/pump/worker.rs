@@ -1,0 +1,428 @@
+//! [`Worker`]: the task of a pump. It reads the feed, hands batches to the sink, takes its answers, and waits between
+//! runs.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use super::handle::{PumpState, PumpStatus};
+use super::in_flight::InFlightBatches;
+use super::isolation::Isolation;
+use super::poison::Next;
+use super::shutdown::StopBudget;
+use super::{Pump, PumpSettings};
+use crate::cursors::StoredSink;
+use crate::feed::{Batch, Cursor, FeedError, FeedReader, SnapshotPosition};
+use crate::id::Lsn;
+use crate::latest::Follower;
+use crate::sink::backoff::Backoff;
+use crate::sink::contract::Sink;
+use crate::sink::fault::RunFault;
+use crate::sink::identity::{GONE_HALT, PositionLost, SinkIdentity};
+use crate::tasks::{Tasks, panic_text};
+
+/// A sink that recognises its destination is closed after so long without a record. The next run looks whether the
+/// destination is still the same, and the sink needs no connection until there is something to deliver.
+const CLOSE_AFTER: Duration = Duration::from_mins(10);
+/// A run in which no record has come ends after this time already: looking is all that it does.
+const LOOK_AFTER: Duration = Duration::from_mins(1);
+
+enum PumpEvent {
+    Stop,
+    Asked,
+    Durable(Cursor),
+    Batch(Batch),
+    Idle,
+}
+
+/// A pump at work.
+pub(crate) struct Worker {
+    pub(crate) pump: Pump,
+    pub(crate) tasks: Tasks,
+    /// Of the sink that a runner has it drive.
+    pub(crate) identity: Option<SinkIdentity>,
+    /// What belongs to the durable position.
+    pub(crate) known: StoredSink,
+    /// Which rows of the state the destination had when the run began.
+    pub(super) snapshot: Option<SnapshotPosition>,
+    backoff: Backoff,
+    pub(super) isolation: Option<Isolation>,
+    /// The last run ended to look at the destination again.
+    looks_again: bool,
+    /// Retry signals since the run began, or since the destination was reached.
+    news: Follower<Option<Instant>>,
+    /// Where everything that was handed over ends.
+    pub(super) written: Lsn,
+    pub(super) stop: CancellationToken,
+    pub(super) ending: StopBudget,
+    wake: Arc<Notify>,
+    status: watch::Sender<PumpStatus>,
+}
+
+impl Worker {
+    pub(super) fn new(
+        pump: Pump,
+        tasks: Tasks,
+        backoff: Backoff,
+        stop: CancellationToken,
+        wake: Arc<Notify>,
+        status: watch::Sender<PumpStatus>,
+    ) -> Self {
+        let news = pump.news.follow();
+        let ending = StopBudget::new(pump.settings.stop_budget);
+        Self {
+            pump,
+            tasks,
+            identity: None,
+            known: StoredSink::default(),
+            snapshot: None,
+            backoff,
+            isolation: None,
+            looks_again: false,
+            news,
+            written: Lsn::ZERO,
+            stop,
+            ending,
+            wake,
+            status,
+        }
+    }
+
+    /// Drives a sink until the pump is stopped, or the sink has to begin anew, through as many runs as it takes. Answers why
+    /// it begins anew, if it does.
+    pub(crate) async fn drive(&mut self, sink: &mut dyn Sink) -> Option<PositionLost> {
+        let lost = loop {
+            let started = Instant::now();
+            self.news = self.pump.news.follow();
+            let run = AssertUnwindSafe(self.run(sink)).catch_unwind().await;
+            let run = run.unwrap_or_else(|panic| Err(RunFault::Panicked(panic_text(panic.as_ref()))));
+            self.status.send_modify(|status| (status.buffered, status.waiting_since) = (0, None));
+            self.close(sink).await;
+            let Err(fault) = run else {
+                if self.looks_again && !self.is_stopped() {
+                    continue;
+                }
+                break None;
+            };
+            if fault.is_new_run() && !self.is_stopped() {
+                continue;
+            }
+            let fault = self.named(fault);
+            self.note_lost_history(&fault).await;
+            if let Some(lost) = self.begins_anew(&fault) {
+                break Some(lost);
+            }
+            let next = if fault.record().is_some() { self.isolate(fault).await } else { Next::Wait(fault) };
+            if let Next::Wait(fault) = next {
+                self.backoff.reset_after(started.elapsed());
+                if !self.pause(&fault).await {
+                    break None;
+                }
+            } else if self.stop.is_cancelled() {
+                break None;
+            }
+        };
+        self.set_state(PumpState::Stopped);
+        lost
+    }
+
+    /// Waits after a failed run; false when the pump is stopped meanwhile.
+    async fn pause(&mut self, fault: &RunFault) -> bool {
+        let passing = fault.is_passing();
+        let wait = self.backoff.failed(&self.pump.random);
+        let wait = match passing {
+            true => Some(wait),
+            false if fault.is_destination_gone() => Some(GONE_HALT),
+            false => self.pump.settings.halted_retry,
+        };
+        let (failures, error) = (self.backoff.failures(), self.explain(fault));
+        if self.backoff.complains(Instant::now()) {
+            tracing::warn!(consumer = self.pump.name, failures, error, retry_in = ?wait, "not delivering");
+        }
+        let state = if passing { PumpState::BackingOff } else { PumpState::Halted };
+        self.status.send_modify(|status| {
+            (status.state, status.failures, status.error) = (state, failures, Some(error));
+            status.next_try = wait.map(|wait| Instant::now() + wait);
+        });
+        let waited = async {
+            match wait {
+                Some(wait) => sleep(wait).await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! { biased;
+            () = self.stop.cancelled() => false,
+            () = self.wake.notified() => true,
+            () = self.news.changed() => true,
+            () = waited => true,
+        }
+    }
+
+    /// Up to where everything is durable: the next run starts here unless the sink knows better.
+    pub(super) fn durable(&self) -> Cursor {
+        let beginning = Cursor { incarnation: self.pump.log.identity().incarnation, lsn: Lsn::ZERO };
+        let durable = self.pump.checkpoint.unwrap_or(beginning);
+        self.pump.letters.as_ref().map_or(durable, |(letters, _)| letters.past_parked(durable))
+    }
+
+    /// One run; ready when the pump is stopped, or when it is time to look at the destination again.
+    async fn run(&mut self, sink: &mut dyn Sink) -> Result<(), RunFault> {
+        self.begin_run();
+        self.demand_history()?;
+        let checkpoint = self.durable();
+        if self.pump.checkpoint.is_some_and(|before| before != checkpoint) {
+            self.report(checkpoint, true); // what was parked since is passed over
+        }
+        let is_due = self.owes_rows() || self.must_look(sink) || !self.pump.settings.dormant;
+        if !is_due && !self.awake(checkpoint).await? {
+            return Ok(());
+        }
+        if !std::mem::take(&mut self.looks_again) {
+            self.set_state(PumpState::Resuming);
+        }
+        self.status.send_modify(|status| status.waiting_since = Some(Instant::now()));
+        let context = self.context(checkpoint);
+        let Some(answered) = self.unless_stopped(sink.resume(&context)).await else { return Ok(()) };
+        let answered = answered?;
+        self.join_history(checkpoint, answered).await?;
+        self.remember(sink)?;
+        self.snapshot = sink.stateful().and_then(|sink| sink.snapshot_position());
+        // A sink ignores the signal that it sent itself.
+        self.news = self.pump.news.follow();
+        let from = answered.unwrap_or(checkpoint);
+        if answered.is_some() {
+            let progress = self.pump.checkpoint.is_none_or(|before| before.lsn < from.lsn);
+            self.report(from, progress);
+        }
+        self.set_state(PumpState::Running);
+        self.status.send_modify(|status| status.waiting_since = None);
+        self.written = from.lsn;
+        let mut from = from;
+        loop {
+            // A reading that was begun before the look at the seeds ends with the next one.
+            let reader = self.pump.log.feed(from);
+            if !self.owes_rows() {
+                return self.feed(sink, reader, None).await;
+            }
+            let Some(after) = self.fill(sink, from).await? else { return Ok(()) };
+            from = after;
+        }
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stop.is_cancelled()
+    }
+
+    /// Shows what was handed over and waits for an answer.
+    pub(super) fn owe(&self, bytes: u64) {
+        let since = (bytes > 0).then(Instant::now);
+        self.status.send_modify(|status| {
+            status.buffered = bytes;
+            status.waiting_since = since.and(status.waiting_since).or(since);
+        });
+    }
+
+    /// Has everything made durable; None when the pump is stopped meanwhile.
+    pub(crate) async fn synced(&mut self, sink: &mut dyn Sink) -> Result<Option<Cursor>, RunFault> {
+        let Some(cursor) = self.unless_stopped(sink.sync()).await else { return Ok(None) };
+        let cursor = cursor?;
+        self.remember(sink)?;
+        Ok(Some(cursor))
+    }
+
+    /// The answer of a call that may be dropped; None when the pump is stopped meanwhile.
+    pub(crate) async fn unless_stopped<T>(&self, call: impl Future<Output = T>) -> Option<T> {
+        tokio::select! { biased;
+            () = self.stop.cancelled() => None,
+            answer = call => Some(answer),
+        }
+    }
+
+    /// Waits until the log has something behind a position; false when the pump is stopped meanwhile.
+    async fn awake(&self, from: Cursor) -> Result<bool, RunFault> {
+        if self.pump.log.end() == from {
+            self.set_state(PumpState::CaughtUp);
+        }
+        let mut reader = self.pump.log.feed(from);
+        let batch = tokio::select! { biased;
+            () = self.asked() => return Ok(true),
+            batch = self.unless_stopped(reader.next()) => batch,
+        };
+        Ok(batch.transpose()?.is_some())
+    }
+
+    /// Hands over what is read: until the pump is stopped, or up to a position, and then everything is durable.
+    pub(super) async fn feed(
+        &mut self,
+        sink: &mut dyn Sink,
+        mut reader: Box<dyn FeedReader>,
+        until: Option<Lsn>,
+    ) -> Result<(), RunFault> {
+        let PumpSettings { window_bytes, idle_first, idle_most, .. } = self.pump.settings;
+        let mut taken = InFlightBatches::new(reader.cursor(), window_bytes);
+        let mut pace = idle_first;
+        let mut idle_at = Instant::now() + pace;
+        let mut look_at = Instant::now() + LOOK_AFTER;
+        loop {
+            let event = tokio::select! { biased;
+                () = self.stop.cancelled() => PumpEvent::Stop,
+                cursor = sink.durable() => PumpEvent::Durable(cursor?),
+                () = self.asked(), if until.is_none() => PumpEvent::Asked,
+                batch = reader.next(), if taken.has_room() => PumpEvent::Batch(batch?),
+                () = sleep_until(idle_at) => PumpEvent::Idle,
+            };
+            match event {
+                PumpEvent::Stop => return self.finish(sink, &mut taken).await,
+                PumpEvent::Asked => self.resend(sink, reader.cursor(), &mut taken).await?,
+                PumpEvent::Durable(cursor) => {
+                    self.remember(sink)?;
+                    self.advance(&mut taken, cursor)?;
+                }
+                PumpEvent::Batch(batch) => {
+                    self.set_state(PumpState::Running);
+                    let batch = until.map_or_else(|| batch.clone(), |until| batch.slice(Lsn::ZERO, until));
+                    let ends = until.is_some_and(|until| batch.end().lsn >= until);
+                    if !self.take_over(sink, batch, &mut taken).await? {
+                        return Ok(());
+                    }
+                    if ends {
+                        let cursor = self.synced(sink).await?;
+                        return cursor.map_or(Ok(()), |cursor| self.advance(&mut taken, cursor));
+                    }
+                    pace = idle_first;
+                    idle_at = Instant::now() + pace;
+                    look_at = Instant::now() + CLOSE_AFTER;
+                }
+                PumpEvent::Idle => {
+                    if let Some(batch) = self.idle(reader.as_mut()).await? {
+                        self.set_state(PumpState::CaughtUp);
+                        if !self.write(sink, batch).await? {
+                            return Ok(());
+                        }
+                        pace = (pace * 2).min(idle_most);
+                        if Instant::now() >= look_at && taken.is_empty() && self.must_look(sink) {
+                            self.looks_again = true;
+                            return self.finish(sink, &mut taken).await;
+                        }
+                    }
+                    idle_at = Instant::now() + pace;
+                }
+            }
+        }
+    }
+
+    async fn idle(&self, reader: &mut dyn FeedReader) -> Result<Option<Batch>, RunFault> {
+        match reader.idle().await {
+            Err(FeedError::Failed(error)) => {
+                // No promise can be made now, but what is in the log can still be handed over.
+                tracing::debug!(consumer = self.pump.name, %error, "no progress without records");
+                Ok(None)
+            }
+            other => Ok(other?),
+        }
+    }
+
+    /// Hands a batch over, without what is parked, and in pieces where a record is looked for. False when that was given
+    /// up because the pump stops.
+    async fn take_over(
+        &mut self,
+        sink: &mut dyn Sink,
+        batch: Batch,
+        taken: &mut InFlightBatches,
+    ) -> Result<bool, RunFault> {
+        let end = batch.end();
+        let parts = match &self.pump.letters {
+            Some((letters, _)) => letters.without_parked(batch),
+            None => vec![batch],
+        };
+        for part in parts {
+            let mut at = part.start().lsn;
+            while let Some(isolation) =
+                self.isolation.as_mut().filter(|search| at < search.until().min(part.end().lsn))
+            {
+                let piece = isolation.piece(&part, at);
+                isolation.offer(&piece);
+                at = piece.end().lsn;
+                if !self.hand_over(sink, piece, taken).await? {
+                    return Ok(false);
+                }
+                let cursor = sink.sync().await?;
+                self.remember(sink)?;
+                self.advance(taken, cursor)?;
+                self.isolation.as_mut().into_iter().for_each(Isolation::taken);
+            }
+            self.isolation.take_if(|isolation| at >= isolation.until());
+            let rest = part.slice(at, part.end().lsn);
+            if rest.start().lsn < rest.end().lsn && !self.hand_over(sink, rest, taken).await? {
+                return Ok(false);
+            }
+        }
+        taken.take(end, 0, None);
+        self.written = end.lsn;
+        // What is parked at the end needs no answer of the sink.
+        let durable = taken.durable();
+        self.advance(taken, durable)?;
+        Ok(true)
+    }
+
+    async fn hand_over(
+        &mut self,
+        sink: &mut dyn Sink,
+        part: Batch,
+        taken: &mut InFlightBatches,
+    ) -> Result<bool, RunFault> {
+        let (end, bytes, millis) = (part.end(), part.bytes(), part.first_millis());
+        self.written = end.lsn;
+        self.status.send_modify(|status| {
+            status.buffered = taken.bytes() + bytes;
+            status.waiting_since.get_or_insert_with(Instant::now);
+        });
+        if !self.write(sink, part).await? {
+            return Ok(false);
+        }
+        taken.take(end, bytes, millis);
+        self.status.send_modify(|status| status.oldest_ms = taken.oldest_ms());
+        Ok(true)
+    }
+
+    pub(super) fn advance(&mut self, taken: &mut InFlightBatches, cursor: Cursor) -> Result<(), RunFault> {
+        let mut moved = taken.advance(cursor).ok_or(RunFault::Claim(cursor))?;
+        if let Some((letters, _)) = &self.pump.letters {
+            moved |= taken.advance(letters.past_parked(taken.durable())).unwrap_or_default();
+        }
+        if moved {
+            self.report(taken.durable(), true);
+            let waiting = (!taken.is_empty()).then(Instant::now);
+            self.status.send_modify(|status| {
+                (status.buffered, status.oldest_ms, status.waiting_since) =
+                    (taken.bytes(), taken.oldest_ms(), waiting);
+            });
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, cursor: Cursor, progress: bool) {
+        self.pump.checkpoint = Some(cursor);
+        (self.pump.on_durable)(cursor);
+        if progress && self.backoff.failures() > 0 {
+            tracing::info!(consumer = self.pump.name, failures = self.backoff.failures(), "delivering again");
+            self.backoff.reset();
+        }
+        let failures = self.backoff.failures();
+        self.status.send_modify(|status| {
+            (status.durable, status.failures) = (Some(cursor), failures);
+            if progress {
+                status.error = None;
+            }
+        });
+    }
+
+    fn set_state(&self, state: PumpState) {
+        self.status.send_if_modified(|status| std::mem::replace(&mut status.state, state) != state);
+    }
+}

@@ -1,0 +1,304 @@
+//! [`RunnerState`]: the status that the runner of a sink publishes, and the requests that callers make of it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::SinkRunner;
+use super::status::{SinkState, SinkStatus};
+use crate::clock::WallClock;
+use crate::cursors::{StoredSink, consumer_of};
+use crate::feed::Cursor;
+use crate::id::{Lsn, SeedNumber};
+use crate::latest::Latest;
+use crate::sink::contract::Sink;
+use crate::sink::dead_letters::DeadLetters;
+use crate::sink::metrics::SinkSeries;
+use crate::sink::pump::PumpLog;
+use crate::sink::pump::fill::Fill;
+use crate::sink::pump::handle::{PumpHandle, PumpState};
+use crate::sink::pump::requests::Asked;
+
+/// A destination that has owed an answer for so long is named in the status.
+pub(super) const NAMED_AFTER: Duration = Duration::from_secs(5);
+
+/// Where the runner is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// Waits for the lease, or for the store of positions.
+    Starting,
+    /// Its pump is at work.
+    Pumping,
+    /// Does nothing until it is resumed.
+    Paused,
+    /// Has ended.
+    Stopped,
+}
+
+#[derive(Default)]
+struct Now {
+    reason: Option<String>,
+    pump: Option<PumpHandle>,
+    durable: Option<Cursor>,
+    stored: Option<Cursor>,
+    /// It has no position before it has delivered what lies below the first one.
+    owes: bool,
+    /// The last seed of which it has delivered what came, as the registry knows it, and since it holds its lease.
+    has: SeedNumber,
+    filled: Option<SeedNumber>,
+    /// What belongs to the durable position.
+    known: StoredSink,
+    delivered: u64,
+    behind_since_ms: Option<u64>,
+    wants_pause: bool,
+    wants_stop: bool,
+}
+
+/// Shared by a runner and its handles.
+pub(crate) struct RunnerState {
+    pub(super) kind: &'static str,
+    destination: Option<String>,
+    /// The position that was stored when the runner began.
+    begins: Option<Cursor>,
+    pub(super) log: Arc<dyn PumpLog>,
+    pub(super) wall: Arc<dyn WallClock>,
+    pub(crate) letters: Arc<DeadLetters>,
+    pub(super) series: SinkSeries,
+    pub(super) stall_after: Duration,
+    pub(super) window_bytes: u64,
+    pub(super) phase: Latest<Phase>,
+    pub(super) wake: Notify,
+    pub(crate) asked: Asked,
+    now: Mutex<Now>,
+}
+
+impl RunnerState {
+    pub(super) fn new(runner: &SinkRunner, sink: &dyn Sink, paused: bool) -> Self {
+        let (consumer, stored) = (consumer_of(&runner.name), runner.cursors.stored());
+        Self {
+            kind: sink.kind(),
+            destination: sink.destination(),
+            begins: stored.into_iter().find(|(name, _)| *name == consumer).and_then(|(_, cursor)| cursor),
+            log: runner.log.clone(),
+            wall: runner.wall.clone(),
+            letters: runner.letters.clone(),
+            series: runner.metrics.sink(&runner.tree, &runner.name),
+            stall_after: runner.settings.stall_after,
+            window_bytes: runner.settings.pump.window_bytes,
+            phase: Latest::new(Phase::Starting),
+            wake: Notify::new(),
+            asked: Asked::default(),
+            now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
+        }
+    }
+
+    /// The runner is somewhere else now, and why.
+    pub(super) fn enter(&self, phase: Phase, reason: Option<String>) {
+        self.now.lock().reason = reason;
+        self.phase.set(phase);
+        if matches!(phase, Phase::Paused | Phase::Stopped) {
+            self.asked.give_up();
+        }
+    }
+
+    /// A pump is about to work from a position; false when it must not, because a stop or a pause is wanted.
+    pub(super) fn attach(&self, pump: PumpHandle, from: Cursor) -> bool {
+        let mut now = self.now.lock();
+        if now.wants_pause || now.wants_stop {
+            return false;
+        }
+        (now.pump, now.durable, now.stored) = (Some(pump), Some(from), Some(from));
+        drop(now);
+        self.enter(Phase::Pumping, None);
+        true
+    }
+
+    pub(super) fn detach(&self) {
+        self.now.lock().pump = None;
+    }
+
+    /// The sink has made something durable.
+    pub(super) fn advance(&self, cursor: Cursor) {
+        let mut now = self.now.lock();
+        let before = now.durable.filter(|before| before.incarnation == cursor.incarnation);
+        let more = before.map_or(0, |before| cursor.lsn.since(before.lsn));
+        now.durable = Some(cursor);
+        now.delivered += more;
+        drop(now);
+        self.series.delivered.inc_by(more);
+    }
+
+    /// A position is stored.
+    pub(super) fn stored(&self, cursor: Cursor) {
+        self.now.lock().stored = Some(cursor);
+    }
+
+    /// Notes the rows that the sink needs and the log does not hold. If they belong below its first position, it has no
+    /// position before it has them.
+    pub(super) fn lacks(&self, fill: &Fill, known: &StoredSink) {
+        let mut now = self.now.lock();
+        (now.owes, now.has, now.filled) = (fill.below.is_some(), fill.seed, None);
+        now.known.clone_from(known);
+    }
+
+    /// What the sink says of its destination now.
+    pub(crate) fn know(&self, known: &StoredSink) {
+        let mut now = self.now.lock();
+        if now.known != *known {
+            now.known.clone_from(known);
+        }
+    }
+
+    /// What the sink has said of its destination, with or without a position.
+    pub(super) fn known(&self) -> StoredSink {
+        self.now.lock().known.clone()
+    }
+
+    /// It has delivered what came with a seed, and what lay below its first position.
+    pub(super) fn filled(&self, seed: SeedNumber) {
+        let mut now = self.now.lock();
+        (now.owes, now.has, now.filled) = (false, seed, Some(seed));
+        now.known.resnapshot = false;
+    }
+
+    /// The last seed of which it has delivered what came, since it holds its lease.
+    pub(super) fn last_filled(&self) -> Option<SeedNumber> {
+        self.now.lock().filled
+    }
+
+    /// The last durable position, if a run can begin there, and what belongs to it.
+    pub(super) fn durable(&self) -> Option<(Cursor, StoredSink)> {
+        let now = self.now.lock();
+        now.durable.filter(|_| !now.owes).map(|durable| (durable, now.known.clone()))
+    }
+
+    pub(super) fn wants_stop(&self) -> bool {
+        self.now.lock().wants_stop
+    }
+
+    pub(super) fn wants_pause(&self) -> bool {
+        self.now.lock().wants_pause
+    }
+
+    /// Wishes for a pause or its end, or for a stop; the pump that works now, if it has to end.
+    pub(super) fn wish(&self, pause: bool, stop: bool) -> Option<PumpHandle> {
+        let mut now = self.now.lock();
+        now.wants_pause = pause;
+        now.wants_stop |= stop;
+        let pump = now.pump.clone().filter(|_| pause || stop);
+        drop(now);
+        self.wake.notify_one();
+        pump
+    }
+
+    /// The pump that works now.
+    pub(super) fn pump(&self) -> Option<PumpHandle> {
+        self.now.lock().pump.clone()
+    }
+
+    /// The status now. Also brings the gauges up to date.
+    pub(super) fn status(&self) -> SinkStatus {
+        let (pump, phase) = (self.pump().map(|pump| pump.status()), self.phase.get());
+        let seeded = self.log.seeded();
+        let (durable, stored, delivered, reason, lacks) = {
+            let now = self.now.lock();
+            let lacks = if now.known.resnapshot {
+                Some("everything that the tree holds is delivered anew")
+            } else {
+                let lacks = now.owes || now.has < seeded;
+                lacks.then_some("it lacks what came with a seed, or lies below its log")
+            };
+            (now.durable, now.stored, now.delivered, now.reason.clone(), lacks)
+        };
+        let end = self.log.end();
+        let known = durable.or(self.begins).filter(|known| known.incarnation == end.incarnation);
+        // What lies below the log comes as rows, which are not counted.
+        let from = known.map_or(Lsn::ZERO, |known| known.lsn).max(self.log.first().lsn).min(end.lsn);
+        let lag_entries = end.lsn.since(from);
+        let lag_bytes = if lag_entries == 0 { 0 } else { self.log.bytes_after(from) };
+        let oldest_ms = pump.as_ref().and_then(|pump| pump.oldest_ms);
+        let lag_seconds = self.age(lag_entries, oldest_ms.or_else(|| self.log.written_ms(from)));
+        let waited = pump.as_ref().and_then(|pump| pump.waiting_since).map(|since| since.elapsed());
+        let stalled = waited.filter(|waited| *waited >= self.stall_after);
+        let named = waited.filter(|waited| *waited >= NAMED_AFTER);
+        let silence = pump.as_ref().zip(named).map(|(pump, waited)| self.silence(pump.state, waited));
+        let error = pump.as_ref().and_then(|pump| Some(self.with_destination(pump.error.as_ref()?)));
+        let (state, reason) = match (phase, &pump) {
+            (Phase::Stopped, _) => (SinkState::Stopped, reason),
+            (Phase::Paused, _) => (SinkState::Paused, reason),
+            (Phase::Starting, _) | (Phase::Pumping, None) => (SinkState::Starting, reason),
+            (Phase::Pumping, Some(pump)) => match (pump.state, stalled) {
+                (PumpState::BackingOff, _) => (SinkState::BackingOff, error),
+                (PumpState::Halted, _) => (SinkState::Halted, pump.error.clone()),
+                (PumpState::Stopped, _) => (SinkState::Stopped, None),
+                (state, Some(waited)) => (SinkState::Stalled, Some(self.silence(state, waited))),
+                (PumpState::Resuming, None) => (SinkState::Starting, error.or(silence)),
+                (PumpState::Running | PumpState::CaughtUp, None) if lacks.is_some() => {
+                    (SinkState::Running, lacks.map(str::to_owned))
+                }
+                (PumpState::Running | PumpState::CaughtUp, None) if lag_entries == 0 => {
+                    (SinkState::CaughtUp, None)
+                }
+                (PumpState::Running | PumpState::CaughtUp, None) => (SinkState::Running, error.or(silence)),
+            },
+        };
+        let waits = matches!(state, SinkState::BackingOff | SinkState::Halted);
+        let next_try = pump.as_ref().and_then(|pump| pump.next_try).filter(|_| waits);
+        let dead_letters = self.letters.count();
+        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        self.series.lag_entries.set(gauge(lag_entries));
+        self.series.lag_bytes.set(gauge(lag_bytes));
+        self.series.lag_seconds.set(lag_seconds as i64);
+        self.series.dead_letters.set(gauge(dead_letters));
+        SinkStatus {
+            kind: self.kind,
+            state,
+            reason,
+            lag_entries,
+            lag_bytes,
+            lag_seconds,
+            durable,
+            checkpoint: stored,
+            delivered,
+            failures: pump.as_ref().map_or(0, |pump| pump.failures),
+            next_try_ms: next_try.and_then(|at| self.wall_at(at)),
+            dead_letters,
+            buffered: pump.as_ref().map_or(0, |pump| pump.buffered),
+            buffer_budget: self.window_bytes,
+        }
+    }
+
+    /// The time of day at a moment to come.
+    fn wall_at(&self, at: Instant) -> Option<u64> {
+        let wait = at.saturating_duration_since(Instant::now()).as_millis();
+        self.wall.now_millis().checked_add(u64::try_from(wait).ok()?)
+    }
+
+    /// Who owes an answer, and since when.
+    fn silence(&self, state: PumpState, waited: Duration) -> String {
+        let what = if state == PumpState::Resuming { "connection" } else { "acknowledgement" };
+        let (seconds, who) = (waited.as_secs(), self.destination.as_deref().unwrap_or("the destination"));
+        format!("no {what} for {seconds} s; check {who}")
+    }
+
+    /// An error that is tried again, with the address that it is about.
+    fn with_destination(&self, error: &str) -> String {
+        let unnamed = self.destination.as_deref().filter(|destination| !error.contains(destination));
+        unnamed.map_or_else(|| error.to_owned(), |destination| format!("{error} ({destination})"))
+    }
+
+    fn age(&self, entries: u64, oldest_ms: Option<u64>) -> f64 {
+        let wall = self.wall.now_millis();
+        let mut now = self.now.lock();
+        if entries == 0 {
+            now.behind_since_ms = None;
+            return 0.0;
+        }
+        let since = *now.behind_since_ms.get_or_insert(wall);
+        let oldest = oldest_ms.map_or(since, |oldest| oldest.min(wall));
+        wall.saturating_sub(oldest) as f64 / 1_000.0
+    }
+}

@@ -1,0 +1,283 @@
+//! [`TransactionalDestination`]: a destination in memory that takes changes in transactions and keeps the position of its sink
+//! with them, for tests of the code that drives such sinks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::conformance::DeliveredChange;
+use super::mem_sink::keys_there;
+use crate::contract::Change;
+use crate::error::{SinkError, SinkErrorKind};
+use crate::feed::{Batch, Cursor, SnapshotPosition};
+use crate::id::Version;
+use crate::record::Kind;
+use crate::sink::contract::{Sink, SinkContext};
+use crate::sink::position_check::{KeptPosition, PositionCheck, StoredPosition};
+use crate::sink::stateful::StatefulSink;
+
+/// How long a transaction lasts.
+const INTERVAL: Duration = Duration::from_millis(5);
+
+/// How often a sink looks at its destination while nothing is outstanding.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// The position, and which rows of the state are there.
+type Kept = (KeptPosition, Option<SnapshotPosition>);
+
+/// Everything that a destination holds.
+#[derive(Clone, Default)]
+pub(super) struct Data {
+    /// Tells it from others of the same name.
+    number: u64,
+    pub(super) changes: Vec<Change>,
+    pub(super) kept: Option<Kept>,
+    /// What it kept before the last transaction.
+    pub(super) kept_before: Option<Kept>,
+}
+
+#[derive(Default)]
+struct State {
+    data: Data,
+    /// The last process that began; those before it may write nothing.
+    writer: u64,
+}
+
+/// The committed data of a [`TransactionalSink`]. Cheap to clone; outlives its sinks.
+#[derive(Clone, Default)]
+pub struct TransactionalDestination(Arc<Mutex<State>>);
+
+/// A destination as it was at a moment.
+pub struct DestinationCopy(Data);
+
+impl TransactionalDestination {
+    /// An empty destination.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// A sink into it, as a process makes one when it starts.
+    pub fn sink(&self) -> TransactionalSink {
+        TransactionalSink { destination: self.clone(), run: None }
+    }
+
+    /// Another one takes its place under the same name, and is empty.
+    pub fn replace(&self) {
+        let data = &mut self.0.lock().data;
+        *data = Data { number: data.number + 1, ..Data::default() };
+    }
+
+    /// A copy of everything.
+    pub fn copy(&self) -> DestinationCopy {
+        DestinationCopy(self.0.lock().data.clone())
+    }
+
+    /// It is restored from a copy.
+    pub fn restore(&self, copy: &DestinationCopy) {
+        self.0.lock().data = copy.0.clone();
+    }
+
+    /// Everything that is committed, in the order in which it came.
+    pub fn changes(&self) -> Vec<Change> {
+        self.0.lock().data.changes.clone()
+    }
+
+    /// The same, as the conformance suites read a destination.
+    pub fn held(&self) -> Vec<DeliveredChange> {
+        let held = |change: &Change| {
+            let value = (change.kind == Kind::Set).then(|| change.value.clone());
+            DeliveredChange { key: change.key.clone(), value }
+        };
+        self.0.lock().data.changes.iter().map(held).collect()
+    }
+
+    pub(super) fn data(&self) -> Data {
+        self.0.lock().data.clone()
+    }
+}
+
+pub(super) struct TransactionalRun {
+    pub(super) ctx: SinkContext,
+    writer: u64,
+    /// What the destination was when the run began.
+    number: u64,
+    /// Changes of the open transaction.
+    open: Vec<Change>,
+    reached: Cursor,
+    pub(super) within_group: bool,
+    snapshot: Option<SnapshotPosition>,
+    /// The open transaction has something to say without changes.
+    is_new: bool,
+    durable: Cursor,
+    committed: Option<Cursor>,
+}
+
+impl TransactionalRun {
+    /// Makes sure that the destination is the one of before, and has lost nothing.
+    fn recognise(&self, data: &Data) -> Result<(), SinkError> {
+        if data.number != self.number {
+            return Err(SinkError::destination_changed("it was replaced"));
+        }
+        let kept = data.kept.as_ref().map(|(kept, _)| kept.position.lsn);
+        if self.committed.is_some_and(|committed| kept.is_none_or(|kept| kept < committed.lsn)) {
+            return Err(SinkError::destination_changed("it has lost data"));
+        }
+        Ok(())
+    }
+}
+
+/// Delivers each change once.
+pub struct TransactionalSink {
+    pub(super) destination: TransactionalDestination,
+    pub(super) run: Option<TransactionalRun>,
+}
+
+/// Reads what a sink said of its destination: which one it was, and the position there.
+fn read_state(state: &[u8]) -> Option<(u64, Cursor)> {
+    let (number, committed) = std::str::from_utf8(state).ok()?.split_once(' ')?;
+    Some((number.parse().ok()?, committed.parse().ok()?))
+}
+
+impl TransactionalSink {
+    fn run(&mut self) -> &mut TransactionalRun {
+        self.run.as_mut().expect("a run begins with resume")
+    }
+
+    /// Begins a run with what the destination is taken to hold.
+    pub(super) fn begin(&mut self, ctx: &SinkContext, data: &Data) -> Result<Option<Cursor>, SinkError> {
+        let known = ctx.state.as_deref().and_then(read_state);
+        if known.is_some_and(|(number, _)| number != data.number) {
+            return Err(SinkError::destination_changed("it was replaced"));
+        }
+        let (committed, kept) = (known.map(|(_, committed)| committed), data.kept.clone());
+        let position = kept.as_ref().map(|(position, _)| *position);
+        let from = match PositionCheck::new(StoredPosition::of(ctx, committed), position) {
+            PositionCheck::Continue(from) => from,
+            PositionCheck::Fenced(_) => {
+                return Err(SinkError::new(SinkErrorKind::Transient, "the lease is lost"));
+            }
+            PositionCheck::LogWentBack => return Err(SinkError::log_went_back()),
+            other => return Err(SinkError::destination_changed(format!("{other:?}"))),
+        };
+        let own = kept.filter(|(position, _)| position.instance == ctx.instance);
+        let committed = own.as_ref().map(|(kept, _)| kept.position).or(committed);
+        let writer = {
+            let mut state = self.destination.0.lock();
+            state.writer += 1;
+            state.writer
+        };
+        let answer = own.is_some().then_some(from);
+        self.run = Some(TransactionalRun {
+            ctx: ctx.clone(),
+            writer,
+            number: data.number,
+            open: Vec::new(),
+            reached: from,
+            within_group: false,
+            snapshot: own.and_then(|(_, snapshot)| snapshot),
+            is_new: false,
+            durable: from,
+            committed,
+        });
+        Ok(answer)
+    }
+
+    /// Commits what is open, unless a group is not whole yet.
+    pub(super) fn commit(&mut self) -> Result<Cursor, SinkError> {
+        let destination = self.destination.clone();
+        let run = self.run();
+        if run.within_group {
+            return Ok(run.durable);
+        }
+        let mut state = destination.0.lock();
+        if state.writer != run.writer {
+            return Err(SinkError::new(SinkErrorKind::Transient, "fenced by a newer process"));
+        }
+        run.recognise(&state.data)?;
+        if !run.open.is_empty() || run.is_new {
+            let SinkContext { instance, epoch, .. } = run.ctx;
+            let position = KeptPosition { position: run.reached, instance, epoch };
+            state.data.changes.append(&mut run.open);
+            let before = state.data.kept.replace((position, run.snapshot.clone()));
+            state.data.kept_before = before;
+            (run.committed, run.is_new) = (Some(run.reached), false);
+        }
+        run.durable = run.reached;
+        Ok(run.durable)
+    }
+}
+
+#[async_trait]
+impl Sink for TransactionalSink {
+    fn kind(&self) -> &'static str {
+        "transactions"
+    }
+
+    async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+        let data = self.destination.data();
+        self.begin(ctx, &data)
+    }
+
+    async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        let destination = self.destination.clone();
+        let run = self.run();
+        run.recognise(&destination.0.lock().data)?;
+        run.open.extend(run.ctx.changes.decode(&batch, batch.start().lsn));
+        run.within_group = batch.ends_within_group();
+        if !run.within_group {
+            run.reached = batch.end();
+        }
+        if let Some(snapshot) = batch.snapshot() {
+            (run.snapshot, run.is_new) = (Some(snapshot.clone()), true);
+        }
+        Ok(())
+    }
+
+    async fn durable(&mut self) -> Result<Cursor, SinkError> {
+        let destination = self.destination.clone();
+        let run = self.run();
+        if run.within_group || run.durable == run.reached {
+            // The caller gives up waiting when it has more. Until then it looks out for another destination.
+            loop {
+                tokio::time::sleep(LOOK).await;
+                run.recognise(&destination.0.lock().data)?;
+            }
+        }
+        if !run.open.is_empty() {
+            tokio::time::sleep(INTERVAL).await;
+        }
+        self.commit()
+    }
+
+    async fn sync(&mut self) -> Result<Cursor, SinkError> {
+        self.commit()
+    }
+
+    async fn close(&mut self) -> Result<(), SinkError> {
+        self.run = None;
+        Ok(())
+    }
+
+    fn stateful(&mut self) -> Option<&mut dyn StatefulSink> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl StatefulSink for TransactionalSink {
+    fn state(&self) -> Bytes {
+        let Some(run) = &self.run else { return Bytes::new() };
+        run.committed.map(|committed| format!("{} {committed}", run.number).into()).unwrap_or_default()
+    }
+
+    fn snapshot_position(&self) -> Option<SnapshotPosition> {
+        self.run.as_ref()?.snapshot.clone()
+    }
+
+    async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
+        Ok(keys_there(self.destination.changes(), after.as_deref()))
+    }
+}

@@ -1,0 +1,13 @@
+//! The conformance suites for sinks, and feeds and destinations in memory for tests.
+
+pub(super) mod conformance;
+pub(super) mod exactly_once;
+pub(super) mod faulty_sink;
+pub(super) mod mem_feed;
+pub(super) mod mem_sink;
+pub(super) mod mem_transactions;
+
+#[cfg(test)]
+mod conformance_tests;
+#[cfg(test)]
+mod exactly_once_tests;

@@ -1,0 +1,11 @@
+//! Opening, recovering, backing up and deleting a tree, and its upkeep: snapshots, trimming and tombstone removal.
+
+pub(super) mod backup;
+mod deletion;
+pub(super) mod gc_metrics;
+pub(super) mod open;
+pub(super) mod reaping;
+mod recovery;
+mod replay;
+mod retention;
+pub(super) mod snapshot;

@@ -1,0 +1,171 @@
+//! Reads a snapshot back into a state: reads and checks several chunks at once, joins them in order, then fills the
+//! table of keys, several parts at once. Values stay packed: the tree unpacks them once it is open.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::chunk::{Chunk, ChunkRow, EntryView};
+use super::file::{SnapshotFault, SnapshotFile};
+use crate::error::Error;
+use crate::id::OriginTag;
+use crate::record::{FormatError, Interest};
+use crate::tasks::Tasks;
+use crate::tree::store::{KeyTable, KeyTablePart, KeyTag, PackedRow, PackedRows, State};
+
+/// Chunks that are read and unpacked in one go.
+const RUN_CHUNKS: usize = 8;
+/// Runs that are loaded at once: enough to keep two cores busy beside the one that installs.
+const RUNS: usize = 3;
+/// Parts of the table of keys that are filled at once.
+const TABLE_PARTS: usize = 2;
+/// How often a long loading says how far it is.
+pub(in crate::tree) const PROGRESS_EVERY: Duration = Duration::from_secs(3);
+
+/// The state of a snapshot, as far as an interest goes: entries, deleted ranges, losers and progress. The outer error is this process's own; the
+/// inner one says that the snapshot cannot be used.
+pub(in crate::tree) async fn load(
+    file: &Arc<SnapshotFile>,
+    origin: OriginTag,
+    partitions: u16,
+    interest: &Interest,
+    tasks: &Tasks,
+) -> Result<Result<State, SnapshotFault>, Error> {
+    let header = &file.header;
+    if header.partitions != partitions {
+        return Ok(Err(FormatError::Field("a snapshot of a tree with another number of partitions").into()));
+    }
+    let mut state = State::new(origin, partitions);
+    state.interest = interest.clone();
+    // An entry takes 33 bytes at least, and unpacking makes 256 bytes of one at most.
+    let most = file.bytes.saturating_mul(8);
+    let room = usize::try_from(file.footer.entries.min(most)).unwrap_or(0);
+    let runs =
+        (0..file.chunks()).step_by(RUN_CHUNKS).map(|first| first..file.chunks().min(first + RUN_CHUNKS));
+    // The lists of a run serve a later one: fresh memory costs more than what is done with it.
+    let spare = Arc::new(Mutex::new(Vec::new()));
+    let mut unpacked = futures::stream::iter(runs)
+        .map(|run| {
+            let (file, spare, interest) = (file.clone(), spare.clone(), interest.clone());
+            tasks.blocking(move || {
+                let mut unpacked: Box<Unpacked> = spare.lock().pop().unwrap_or_default();
+                unpacked.fill(&file, run, &interest).map(|()| unpacked)
+            })
+        })
+        .buffered(RUNS);
+    let mut told = Instant::now();
+    let mut tags = Vec::with_capacity(room);
+    while let Some(rows) = unpacked.next().await {
+        let mut rows = match rows? {
+            Ok(rows) => rows,
+            Err(fault) => return Ok(Err(fault)),
+        };
+        if !rows.chunks.drain(..).all(|(rows, places)| state.append_sorted(rows, &places)) {
+            return Ok(Err(out_of_order().into()));
+        }
+        tags.append(&mut rows.tags);
+        spare.lock().push(rows);
+        if told.elapsed() >= PROGRESS_EVERY {
+            told = Instant::now();
+            tracing::info!(entries = state.len(), of = file.footer.entries, "loading a snapshot");
+        }
+    }
+    state.index_sorted(table(tags, tasks).await?);
+    let dropped = file.footer.entries.saturating_sub(state.len() as u64);
+    state.unheld.keys = dropped;
+    if dropped > 0 {
+        tracing::info!(entries = dropped, %interest, "keys of a snapshot are not held any more");
+    }
+    for range in &header.ranges {
+        state.install_range(range);
+    }
+    state.install_superseded(file.footer.superseded.clone(), file.footer.end);
+    state.progress = header.progress.clone();
+    state.next_lsn = header.covered;
+    Ok(Ok(state))
+}
+
+/// Finds the place of every tag, in several parts at once.
+async fn table(tags: Vec<KeyTag>, tasks: &Tasks) -> Result<KeyTable, Error> {
+    let tags = Arc::new(tags);
+    let parts = (0..TABLE_PARTS).map(|part| {
+        let tags = tags.clone();
+        tasks.blocking(move || KeyTablePart::fill(&tags, part, TABLE_PARTS))
+    });
+    Ok(KeyTablePart::join(futures::future::try_join_all(parts).await?))
+}
+
+/// A run of chunks: their rows in key order, and the tags of all keys.
+#[derive(Default)]
+struct Unpacked {
+    chunks: Vec<(PackedRows, Vec<PackedRow>)>,
+    tags: Vec<KeyTag>,
+    chunk: Chunk,
+    heads: Vec<u8>,
+    last: Vec<u8>,
+}
+
+impl Unpacked {
+    /// Of a run of chunks; nothing was in it.
+    fn fill(
+        &mut self,
+        file: &SnapshotFile,
+        run: Range<usize>,
+        interest: &Interest,
+    ) -> Result<(), SnapshotFault> {
+        let Self { chunks, tags, chunk, heads, last } = self;
+        // An entry takes more than a byte, even packed, so this is bounded by the file.
+        let count = file.entries(run.clone()).min(usize::try_from(file.bytes).unwrap_or(usize::MAX));
+        tags.reserve(count);
+        last.clear();
+        let mut is_first = true;
+        // Says whether a key is held.
+        let mut take = |key: &[u8]| {
+            if !std::mem::take(&mut is_first) && &last[..] >= key {
+                return Err(out_of_order());
+            }
+            last.clear();
+            last.extend_from_slice(key);
+            let held = interest.contains(key);
+            tags.extend(held.then(|| KeyTag::of(key)));
+            Ok(held)
+        };
+        file.read_sealed(run, |sealed, bytes| {
+            let mut places = Vec::with_capacity(count.min(sealed.count() as usize));
+            if let Some(rows) = sealed.rows(bytes, heads)? {
+                rows.visit(|ChunkRow { key, row }| {
+                    places.extend(take(key)?.then_some(row));
+                    Ok(())
+                })?;
+                chunks.push((rows.rows, places));
+                return Ok(());
+            }
+            sealed.unpack(chunk)?;
+            let (mut keys, mut values) = (Vec::new(), Vec::new());
+            for entry in chunk.entries() {
+                let EntryView { key, value, version, lsn, deadline_ms } = entry?;
+                if !take(key)? {
+                    continue;
+                }
+                keys.extend(deadline_ms.map(u64::to_le_bytes).iter().flatten());
+                places.push(PackedRow::new(
+                    (key.len(), value.map(<[u8]>::len), deadline_ms.is_some()),
+                    (version, lsn),
+                    (keys.len(), values.len()),
+                ));
+                keys.extend_from_slice(key);
+                values.extend_from_slice(value.unwrap_or_default());
+            }
+            chunks.push((PackedRows::whole(keys, values), places));
+            Ok(())
+        })
+    }
+}
+
+fn out_of_order() -> FormatError {
+    FormatError::Field("the entries of a snapshot are not in key order")
+}

@@ -1,0 +1,159 @@
+//! Claims about readers of changes whose log was trimmed, who are cut off, and who come back.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::disk::MemDisk;
+use crate::id::Version;
+use crate::random::Random;
+use crate::record::Kind;
+use crate::tree::tests::Site;
+use crate::tree::{Change, Changes, Event, Members, ReadPosition, ReapTerms, Start, Tree};
+
+type Rows = BTreeMap<Bytes, (Bytes, Version)>;
+
+fn site(seed: u64) -> Site {
+    let mut site = Site::new("a", seed);
+    site.limits.snapshot_log_bytes = u64::MAX;
+    site.limits.snapshot_bytes_per_second = 0;
+    site
+}
+
+fn held(tree: &Tree) -> Rows {
+    tree.scan(b"", None, usize::MAX).into_iter().map(|row| (row.key, (row.value, row.version))).collect()
+}
+
+/// Lets the log forget all that opening the tree does not need.
+async fn trim(tree: &Tree) {
+    for _ in 0..2 {
+        tree.snapshot().await.expect("written");
+    }
+    tree.trim(tree.checkpoint()).await.expect("trimmed");
+}
+
+/// A consumer that keeps a copy: it applies each change in turn, and knows nothing else.
+#[derive(Default)]
+struct Mirror {
+    rows: Rows,
+    told: usize,
+    gaps: usize,
+}
+
+impl Mirror {
+    fn apply(&mut self, seed: u64, change: &Change) {
+        self.told += usize::from(change.dot.is_none());
+        match change.kind {
+            Kind::Set => {
+                let row = (Bytes::copy_from_slice(&change.value), change.version);
+                let last = self.rows.insert(Bytes::copy_from_slice(&change.key), row);
+                let back = last.filter(|(_, last)| *last > change.version);
+                assert_eq!(back, None, "seed {seed}: {:?} goes back", change.key);
+            }
+            Kind::Delete => _ = self.rows.remove(&change.key),
+            Kind::DeleteRange => {
+                let end = change.end_key.as_ref().expect("a range has an end");
+                let range = (Bound::Included(&change.key), Bound::Excluded(end));
+                let gone: Vec<Bytes> =
+                    self.rows.range::<Bytes, _>(range).map(|(key, _)| key.clone()).collect();
+                gone.iter().for_each(|key| _ = self.rows.remove(key));
+                self.gaps += usize::from(change.dot.is_none());
+            }
+            Kind::Mark => panic!("maintenance is left out"),
+        }
+    }
+
+    /// Reads until there is nothing more.
+    async fn catch_up(&mut self, seed: u64, reading: &mut Changes) {
+        while let Some(event) = next(seed, reading).await {
+            if let Event::Change(change) = event {
+                self.apply(seed, &change);
+            }
+        }
+    }
+}
+
+/// The next event; None if none comes.
+async fn next(seed: u64, reading: &mut Changes) -> Option<Event> {
+    let event = tokio::time::timeout(Duration::from_secs(2), reading.next()).await.ok()?;
+    Some(event.unwrap_or_else(|error| panic!("seed {seed}: {error}")))
+}
+
+#[tokio::test(start_paused = true)]
+async fn from_the_beginning_brings_every_key_though_the_log_was_trimmed() {
+    let mut site = site(1);
+    let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    for key in 0..200 {
+        tree.put(format!("k{key:03}"), vec![b'v'; 100]).await.expect("put");
+    }
+    trim(&tree).await;
+    assert!(tree.bounds().first.get() > 50, "{:?}", tree.bounds());
+    tree.put("k007", "again").await.expect("put");
+    let (mut mirror, mut reading) = (Mirror::default(), tree.changes(Start::Beginning));
+    let Event::Change(first) = reading.next().await.expect("a row") else { panic!("a row comes first") };
+    assert_eq!((&first.key[..], first.dot), (&b"k000"[..], None));
+    let mut anew = tree.changes(Start::At(first.cursor));
+    mirror.catch_up(1, &mut anew).await;
+    assert_eq!(mirror.rows, held(&tree), "the cursor of a row begins the rows anew");
+    assert_eq!(mirror.gaps, 0, "who has nothing has nothing to drop");
+    let mut rest = Mirror::default();
+    rest.apply(1, &first);
+    rest.catch_up(1, &mut tree.changes_from(reading.position().clone())).await;
+    assert_eq!(rest.rows, held(&tree));
+    assert_eq!(rest.told, mirror.told, "its position goes on behind it");
+}
+
+/// Readers stop, are cut off anywhere and come back by the text of their position, while the tree is written, trimmed, reaped
+/// and opened again. Their copies end as the tree.
+#[tokio::test(start_paused = true)]
+async fn a_copy_that_follows_the_changes_is_what_the_tree_holds_whatever_the_log_forgot() {
+    let (mut told, mut gaps, mut within) = (0, 0, 0);
+    for seed in 0..120 {
+        let (mut site, mut disk, random) = (site(seed), MemDisk::new(), Random::from_seed(seed));
+        let mut tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+        let (mut mirror, mut reading) = (Mirror::default(), Some(tree.changes(Start::Beginning)));
+        let mut position = reading.as_ref().expect("reads").position().to_string();
+        for step in 0..250_u64 {
+            let key = format!("k{:02}", random.below(40));
+            match random.below(20) {
+                0..=7 => _ = tree.put(key, format!("{step} ").repeat(30)).await.expect("put"),
+                8 | 9 => _ = tree.delete(key).await.expect("deleted"),
+                10 => _ = tree.delete_range(key.clone(), format!("{key}~")).await.expect("deleted"),
+                11 => trim(&tree).await,
+                12 => {
+                    tree.declare_members(Members::default());
+                    tokio::time::sleep(Duration::from_millis(random.below(30))).await;
+                    tree.reap(&ReapTerms::default()).await.expect("reaped");
+                }
+                13 => reading = None,
+                14 if random.chance(0.2) => {
+                    (reading, disk) = (None, disk.crash(step));
+                    drop(tree);
+                    tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+                }
+                _ => {
+                    let resumed: ReadPosition = position.parse().expect("its own text");
+                    within += usize::from(reading.is_none() && resumed.rows.is_some());
+                    let reading = reading.get_or_insert_with(|| tree.changes_from(resumed));
+                    for _ in 0..random.below(12) {
+                        match next(seed, reading).await {
+                            Some(Event::Change(change)) => mirror.apply(seed, &change),
+                            Some(Event::Resolved { .. }) => {}
+                            None => break,
+                        }
+                        position = reading.position().to_string();
+                    }
+                }
+            }
+        }
+        let resumed = position.parse().expect("its own text");
+        let mut reading = reading.unwrap_or_else(|| tree.changes_from(resumed));
+        mirror.catch_up(seed, &mut reading).await;
+        assert_eq!(mirror.rows, held(&tree), "seed {seed}");
+        (told, gaps) = (told + mirror.told, gaps + mirror.gaps);
+    }
+    assert!(told > 300 && gaps > 100 && within > 5, "{told} rows, {gaps} gaps, {within} cuts within rows");
+}

@@ -1,0 +1,14 @@
+//! The read path: keys and pages of keys, read-your-writes tokens, and the log as a feed of changes.
+
+pub(super) mod changes;
+mod feed_source;
+pub(super) mod filtered_feed;
+pub(super) mod named_changes;
+pub(super) mod position;
+pub(super) mod token;
+mod token_wait;
+
+#[cfg(test)]
+mod changes_tests;
+#[cfg(test)]
+mod log_tests;

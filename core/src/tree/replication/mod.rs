@@ -1,0 +1,16 @@
+//! The tree's side of replication: writes from peers, dead letters, seeds, and comparisons with other sites.
+
+mod dead_letters;
+mod dropped_letters;
+mod interest;
+#[cfg(any(test, feature = "test-util"))]
+pub(super) mod mem_target;
+pub(super) mod members;
+mod replica;
+pub(super) mod seed;
+pub(super) mod verify;
+
+#[cfg(test)]
+mod interest_tests;
+#[cfg(test)]
+mod relay_tests;

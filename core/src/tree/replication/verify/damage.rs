@@ -1,0 +1,30 @@
+//! Damages the state of a running tree, for tests: its log and its peers know nothing of that.
+
+use crate::id::{Hlc, Version};
+use crate::tree::Tree;
+use crate::tree::store::{Entry, NewEntry};
+
+impl Tree {
+    /// Flips one bit in the value of a key, in memory. Says whether there was one.
+    pub fn flip_value(&self, key: &[u8]) -> bool {
+        self.damage(key, |entry| {
+            let mut value = entry.value().filter(|value| !value.is_empty())?.to_vec();
+            value[0] ^= 1;
+            Some((value, entry.version))
+        })
+    }
+
+    /// Puts an older value in the place of a key's, in memory, as if its last write had never been applied.
+    pub fn lose_write(&self, key: &[u8]) -> bool {
+        self.damage(key, |entry| Some((b"lost".to_vec(), Version { hlc: Hlc::new(1), ..entry.version })))
+    }
+
+    fn damage(&self, key: &[u8], damaged: impl Fn(Entry<'_>) -> Option<(Vec<u8>, Version)>) -> bool {
+        let mut state = self.0.applied.write();
+        let Some(entry) = state.find(key) else { return false };
+        let (deadline_ms, lsn) = (entry.deadline_ms(), entry.lsn);
+        let Some((value, version)) = damaged(entry) else { return false };
+        state.overwrite(&NewEntry::new(key, Some(&value), deadline_ms, version, lsn));
+        true
+    }
+}

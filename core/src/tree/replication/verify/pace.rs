@@ -1,0 +1,111 @@
+//! [`Pace`]: bounds what comparing costs a site, by construction: 2 % of one core, 64 KiB of lists a second.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::time::Instant;
+
+use crate::error::{Error, ErrorKind};
+
+/// After a scan a site rests for so many times its duration.
+const REST: u32 = 50;
+/// Bytes of lists in a second.
+const BYTES_PER_SECOND: u64 = 64 * 1024;
+/// A caller that would have to wait longer is refused, and learns when to ask again.
+const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// One scan at a time, and a rest between two of them.
+#[derive(Debug, Default)]
+pub(in crate::tree) struct Pace(Arc<Mutex<Turn>>);
+
+/// The right to scan now. What was scanned counts even if its caller is gone: keep it until the scan has ended.
+#[derive(Debug, Default)]
+pub(super) struct Turn {
+    rests_until: Option<Instant>,
+    /// The list that belongs to the last sums needs no rest before it.
+    follows: bool,
+}
+
+impl Pace {
+    /// Waits for the turn. `follows`: it is for a list, which may follow sums at once.
+    ///
+    /// # Errors
+    /// `Busy` if that takes long.
+    pub(super) async fn turn(&self, follows: bool) -> Result<OwnedMutexGuard<Turn>, Error> {
+        let busy = |rest: Duration| {
+            let said = format!(
+                "the last comparison took a while here, and the next may begin in {} s: one core is used to 2 % at most",
+                rest.as_secs() + 1
+            );
+            Error::new(ErrorKind::Busy, said)
+        };
+        let waited = tokio::time::timeout(TURN_TIMEOUT, self.0.clone().lock_owned()).await;
+        let mut turn = waited.map_err(|_| busy(TURN_TIMEOUT))?;
+        let may_follow = std::mem::take(&mut turn.follows) && follows;
+        if let Some(until) = turn.rests_until.filter(|_| !may_follow) {
+            let rest = until.saturating_duration_since(Instant::now());
+            if rest > TURN_TIMEOUT {
+                return Err(busy(rest));
+            }
+            tokio::time::sleep_until(until).await;
+        }
+        Ok(turn)
+    }
+}
+
+impl Turn {
+    /// Sums were computed; that took so long.
+    pub(super) fn summed(&mut self, took: Duration) {
+        self.follows = true;
+        self.rest(took * REST);
+    }
+
+    /// Entries were listed.
+    pub(super) fn listed(&mut self, took: Duration, bytes: u64) {
+        self.rest((took * REST).max(Duration::from_millis(bytes * 1_000 / BYTES_PER_SECOND)));
+    }
+
+    fn rest(&mut self, more: Duration) {
+        let now = Instant::now();
+        self.rests_until = Some(self.rests_until.map_or(now, |until| until.max(now)) + more);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::random::Random;
+    use crate::tree::replication::verify::{KeyRanges, RangeSum};
+
+    #[tokio::test(start_paused = true)]
+    async fn comparing_costs_at_most_2_percent() {
+        let (pace, random, began) = (Pace::default(), Random::from_seed(7), Instant::now());
+        let (mut worked, mut sent, mut refused) = (Duration::ZERO, 0, 0);
+        for _ in 0..200 {
+            let work = Duration::from_millis(random.below(300));
+            let Ok(mut turn) = pace.turn(false).await else {
+                refused += 1;
+                tokio::time::sleep(Duration::from_secs(5)).await;
+                continue;
+            };
+            tokio::time::sleep(work).await;
+            turn.summed(work);
+            drop(turn);
+            let mut turn = pace.turn(true).await.expect("the list follows at once");
+            tokio::time::sleep(work).await;
+            let bytes = random.below(1 << 20);
+            turn.listed(work, bytes);
+            (worked, sent) = (worked + 2 * work, sent + bytes);
+        }
+        drop(pace.turn(false).await);
+        let all = began.elapsed() + TURN_TIMEOUT;
+        assert!(worked * REST <= all && refused > 0, "{worked:?} of {all:?}, {refused} refused");
+        assert!(sent <= all.as_secs() * BYTES_PER_SECOND, "{sent} bytes in {all:?}");
+        // An entry takes 48 bytes, 12 in the table and the order of keys, and at least 16 for key and value.
+        for keys in [1_000, 1_000_000, 100_000_000] {
+            let sums = KeyRanges::for_keys(keys).count() * size_of::<RangeSum>();
+            assert!(sums as u64 * 50 <= keys * 76 + 4_096, "{sums} bytes for {keys} keys");
+        }
+    }
+}

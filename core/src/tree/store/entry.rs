@@ -1,0 +1,152 @@
+//! [`Entry`]: what the state keeps of one key. [`NewEntry`]: a write that sets it.
+
+use bytes::Bytes;
+
+use super::packed_rows::PackedRows;
+use crate::id::{Lsn, Version};
+
+pub(super) const LIVE: u8 = 1;
+pub(super) const EXPIRES: u8 = 2;
+pub(super) const GONE: u8 = 4;
+pub(super) const PACKED: u8 = 8;
+const DEADLINE_BYTES: usize = 8;
+
+/// The winning write of one key, where it lies.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Entry<'a> {
+    pub(crate) version: Version,
+    /// Where in this log the write lies that set it, or the delete that removed it.
+    pub(crate) lsn: Lsn,
+    pub(super) data: Data<'a>,
+    pub(super) key_bytes: usize,
+    pub(super) value_bytes: usize,
+    pub(super) flags: u8,
+}
+
+/// Key, value, and the deadline if there is one.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Data<'a> {
+    /// One behind the other.
+    Own(&'a [u8]),
+    /// A row of a snapshot, for as long as it has not been unpacked: the deadline lies before the key.
+    Packed { rows: &'a PackedRows, key_at: usize, value_at: usize },
+}
+
+impl<'a> Entry<'a> {
+    pub(crate) fn key(&self) -> &'a [u8] {
+        match self.data {
+            Data::Own(bytes) => &bytes[..self.key_bytes],
+            Data::Packed { rows, key_at, .. } => &rows.keys()[key_at..][..self.key_bytes],
+        }
+    }
+
+    /// Whether it holds a value, expired or not.
+    pub(crate) fn is_live(&self) -> bool {
+        self.flags & LIVE != 0
+    }
+
+    /// The value, expired or not; None for a tombstone.
+    pub(crate) fn value(&self) -> Option<&'a [u8]> {
+        self.is_live().then(|| match self.data {
+            Data::Own(bytes) => &bytes[self.key_bytes..][..self.value_bytes],
+            Data::Packed { rows, value_at, .. } => &rows.values()[value_at..][..self.value_bytes],
+        })
+    }
+
+    /// The value that a reader sees whose clock says `now`.
+    pub(super) fn value_at(&self, now: u64) -> Option<&'a [u8]> {
+        if self.deadline_ms().is_some_and(|deadline| deadline <= now) { None } else { self.value() }
+    }
+
+    /// Whether it was reaped.
+    pub(super) fn is_gone(&self) -> bool {
+        self.flags & GONE != 0
+    }
+
+    /// Whether nothing of it is left.
+    pub(super) fn is_vacant(&self) -> bool {
+        self.is_gone() && self.key_bytes == 0
+    }
+
+    /// When it expires, in milliseconds since 1970.
+    pub(crate) fn deadline_ms(&self) -> Option<u64> {
+        if self.flags & EXPIRES == 0 {
+            return None;
+        }
+        let before = match self.data {
+            Data::Own(bytes) => bytes,
+            Data::Packed { rows, key_at, .. } => &rows.keys()[..key_at],
+        };
+        let (_, deadline) = before.split_last_chunk()?;
+        Some(u64::from_le_bytes(*deadline))
+    }
+
+    /// Bytes of key, value and deadline.
+    pub(crate) fn bytes(&self) -> usize {
+        self.key_bytes + self.value_bytes + deadline_bytes(self.flags)
+    }
+}
+
+pub(super) fn flags(live: bool, expires: bool) -> u8 {
+    match (live, expires) {
+        (false, _) => 0,
+        (true, false) => LIVE,
+        (true, true) => LIVE | EXPIRES,
+    }
+}
+
+pub(super) fn deadline_bytes(flags: u8) -> usize {
+    if flags & EXPIRES == 0 { 0 } else { DEADLINE_BYTES }
+}
+
+/// What an entry is to be.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct NewEntry<'a> {
+    pub(super) key: &'a [u8],
+    /// None for a tombstone.
+    pub(super) value: Option<&'a [u8]>,
+    pub(super) deadline_ms: Option<u64>,
+    pub(super) version: Version,
+    pub(super) lsn: Lsn,
+}
+
+impl<'a> NewEntry<'a> {
+    /// A value of None is a tombstone, and a tombstone has no deadline.
+    pub(crate) fn new(
+        key: &'a [u8],
+        value: Option<&'a [u8]>,
+        deadline_ms: Option<u64>,
+        version: Version,
+        lsn: Lsn,
+    ) -> Self {
+        Self { key, value, deadline_ms: value.and(deadline_ms), version, lsn }
+    }
+
+    pub(super) fn flags(&self) -> u8 {
+        flags(self.value.is_some(), self.deadline_ms.is_some())
+    }
+}
+
+/// A live key as a reader sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Value {
+    /// The value.
+    pub value: Bytes,
+    /// The version of the write that set it.
+    pub version: Version,
+    /// When it expires, in milliseconds since 1970.
+    pub deadline_ms: Option<u64>,
+}
+
+/// One row of a scan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Row {
+    /// The key.
+    pub key: Bytes,
+    /// The value.
+    pub value: Bytes,
+    /// The version of the write that set it.
+    pub version: Version,
+    /// When it expires, in milliseconds since 1970.
+    pub deadline_ms: Option<u64>,
+}

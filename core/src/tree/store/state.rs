@@ -1,0 +1,331 @@
+//! [`State`]: the present entries of a tree. Only applying groups, in log order, changes it.
+//!
+//! One lock covers it: a group appears at once, so a reader never sees a later write of an origin without the earlier
+//! ones, nor half of a batch, whatever partitions they are in.
+
+mod digest;
+mod group_apply;
+pub(super) mod image;
+mod reaping;
+mod totals;
+
+use std::cell::Cell;
+use std::ops::Range;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use self::digest::Digesting;
+pub(crate) use self::group_apply::GroupOutcome;
+use self::reaping::Leavings;
+use self::totals::Totals;
+use super::entries::Entries;
+use super::entry::{Entry, NewEntry, Row, Value};
+use super::key_index::KeyIndex;
+use super::key_table::{KeyTable, KeyTag};
+use super::packed_rows::{PackedRow, PackedRows};
+use super::range_tombstones::RangeTombstones;
+use super::superseded::Superseded;
+use crate::contract::Progress;
+use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_key};
+use crate::dead_letters::Parked;
+use crate::id::{Lsn, OriginTag};
+use crate::record::Interest;
+
+/// How much an interest keeps out of a state.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Unheld {
+    /// Keys of the snapshot that it was loaded from.
+    pub(crate) keys: u64,
+    /// Records of the log.
+    pub(crate) records: u64,
+}
+
+/// Keys, values, and how far every origin is applied.
+#[derive(Debug)]
+pub(crate) struct State {
+    origin: OriginTag,
+    partitions: u16,
+    table: KeyTable,
+    entries: Entries,
+    index: Mutex<KeyIndex>,
+    totals: Totals,
+    pub(crate) ranges: RangeTombstones,
+    pub(crate) superseded: Superseded,
+    /// The slots of reaped entries that are not free yet.
+    leavings: Leavings,
+    /// A digest in the making.
+    digesting: Mutex<Option<Digesting>>,
+    /// Which keys are held here: whatever the log holds of others has no effect.
+    pub(crate) interest: Interest,
+    /// Records without effect for that reason, since the tree was opened.
+    pub(crate) unheld: Unheld,
+    /// Records that are left out when blocks are applied, and that no frontier may claim.
+    pub(crate) parked: Parked,
+    /// There is, or was, a key of a stream.
+    pub(crate) has_streams: bool,
+    /// The end of the applied log.
+    pub(crate) next_lsn: Lsn,
+    pub(crate) progress: Progress,
+}
+
+impl State {
+    pub(crate) fn new(origin: OriginTag, partitions: u16) -> Self {
+        Self {
+            origin,
+            partitions,
+            table: KeyTable::default(),
+            entries: Entries::default(),
+            index: Mutex::default(),
+            totals: Totals::default(),
+            ranges: RangeTombstones::default(),
+            superseded: Superseded::default(),
+            leavings: Leavings::default(),
+            digesting: Mutex::default(),
+            interest: Interest::all(),
+            unheld: Unheld::default(),
+            parked: Parked::default(),
+            has_streams: false,
+            next_lsn: Lsn::ZERO,
+            progress: Progress::default(),
+        }
+    }
+
+    fn slots_within(&mut self, from: &[u8], to: &[u8]) -> Vec<u32> {
+        let (index, entries) = (self.index.get_mut(), &self.entries);
+        let key = |slot: u32| entries.key(slot as usize);
+        let mut slots = Vec::new();
+        index.settle(key);
+        index.walk(
+            key,
+            |key| key < from,
+            |slot| {
+                let inside = key(slot) < to;
+                slots.extend(inside.then_some(slot));
+                inside
+            },
+        );
+        slots
+    }
+
+    fn replace(&mut self, slot: u32, fresh: &NewEntry<'_>) {
+        let Self { entries, totals, digesting, .. } = self;
+        let (entry, mut digesting) = (entries.get(slot as usize), digesting.get_mut().as_mut());
+        totals.remove(entry);
+        if let Some(digesting) = &mut digesting {
+            digesting.leaves(slot, entry);
+        }
+        entries.set(slot as usize, fresh);
+        let entry = entries.get(slot as usize);
+        if let Some(digesting) = digesting {
+            digesting.comes(slot, entry);
+        }
+        totals.add(entry);
+    }
+
+    fn insert(&mut self, tag: KeyTag, fresh: &NewEntry<'_>) {
+        self.has_streams |= is_stream_key(fresh.key);
+        let slot = self.put_somewhere(fresh);
+        let entry = self.entries.get(slot as usize);
+        self.totals.add(entry);
+        if let Some(digesting) = self.digesting.get_mut() {
+            digesting.comes(slot, entry);
+        }
+        self.table.insert(tag, slot);
+        self.index.get_mut().push(slot);
+    }
+
+    /// Puts an entry in its place, whatever is there.
+    pub(crate) fn overwrite(&mut self, fresh: &NewEntry<'_>) {
+        let tag = KeyTag::of(fresh.key);
+        match self.slot(tag, fresh.key) {
+            Some(slot) => self.replace(slot, fresh),
+            None => self.insert(tag, fresh),
+        }
+    }
+
+    /// Puts an entry in its place, unless what is there is as new.
+    #[cfg(test)]
+    pub(crate) fn place(&mut self, fresh: &NewEntry<'_>) {
+        let tag = KeyTag::of(fresh.key);
+        match self.slot(tag, fresh.key) {
+            Some(slot) if self.entries.version(slot as usize) < fresh.version => self.replace(slot, fresh),
+            Some(_) => {}
+            None => self.insert(tag, fresh),
+        }
+    }
+
+    /// Takes over rows in key order. Says whether they lie behind all that came this way before: if not, nothing is taken. Only
+    /// before any group is applied; nothing is found before [`index_sorted`](Self::index_sorted).
+    pub(crate) fn append_sorted(&mut self, rows: PackedRows, places: &[PackedRow]) -> bool {
+        let first = places.first().map(|row| &rows.keys()[row.key_at as usize..][..row.key_bytes.into()]);
+        if self.entries.last().map(|last| last.key()).zip(first).is_some_and(|(last, first)| last >= first) {
+            return false;
+        }
+        let from = self.entries.len();
+        self.entries.append(rows, places);
+        for slot in from..self.entries.len() {
+            let entry = self.entries.get(slot);
+            self.totals.add(entry);
+            self.has_streams |= is_stream_key(entry.key());
+        }
+        true
+    }
+
+    /// Gives memory of their own to some of the entries that came packed, from a place on. Answers where to go on.
+    pub(crate) fn unpack_some(&mut self, from: usize, most: usize) -> Option<usize> {
+        self.entries.unpack_some(from, most)
+    }
+
+    /// How many entries are packed.
+    #[cfg(test)]
+    pub(crate) fn packed(&self) -> usize {
+        self.entries.packed()
+    }
+
+    /// Makes what was taken over in key order known by its keys.
+    pub(crate) fn index_sorted(&mut self, table: KeyTable) {
+        self.table = table;
+        let slots = u32::try_from(self.entries.len()).expect("fewer than 2^32 keys fit the memory of a tree");
+        *self.index.get_mut() = KeyIndex::sorted(slots);
+    }
+
+    /// How many entries there are, tombstones included.
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len() - self.leavings.len()
+    }
+
+    fn slot(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
+        self.table.find(tag, |slot| self.entries.key(slot as usize) == key)
+    }
+
+    pub(crate) fn find(&self, key: &[u8]) -> Option<Entry<'_>> {
+        self.slot(KeyTag::of(key), key).map(|slot| self.entries.get(slot as usize))
+    }
+
+    /// Sorts a few of the new keys, which the next walk would otherwise sort first. Returns whether there may be more.
+    pub(crate) fn settle_some(&self) -> bool {
+        self.index.lock().step(|slot| self.entries.key(slot as usize))
+    }
+
+    /// Whether the next walk would have many new keys to sort first.
+    pub(crate) fn is_unsettled(&self) -> bool {
+        self.index.lock().is_unsettled()
+    }
+
+    /// Visits entries in key order, tombstones included, from the first key for which `before` is false, until `visit`
+    /// says stop.
+    pub(crate) fn walk<'s>(
+        &'s self,
+        before: impl Fn(&[u8]) -> bool,
+        mut visit: impl FnMut(Entry<'s>) -> bool,
+    ) {
+        let mut index = self.index.lock();
+        let key = |slot: u32| self.entries.key(slot as usize);
+        index.settle(key);
+        index.walk(key, before, |slot| {
+            let entry = self.entries.get(slot as usize);
+            entry.is_gone() || visit(entry)
+        });
+    }
+
+    /// The value of a key; `now` is asked only if it can expire.
+    pub(crate) fn get(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<Value> {
+        let entry = self.find(key)?;
+        let deadline_ms = entry.deadline_ms();
+        let value = if deadline_ms.is_some() { entry.value_at(now()) } else { entry.value() };
+        value.map(|value| Value { value: value.to_vec().into(), version: entry.version, deadline_ms })
+    }
+
+    /// Keys of a range, after one of them, whose entry is a tombstone of the record at `by`, at most `limit`.
+    pub(crate) fn removed(
+        &self,
+        range: Range<&[u8]>,
+        by: Lsn,
+        after: Option<&[u8]>,
+        limit: usize,
+    ) -> Vec<Bytes> {
+        let mut keys = Vec::new();
+        let before = |key: &[u8]| key < range.start || after.is_some_and(|after| key <= after);
+        self.walk(before, |entry| {
+            if entry.key() >= range.end || keys.len() >= limit {
+                return false;
+            }
+            if entry.lsn == by && !entry.is_live() {
+                keys.push(Bytes::copy_from_slice(entry.key()));
+            }
+            true
+        });
+        keys
+    }
+
+    /// How many keys of a range hold a value, expired or not; counts no further than `limit`.
+    pub(crate) fn count_within(&self, range: Range<&[u8]>, limit: usize) -> usize {
+        let mut count = 0;
+        self.walk(
+            |key| key < range.start,
+            |entry| {
+                let inside = entry.key() < range.end && count < limit;
+                count += usize::from(inside && entry.is_live());
+                inside
+            },
+        );
+        count
+    }
+
+    /// Rows in key order that are live when the clock says `now`: with the prefix, after a key, at most `limit`, and no more
+    /// once they have `bytes`. Says whether the bytes ended it before others.
+    pub(crate) fn scan(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        (limit, bytes): (usize, usize),
+        now: u64,
+    ) -> (Vec<Row>, bool) {
+        let (mut rows, mut taken, mut more) = (Vec::new(), 0, false);
+        let before = |key: &[u8]| key < prefix || after.is_some_and(|after| key <= after);
+        // Streams are shown to who asks for their keys. All others jump over them.
+        let (jumps, met) = (!is_stream_key(prefix), Cell::new(false));
+        let mut visit = |entry: Entry<'_>| {
+            if !entry.key().starts_with(prefix) || rows.len() >= limit {
+                return false;
+            }
+            if jumps && is_stream_key(entry.key()) {
+                met.set(true);
+                return false;
+            }
+            let Some(value) = entry.value_at(now) else { return true };
+            more = taken >= bytes;
+            if !more {
+                taken += entry.key().len() + value.len();
+                rows.push(Row {
+                    key: entry.key().to_vec().into(),
+                    value: value.to_vec().into(),
+                    version: entry.version,
+                    deadline_ms: entry.deadline_ms(),
+                });
+            }
+            !more
+        };
+        self.walk(before, &mut visit);
+        if met.get() {
+            self.walk(|key| before(key) || key < &BEHIND_STREAMS[..], visit);
+        }
+        (rows, more)
+    }
+
+    /// How many keys are live when the clock says `now`.
+    pub(crate) fn live(&self, now: u64) -> u64 {
+        self.totals.live() - self.totals.expired(now)
+    }
+
+    /// Bytes of keys and values that streams keep.
+    pub(crate) fn stream_bytes(&self) -> u64 {
+        self.totals.stream_bytes()
+    }
+
+    /// Bytes of keys and values, of what is deleted or expired too.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.totals.bytes()
+    }
+}

@@ -1,0 +1,225 @@
+//! [`Digesting`]: sums the entries of a [`State`] by ranges of keys, a few entries under one lock. All sums together are the
+//! digest.
+//!
+//! When an entry changes that was already counted, its old part is subtracted and the new one added. So after the last
+//! step the sums are those of all present entries, and no writer waited longer than for one step.
+
+use xxhash_rust::xxh3::Xxh3;
+
+use super::State;
+use crate::tree::replication::verify::{Collected, RangeSum, SumTerms};
+use crate::tree::store::entry::Entry;
+
+/// Bytes of keys and values after which a step ends.
+const STEP_BYTES: usize = 1024 * 1024;
+
+/// How far the sums have come.
+#[derive(Debug)]
+pub(super) struct Digesting {
+    /// Which entries count, and in which sum.
+    terms: SumTerms,
+    /// The entries below this slot are in the sums.
+    next: usize,
+    sums: Vec<RangeSum>,
+}
+
+impl Digesting {
+    /// An entry is about to change, or to go.
+    pub(super) fn leaves(&mut self, slot: u32, entry: Entry<'_>) {
+        if (slot as usize) < self.next
+            && let Some((sum, digest)) = self.part_of(entry)
+        {
+            sum.subtract(digest);
+        }
+    }
+
+    /// An entry is as it is from now on.
+    pub(super) fn comes(&mut self, slot: u32, entry: Entry<'_>) {
+        if (slot as usize) < self.next
+            && let Some((sum, digest)) = self.part_of(entry)
+        {
+            sum.add(digest);
+        }
+    }
+
+    /// What an entry adds to a sum, and to which one; None if it does not count.
+    fn part_of(&mut self, entry: Entry<'_>) -> Option<(&mut RangeSum, u128)> {
+        let SumTerms { ranges, at_ms, interest } = &self.terms;
+        let digest = digest_of(entry, *at_ms).filter(|_| interest.contains(entry.key()))?;
+        Some((self.sums.get_mut(ranges.of(entry.key()) as usize)?, digest))
+    }
+}
+
+/// The digest of an entry when the clock says `now`: none unless it is live.
+fn digest_of(entry: Entry<'_>, now: u64) -> Option<u128> {
+    let value = entry.value_at(now)?;
+    let mut hasher = Xxh3::new();
+    hasher.update(&(entry.key().len() as u64).to_le_bytes());
+    hasher.update(entry.key());
+    hasher.update(&entry.version.hlc.get().to_le_bytes());
+    hasher.update(&entry.version.origin.get().to_le_bytes());
+    // No deadline counts as zero: an entry with that deadline has expired.
+    hasher.update(&entry.deadline_ms().unwrap_or_default().to_le_bytes());
+    hasher.update(value);
+    Some(hasher.digest128())
+}
+
+impl State {
+    /// Begins a digest of the keys that are live when the clock says `now`, with values, versions and deadlines, whatever
+    /// order they came in: the sum of one 128-bit xxh3 each. One at a time; one that was begun before is given up.
+    pub(in crate::tree) fn begin_digest(&self, now: u64) {
+        self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() });
+    }
+
+    /// The same, with a sum for each range.
+    pub(in crate::tree) fn begin_sums(&self, terms: SumTerms) {
+        let sums = vec![RangeSum::default(); terms.ranges.count()];
+        *self.digesting.lock() = Some(Digesting { terms, next: 0, sums });
+    }
+
+    /// Goes on with the digest, by no more than `most` entries. The digest of this moment, if those were the last.
+    pub(in crate::tree) fn digest_some(&self, most: usize) -> Option<u128> {
+        self.sum_some(most).map(|sums| RangeSum::digest(&sums))
+    }
+
+    /// The same for the sums of all ranges.
+    pub(in crate::tree) fn sum_some(&self, most: usize) -> Option<Vec<RangeSum>> {
+        let mut digesting = self.digesting.lock();
+        let now = digesting.as_mut()?;
+        let (end, mut bytes) = (self.entries.len().min(now.next.saturating_add(most)), 0);
+        while now.next < end && bytes < STEP_BYTES {
+            let entry = self.entries.get(now.next);
+            if let Some((sum, digest)) = now.part_of(entry) {
+                sum.add(digest);
+            }
+            now.next += 1;
+            bytes += entry.bytes();
+        }
+        let done = now.next >= self.entries.len();
+        if done { digesting.take().map(|digesting| digesting.sums) } else { None }
+    }
+
+    /// Lists the entries of some ranges, by no more than `most` entries from a slot on. Answers the next slot; None at the end.
+    /// An entry that moves meanwhile was forgotten before, so that it may be missed; hold a guard of
+    /// [`begin_reading`](Self::begin_reading).
+    pub(in crate::tree) fn collect_some(
+        &self,
+        from: usize,
+        most: usize,
+        list: &mut Collected,
+    ) -> Option<usize> {
+        let end = self.entries.len().min(from.saturating_add(most));
+        for slot in from..end {
+            let entry = self.entries.get(slot);
+            if !entry.is_gone() {
+                list.take(entry);
+            }
+        }
+        (end < self.entries.len()).then_some(end)
+    }
+
+    /// The digest of this moment, all under one lock.
+    #[cfg(test)]
+    pub(in crate::tree) fn digest(&self, now: u64) -> u128 {
+        let digests = self.entries.iter().filter_map(|entry| digest_of(entry, now));
+        digests.fold(0, u128::wrapping_add)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use crate::disk::MemDisk;
+    use crate::random::Random;
+    use crate::tree::lifecycle::reaping::{Graves, ReapTerms};
+    use crate::tree::tests::Site;
+    use crate::tree::{Members, Operation, PutOptions, Tree};
+
+    async fn write(tree: &Tree, random: &Random) {
+        let key = format!("k{:03}", random.below(200));
+        match random.below(10) {
+            0..=3 => _ = tree.put(key, vec![7; random.below(20) as usize]).await.expect("put"),
+            4 | 5 => _ = tree.delete(key).await.expect("deleted"),
+            6 => _ = tree.delete_range(key.clone(), format!("{}~", &key[..3])).await,
+            7 => {
+                let ttl = PutOptions::ttl(Duration::from_millis(1 + random.below(40)));
+                tree.put_with(key, "short", ttl).await.expect("put");
+            }
+            _ => {
+                let sets = (0..5).map(|at| Operation::Set(format!("{key}{at}").into(), "v".into()));
+                tree.batch(sets.collect()).await.expect("written");
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_digest_in_steps_is_that_of_its_last_moment_whatever_is_written_and_reaped_meanwhile() {
+        let (mut went, mut most_steps) = (Graves::default(), 0);
+        for seed in 0..60 {
+            let (mut site, random) = (Site::new("a", seed), Random::from_seed(seed));
+            site.limits.snapshot_log_bytes = u64::MAX;
+            site.limits.reap_slots = 16;
+            let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+            tree.declare_members(Members::default());
+            for _ in 0..6 {
+                for _ in 0..40 {
+                    write(&tree, &random).await;
+                }
+                tokio::time::sleep(Duration::from_millis(random.below(30))).await;
+                let now = tree.0.clock.wall_millis();
+                tree.0.applied.read().begin_digest(now);
+                for steps in 1.. {
+                    let digest = {
+                        let state = tree.0.applied.read();
+                        state.digest_some(7).map(|digest| (digest, state.digest(now)))
+                    };
+                    if let Some((digest, whole)) = digest {
+                        assert_eq!(digest, whole, "seed {seed}, {steps} steps");
+                        most_steps = most_steps.max(steps);
+                        break;
+                    }
+                    write(&tree, &random).await;
+                    if random.chance(0.1) {
+                        went += tree.reap(&ReapTerms::default()).await.expect("reaped").gone;
+                    }
+                }
+                let (digest, now) = (tree.digest(), tree.0.clock.wall_millis());
+                let whole = tree.0.applied.read().digest(now);
+                assert_eq!(digest.digest, whole, "seed {seed}: nobody writes");
+            }
+        }
+        assert!(most_steps > 20 && went.tombstones > 100 && went.expired > 20, "{most_steps}, {went:?}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_digest_looks_at_few_entries_under_one_lock_and_at_fewer_large_ones() {
+        let tree = Site::new("a", 1).open(Arc::new(MemDisk::new())).await.expect("opens");
+        for at in 0..40 {
+            let sets = (0..20).map(|key| Operation::Set(format!("{at}/{key}").into(), "v".into()));
+            tree.batch(sets.collect()).await.expect("written");
+        }
+        let steps = |most| {
+            let state = tree.0.applied.read();
+            state.begin_digest(0);
+            1 + std::iter::repeat_with(|| state.digest_some(most)).take_while(Option::is_none).count()
+        };
+        assert_eq!((steps(100), steps(usize::MAX)), (8, 1));
+        let larger = super::STEP_BYTES / 2;
+        for at in 0..4 {
+            let (key, value) = (format!("large {at}"), vec![1; larger]);
+            let version =
+                crate::id::Version { hlc: crate::id::Hlc::new(1), origin: crate::id::OriginTag::new(1) };
+            let fresh = crate::tree::store::entry::NewEntry::new(
+                key.as_bytes(),
+                Some(&value),
+                None,
+                version,
+                crate::id::Lsn::ZERO,
+            );
+            tree.0.applied.write().overwrite(&fresh);
+        }
+        assert_eq!(steps(usize::MAX), 2, "two of half the bound, and two");
+    }
+}

@@ -1,0 +1,258 @@
+//! [`Batch`]: keys and items of streams that are written at once, if conditions hold.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::conditions::Condition;
+use super::operation::{Operation, PutOptions};
+use crate::error::{Error, ErrorDetail, ErrorKind};
+use crate::id::Version;
+use crate::record::Mutation;
+use crate::tree::handle::Tree;
+use crate::tree::streams::{Appended, Prepared, Stream, StreamPosition, Verdict, Wanted};
+use crate::wal::Conditional;
+
+/// Writes that happen all at once or not at all, here and on every other cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Batch {
+    operations: Vec<(Operation, Option<u64>)>,
+    conditions: Vec<(Bytes, Condition)>,
+    appends: Vec<(String, Bytes)>,
+}
+
+impl Batch {
+    /// One that does nothing yet.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Sets a key.
+    pub fn put(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> &mut Self {
+        self.operation(Operation::Set(key.into(), value.into()))
+    }
+
+    /// Sets a key to a value that is shown for a while.
+    pub fn put_for(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>, ttl: Duration) -> &mut Self {
+        self.operation(Operation::SetWith(key.into(), value.into(), PutOptions::ttl(ttl)))
+    }
+
+    /// Deletes a key.
+    pub fn delete(&mut self, key: impl Into<Bytes>) -> &mut Self {
+        self.operation(Operation::Delete(key.into()))
+    }
+
+    /// Adds an operation.
+    pub fn operation(&mut self, operation: Operation) -> &mut Self {
+        self.operation_until(operation, None)
+    }
+
+    /// Adds an operation whose value expires at a moment, in milliseconds since 1970, if there is one.
+    pub fn operation_until(&mut self, operation: Operation, deadline_ms: Option<u64>) -> &mut Self {
+        self.operations.push((operation, deadline_ms));
+        self
+    }
+
+    /// Appends an item to a stream, which is created if it is not there.
+    pub fn append(&mut self, path: impl Into<String>, item: impl Into<Bytes>) -> &mut Self {
+        self.appends.push((path.into(), item.into()));
+        self
+    }
+
+    /// Writes nothing unless this holds of a key, here and at this moment.
+    pub fn require(&mut self, key: impl Into<Bytes>, condition: Condition) -> &mut Self {
+        self.conditions.push((key.into(), condition));
+        self
+    }
+
+    /// Whether it does nothing.
+    pub fn is_empty(&self) -> bool {
+        self.operations.is_empty() && self.appends.is_empty()
+    }
+}
+
+/// What a batch has written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Committed {
+    /// The version of all its writes.
+    pub version: Version,
+    /// The positions of its items, in the order in which they were added.
+    pub appended: Vec<StreamPosition>,
+}
+
+/// The items for each stream, by its path.
+type Appends = Vec<(Stream, Arc<Wanted>)>;
+
+impl Tree {
+    /// Writes keys and appends items at once, if all conditions hold. Returns once everything is durable and visible. If the
+    /// future is dropped, all of it happens or nothing.
+    ///
+    /// # Errors
+    /// As [`batch_if`](Self::batch_if), and as [`Stream::append`] for each stream.
+    pub async fn commit(&self, batch: Batch) -> Result<Committed, Error> {
+        if batch.is_empty() {
+            return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
+        }
+        if batch.conditions.is_empty() && batch.appends.is_empty() {
+            // It depends on nothing that is stored, and waits for no round.
+            let version = self.batch_until(batch.operations).await?;
+            return Ok(Committed { version, appended: Vec::new() });
+        }
+        self.commit_with(batch, None).await
+    }
+
+    /// The same, together with a write of its own keys.
+    pub(crate) async fn commit_with(
+        &self,
+        batch: Batch,
+        with: Option<Conditional>,
+    ) -> Result<Committed, Error> {
+        let Batch { operations, conditions, appends } = batch;
+        let mut parts: Vec<Conditional> = with.into_iter().collect();
+        let mut total: usize = appends.iter().map(|(path, item)| path.len() + item.len()).sum();
+        if !operations.is_empty() || !conditions.is_empty() {
+            let only_asks = operations.is_empty();
+            let mutations = if only_asks { Vec::new() } else { self.mutations(operations.into_iter())? };
+            total += mutations.iter().map(Mutation::record_bytes).sum::<usize>();
+            parts.push(self.conditional(conditions, mutations)?);
+        }
+        let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
+        if total > limit {
+            let said = format!("a batch of {total} bytes is over the limit of {limit} bytes; split it");
+            return Err(Error::new(ErrorKind::TooLarge, said));
+        }
+        let (mut items, mut places) = (BTreeMap::<String, Vec<Bytes>>::new(), Vec::new());
+        for (path, item) in appends {
+            let of_path = items.entry(path.clone()).or_default();
+            places.push((path, of_path.len()));
+            of_path.push(item);
+        }
+        let mut streams = Appends::new();
+        for (path, items) in &items {
+            let stream = self.stream(path.as_str());
+            let wanted = stream.wanted(items.clone())?;
+            streams.push((stream, wanted));
+        }
+        let (version, last) = match self.attempt_all(&parts, &streams, false).await? {
+            Some(done) => done,
+            None => self.begin_and_commit(parts, streams).await?,
+        };
+        let last: BTreeMap<&String, StreamPosition> = items.keys().zip(last).collect();
+        let position = |(path, at): (String, usize)| {
+            let (last, behind) = (last[&path], items[&path].len() - 1 - at);
+            StreamPosition { number: last.number - behind as u64, ..last }
+        };
+        self.count_items(places.len());
+        Ok(Committed { version, appended: places.into_iter().map(position).collect() })
+    }
+
+    /// Goes on without its caller: another epoch of a stream must not begin before this one can be seen.
+    async fn begin_and_commit(
+        &self,
+        parts: Vec<Conditional>,
+        streams: Appends,
+    ) -> Result<(Version, Vec<StreamPosition>), Error> {
+        let tree = self.clone();
+        let begins = async move {
+            let mut held = Vec::new();
+            // In the order of their paths, as everybody takes them.
+            for (stream, _) in &streams {
+                held.push(stream.begins().await);
+            }
+            tree.attempt_all(&parts, &streams, true).await
+        };
+        let name = format!("beginning streams of {}", self.0.identity.tree);
+        self.0.tasks.finish(name, begins).await?.ok_or_else(Error::shutting_down)
+    }
+
+    /// Writes everything, unless an epoch of a stream has to begin for that and may not; then the answer is None.
+    async fn attempt_all(
+        &self,
+        parts: &[Conditional],
+        streams: &Appends,
+        may_begin: bool,
+    ) -> Result<Option<(Version, Vec<StreamPosition>)>, Error> {
+        loop {
+            let mut decisions = Vec::with_capacity(streams.len());
+            for (stream, wanted) in streams {
+                match stream.prepare(wanted, may_begin).await? {
+                    Prepared::Said(said) => return Err(said.refusal(stream.path())),
+                    Prepared::Begins => return Ok(None),
+                    Prepared::Elsewhere(home) => return Err(stream.not_home(&home)),
+                    Prepared::Decides(decision) => decisions.push(decision),
+                }
+            }
+            let appends = decisions.iter().map(|decision| decision.conditional());
+            let all = Conditional::all(parts.iter().cloned().chain(appends).collect());
+            let written = self.0.writer.append_if(&all).await;
+            let refused =
+                written.as_ref().err().map(|error| error.detail() == Some(ErrorDetail::ConditionFailed));
+            if refused == Some(false) {
+                return written.map(|_| None);
+            }
+            let (mut last, mut has_moved) = (Vec::with_capacity(streams.len()), false);
+            for ((stream, _), decision) in streams.iter().zip(&decisions) {
+                match decision.verdict() {
+                    Some(Verdict::Said(Appended::Done(position))) => last.push(position),
+                    Some(Verdict::Said(said)) => return Err(said.refusal(stream.path())),
+                    Some(Verdict::MovedOn) => has_moved = true,
+                    None => {}
+                }
+            }
+            if !has_moved {
+                let version = |hlc| Version { hlc, origin: self.0.identity.origin() };
+                return written.map(|hlc| Some((version(hlc), last)));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::MemDisk;
+    use crate::tree::tests::Site;
+
+    #[tokio::test(start_paused = true)]
+    async fn keys_and_items_are_written_together_or_not_at_all() {
+        let mut site = Site::new("a", 1);
+        let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+        let mut batch = Batch::new();
+        batch.put("order-17", "paid").append("mail/eu", "one").append("log", "x").append("mail/eu", "two");
+        batch.require("order-17", Condition::Absent);
+        let done = tree.commit(batch.clone()).await.expect("committed");
+        let numbers: Vec<u64> = done.appended.iter().map(|position| position.number).collect();
+        assert_eq!(numbers, [1, 1, 2]);
+        assert_eq!(tree.get("order-17").expect("there").version, done.version);
+        let refused = tree.commit(batch).await.expect_err("the key is there");
+        assert_eq!(refused.detail(), Some(ErrorDetail::ConditionFailed));
+        assert_eq!(tree.stream("mail/eu").info().expect("readable").expect("there").last.number, 2);
+        tree.commit(Batch::new()).await.expect_err("nothing to do");
+        let close = crate::tree::Append { closes: true, ..Default::default() };
+        tree.stream("log").write(close).await.expect("closed");
+        let mut batch = Batch::new();
+        batch.put("order-18", "paid").append("mail/eu", "three").append("log", "y");
+        let said = tree.commit(batch).await.expect_err("a stream is closed").to_string();
+        assert!(said.contains("\"log\" is closed"), "{said}");
+        assert_eq!(tree.get("order-18"), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_round_writes_how_far_a_stream_is_once() {
+        let mut site = Site::new("a", 2);
+        let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+        let stream = tree.stream("s");
+        stream.append("first").await.expect("appended");
+        let before = tree.size().log.next;
+        let appends = futures::future::join_all((0..50).map(|item| stream.append(item.to_string()))).await;
+        let mut numbers: Vec<u64> = appends.into_iter().map(|at| at.expect("appended").number).collect();
+        numbers.sort_unstable();
+        assert_eq!(numbers, (2..52).collect::<Vec<_>>());
+        assert_eq!(stream.info().expect("readable").expect("there").last.number, 51);
+        let records = tree.size().log.next.get() - before.get();
+        assert!(records <= 60, "{records} records for 50 items");
+    }
+}

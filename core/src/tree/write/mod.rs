@@ -1,0 +1,14 @@
+//! The write path: checks a caller's write, hands it to the log, and applies each durable group to the store.
+
+pub(super) mod applied_state;
+pub(super) mod batch;
+pub(super) mod conditions;
+pub(super) mod known_origins;
+pub(super) mod observer;
+pub(super) mod operation;
+mod range_delete;
+pub(super) mod state_applier;
+mod write_times;
+
+#[cfg(test)]
+mod observer_tests;

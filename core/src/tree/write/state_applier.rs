@@ -1,0 +1,88 @@
+//! [`StateApplier`]: the step that applies every durable group to the state of its tree.
+//!
+//! The log calls it once for each group, in order, after the sync and before the writers of the group are answered.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use prometheus_client::metrics::counter::Counter;
+
+use super::applied_state::AppliedState;
+use super::known_origins::KnownOrigins;
+use crate::clock::HybridClock;
+use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
+use crate::record::Group;
+use crate::tree::consumers::Consumers;
+use crate::tree::store::Value;
+use crate::tree::streams::{Streams, path_of_state};
+use crate::wal::{DurableGroups, Found, Lookup, WalStorage};
+
+/// Applies every durable group to the state, in log order: the step between the log's sync and the writer's answer.
+pub(crate) struct StateApplier {
+    pub(super) tree: TreeName,
+    pub(super) applied: Arc<AppliedState>,
+    pub(super) streams: Arc<Streams>,
+    pub(super) consumers: Arc<Consumers>,
+    pub(super) clock: Arc<HybridClock>,
+    pub(super) storage: Arc<dyn WalStorage>,
+    pub(super) known: Arc<KnownOrigins>,
+    pub(super) own: (OriginTag, Incarnation),
+    pub(super) conflicts: Counter,
+    pub(super) passed_over: Counter,
+    /// Below it the log's losers are forgotten.
+    pub(super) forgotten: AtomicU64,
+}
+
+impl DurableGroups for StateApplier {
+    fn apply(&self, group: &Arc<Group>) {
+        // Followers may look as soon as the state has it: by then it must be there to be read.
+        self.applied.log.remember(group);
+        let known = self.known.get();
+        let (outcome, kept) = {
+            let mut state = self.applied.write();
+            let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
+            (outcome, state.stream_bytes())
+        };
+        if outcome.lost {
+            self.forget_trimmed();
+        }
+        if !self.applied.observers.is_empty() {
+            let part = group.first_lsn()..group.next_lsn();
+            let lost = self.applied.read().superseded.within(part);
+            self.applied.observers.show(&self.tree, self.own.0, group, &lost);
+        }
+        self.streams.show(group, kept);
+        self.consumers.show(group);
+        self.passed_over.inc_by(outcome.unheld);
+        if outcome.conflicts > 0 {
+            self.conflicts.inc_by(outcome.conflicts);
+        }
+        self.applied.moved.modify(|moved| *moved = (group.next_lsn(), moved.1 + 1));
+    }
+
+    fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
+        let (state, now) = (self.applied.read(), self.clock.shown_millis());
+        read(&|key| {
+            let Value { value, version, .. } = state.get(key, || now)?;
+            Some(Found { value, version: Some(version) })
+        });
+    }
+
+    fn is_summary(&self, key: &[u8]) -> bool {
+        path_of_state(key).is_some()
+    }
+
+    fn is_followed(&self) -> bool {
+        self.applied.moved.is_awaited() || !self.applied.observers.is_empty()
+    }
+}
+
+impl StateApplier {
+    /// Forgets superseded positions that were trimmed. Called when a new one is added: the set grows nowhere else.
+    fn forget_trimmed(&self) {
+        let first = self.storage.bounds().first.get();
+        if self.forgotten.swap(first, Ordering::Relaxed) < first {
+            self.applied.write().superseded.forget(Lsn::new(first));
+        }
+    }
+}
