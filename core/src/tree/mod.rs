@@ -33,7 +33,7 @@ pub use consumers::{
 };
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
-pub use handle::{Digest, Page, Tree, TreeSize};
+pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
 pub use lifecycle::backup::settle_restored;
 pub use lifecycle::open::TreeConfig;
@@ -42,6 +42,7 @@ pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};
 pub use read::filtered_feed::{FilteredFeed, PartitionPage};
+pub use read::keys::Page;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::position::ReadPosition;
 pub use read::token::Token;

@@ -156,7 +156,7 @@ impl Tree {
     /// The consumers that go no further until an operator says so, with the reason; of the first 100.
     pub fn paused_consumers(&self) -> Vec<(String, String)> {
         let mut paused = Vec::new();
-        if !self.0.applied.read().has_streams {
+        if !self.0.applied.read().has_streams() {
             return paused;
         }
         for name in self.consumer_names().take(100) {

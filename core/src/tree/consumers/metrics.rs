@@ -82,7 +82,7 @@ impl Tree {
     /// Brings the gauges of the consumers that have their home here up to date, of the first 1,000 of them.
     #[doc(hidden)]
     pub fn show_consumers(&self) {
-        if !self.0.applied.read().has_streams {
+        if !self.0.applied.read().has_streams() {
             return;
         }
         let (mut pending, mut lag, mut paused) = (0, 0, 0);

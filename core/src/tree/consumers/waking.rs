@@ -21,7 +21,7 @@ const LOOK_AGAIN: Duration = Duration::from_secs(1);
 impl Tree {
     /// Goes on with the consumers that were there before the tree was opened.
     pub(in crate::tree) fn announce_again(&self) {
-        if self.0.applied.read().has_streams && self.next_consumer("", None).is_some() {
+        if self.0.applied.read().has_streams() && self.next_consumer("", None).is_some() {
             self.announce();
         }
     }

@@ -123,7 +123,7 @@ impl Tree {
         let known = Arc::new(KnownOrigins::new(recovered.identity));
         let identity = config.identity(incarnation);
         let labels = vec![("tree", config.name.to_string())];
-        let unheld = recovered.state.unheld;
+        let unheld = recovered.state.unheld();
         let passed_over = config.tree_metrics.passed_over.get_or_create(&labels).clone();
         passed_over.inc_by(unheld.records);
         let log = Log::new(storage.clone(), config.limits.recent_bytes);

@@ -80,9 +80,9 @@ impl TreeRecovery {
         let (from, end) = (begin.from, begin.end);
         let (opened, mut state, observed) = self.replay(begin, known).await?;
         check_that_nothing_is_lost(&self.location(), &opened, &snapshots, from, end)?;
-        state.next_lsn = opened.next_lsn;
+        state.set_next_lsn(opened.next_lsn);
         let identity = opened.identity;
-        let marks = state.progress.watermarks.origin(identity.cluster.tag());
+        let marks = state.progress().watermarks.origin(identity.cluster.tag());
         let start = WriterStart {
             lsn: opened.next_lsn,
             sequence: opened.next_group,
@@ -97,7 +97,8 @@ impl TreeRecovery {
         };
         self.tasks.blocking(prune).await?;
         let seeds = Arc::new(
-            SeedBook::new(self.disk, self.dir, identity.incarnation, seeds).owing(&state.progress.watermarks),
+            SeedBook::new(self.disk, self.dir, identity.incarnation, seeds)
+                .owing(&state.progress().watermarks),
         );
         Ok(RecoveredTree { storage: opened.storage, identity, state, snapshots, seeds, start })
     }
@@ -163,7 +164,7 @@ impl TreeRecovery {
             }
         }
         let mut state = State::new(own, self.new.partitions);
-        state.interest = self.interest.clone();
+        state.set_interest(self.interest.clone());
         Ok(Begin { state, observed: VersionVector::default(), number: None, from: Lsn::ZERO, end: Lsn::ZERO })
     }
 
@@ -246,7 +247,7 @@ impl TreeRecovery {
     ) -> Result<(LogStart, State, VersionVector), Error> {
         // Records that were left out on arrival are left out again.
         let mut state = begin.state;
-        state.parked = self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default();
+        state.set_parked(self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
         let replayed = Replayed {
             state,
             observed: begin.observed,

@@ -112,7 +112,7 @@ impl Tree {
         let first = self.0.storage.bounds().first;
         // A seed is joined within the lock of the state.
         let state = self.0.applied.read();
-        let (seed, end) = (self.0.seeds.joined(), state.next_lsn);
+        let (seed, end) = (self.0.seeds.joined(), state.next_lsn());
         let ReadPosition { cursor, seed: known, rows } = position;
         if cursor.incarnation != self.0.identity.incarnation || cursor.lsn > end {
             return cursor.into();
@@ -145,7 +145,7 @@ impl Tree {
         decode_rows(&Batch::of_rows(found.rows, place), &mut changes);
         if left.which == WhichRows::AllAndNoOther {
             // Whatever was there and is forgotten is no newer than this.
-            let version = Version { hlc: state.progress.reaped, origin: self.0.identity.origin() };
+            let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
             let gap = |(from, to)| Change {
                 kind: Kind::DeleteRange,
                 key: from,
@@ -264,7 +264,7 @@ impl ChangeView for Tree {
             let origin = framed.block.origin();
             let incarnation = known_log.incarnation_of(origin).unwrap_or(known_log.incarnation);
             let state = self.0.applied.read();
-            let effective = |lsn| !state.superseded.contains(lsn);
+            let effective = |lsn| !state.superseded_records().contains(lsn);
             decode_block(framed, incarnation, batch, from, effective, &mut changes);
         }
         changes
@@ -278,7 +278,7 @@ impl ChangeView for Tree {
 
     fn is_forgotten(&self, change: &Change) -> bool {
         let state = self.0.applied.read();
-        let reaped = state.progress.reaped;
+        let reaped = state.progress().reaped;
         change.version.hlc <= reaped
             && state.find(&change.key).is_none_or(|entry| !entry.is_live() && entry.version.hlc <= reaped)
     }
@@ -297,10 +297,10 @@ impl ChangeView for Tree {
         let state = self.0.applied.read();
         let mut found = state.rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES));
         found.rows.retain(|row| !is_stream_key(&row.key));
-        let forgotten = |key: &&Bytes| state.interest.contains(key) && state.find(key).is_none();
+        let forgotten = |key: &&Bytes| state.interest().contains(key) && state.find(key).is_none();
         if let Some(key) = keys.only().filter(forgotten) {
             // Whatever was there is no newer than this.
-            let version = Version { hlc: state.progress.reaped, origin: self.0.identity.origin() };
+            let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
             found.rows.push(StateRow { key: key.clone(), value: None, deadline_ms: None, version });
         }
         found

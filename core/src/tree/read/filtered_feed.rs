@@ -54,7 +54,7 @@ impl Tree {
         let won = |record: &Selected<'_>| {
             record.record.kind != Kind::Mark
                 && !is_stream_key(record.record.key)
-                && !state.superseded.contains(record.lsn)
+                && !state.superseded_records().contains(record.lsn)
         };
         let change = |record: Selected<'_>| change_of(&known_log, selection, &record, batch.end());
         selection.iter().filter(won).map(change).collect()
@@ -65,7 +65,7 @@ impl Tree {
     pub fn partition(&self, origin: OriginTag, partition: PartitionId) -> PartitionExtent {
         let extent = self.0.storage.partition((origin, partition));
         let state = self.0.applied.read();
-        let marks = state.progress.watermarks.origin(origin);
+        let marks = state.progress().watermarks.origin(origin);
         // Coverage can reach further than the last record, where there are gaps.
         let covered = marks.map_or(Offset::ZERO, |marks| marks.get(partition).next);
         PartitionExtent { next: extent.next.max(covered), ..extent }
@@ -90,8 +90,8 @@ impl Tree {
         }
         let (end, covered) = {
             let state = self.0.applied.read();
-            let marks = state.progress.watermarks.origin(origin);
-            (state.next_lsn, marks.map_or(Offset::ZERO, |marks| marks.get(partition).next))
+            let marks = state.progress().watermarks.origin(origin);
+            (state.next_lsn(), marks.map_or(Offset::ZERO, |marks| marks.get(partition).next))
         };
         let first = self.0.storage.trimmed_end(origin, partition);
         if from < first {

@@ -3,6 +3,7 @@
 pub(super) mod changes;
 mod feed_source;
 pub(super) mod filtered_feed;
+pub(super) mod keys;
 pub(super) mod named_changes;
 pub(super) mod position;
 pub(super) mod token;

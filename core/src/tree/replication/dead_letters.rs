@@ -17,14 +17,14 @@ use crate::tree::store::{GroupOutcome, State};
 impl State {
     /// The progress that other clusters may rely on: it ends before the first dead letter.
     pub(crate) fn claimed(&self) -> Progress {
-        let progress = self.progress.clone();
-        Progress { frontier: self.parked.claimed(&progress.frontier), ..progress }
+        let progress = self.progress().clone();
+        Progress { frontier: self.parked().claimed(&progress.frontier), ..progress }
     }
 
     /// Why a dead letter may not be replayed though each of its records is valid: it might bring back a key whose
     /// tombstone was removed since.
     fn too_late(&self, letter: &Letter) -> Option<String> {
-        let reaped = self.progress.reaped;
+        let reaped = self.progress().reaped;
         // If the key is in the state, its version decides.
         let mut stale = letter.parsed().filter(|record| {
             record.kind == Kind::Set && record.hlc <= reaped && self.find(record.key).is_none()
@@ -60,7 +60,7 @@ impl Tree {
     /// The lowest position that the log must keep for dead letters, so that a relay can still send their records.
     #[doc(hidden)]
     pub fn parked_from(&self) -> Option<Lsn> {
-        self.0.applied.read().parked.lowest_lsn()
+        self.0.applied.read().parked().lowest_lsn()
     }
 
     /// Applies a dead letter after all. It passes the same checks as every record, so its fault must be gone, for
@@ -90,7 +90,7 @@ impl Tree {
         letters.settle(dot, Fate::Replayed(end)).await?;
         let records = {
             let mut state = self.0.applied.decide();
-            state.parked = letters.parked();
+            state.set_parked(letters.parked());
             // Under the lock that publishes the new progress: both change at once.
             self.0.seeds.next_epoch();
             state.apply_letter(&letter)
@@ -120,7 +120,7 @@ impl Tree {
             );
         }
         own.park(letters).await?;
-        self.0.applied.write().parked = own.parked();
+        self.0.applied.write().set_parked(own.parked());
         Ok(())
     }
 
@@ -135,7 +135,7 @@ impl Tree {
     pub(super) fn parking(&self) -> Option<Parking> {
         let letters = self.0.letters.as_ref()?;
         let (bytes, most_bytes) = letters.bytes();
-        let counts: BTreeMap<_, _> = self.0.applied.read().parked.counts().collect();
+        let counts: BTreeMap<_, _> = self.0.applied.read().parked().counts().collect();
         (most_bytes > 0).then_some(Parking { bytes, most_bytes, counts })
     }
 
@@ -148,7 +148,7 @@ impl Tree {
             return;
         }
         let parked = letters.parked();
-        self.0.applied.write().parked = parked;
+        self.0.applied.write().set_parked(parked);
     }
 
     pub(super) fn letters(&self) -> Result<&TreeLetters, Error> {

@@ -16,7 +16,7 @@ impl State {
     /// Whether a write of a key, or a newer one, was applied here, and is not forgotten.
     fn has_since(&self, key: &[u8], version: Version) -> bool {
         self.find(key).is_some_and(|entry| entry.version >= version)
-            || self.ranges.covering(key).is_some_and(|cut| cut.version > version)
+            || self.range_tombstones().covering(key).is_some_and(|cut| cut.version > version)
     }
 
     /// Whether nothing here is newer than a dropped write.
@@ -42,7 +42,7 @@ impl Tree {
         letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
         let end = self.0.applied.shown().next_lsn;
         letters.settle(dot, Fate::Dropped(end)).await?;
-        self.0.applied.write().parked = letters.parked();
+        self.0.applied.write().set_parked(letters.parked());
         self.0.applied.moved.modify(|(_, count)| *count += 1);
         tracing::warn!(tree = %self.0.identity.tree, origin = %letter.origin, partition = %dot.partition, offset = %dot.offset, "a dead letter was dropped: this record is never applied here");
         Ok(())
@@ -59,7 +59,7 @@ impl Tree {
         let state = self.0.applied.read();
         for record in letter.parsed() {
             let version = Version { hlc: record.hlc, origin: letter.origin };
-            let stale = record.hlc <= state.progress.reaped;
+            let stale = record.hlc <= state.progress().reaped;
             if record.kind == Kind::Set && !stale && !state.has_since(record.key, version) {
                 given_up.insert(version, record.key);
             }

@@ -52,10 +52,10 @@ impl Tree {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let (seeds, held) = (self.0.seeds.clone(), interest.clone());
-        let covered = self.0.applied.read().progress.watermarks.clone();
+        let covered = self.0.applied.read().progress().watermarks.clone();
         self.0.tasks.blocking(move || seeds.hold(&held, &covered)).await??;
         // Records first: a write of a new key that was let in earlier would have no effect.
-        self.0.applied.write().interest = interest.clone();
+        self.0.applied.write().set_interest(interest.clone());
         *self.0.interest.write() = interest.clone();
         let seeded = self.0.seeds.wish().is_some();
         tracing::warn!(%tree, %before, now = %interest, seeded, "other keys are held than before");

@@ -130,7 +130,7 @@ impl ApplyTarget for Tree {
     }
 
     fn advance(&self, origin: OriginTag, closed: Hlc) {
-        let moved = self.0.applied.write().progress.frontier.raise(origin, closed);
+        let moved = self.0.applied.write().raise_frontier(origin, closed);
         if moved {
             self.0.applied.moved.modify(|(_, count)| *count += 1);
         }

@@ -3,6 +3,7 @@
 //! One lock covers it: a group appears at once, so a reader never sees a later write of an origin without the earlier
 //! ones, nor half of a batch, whatever partitions they are in.
 
+mod bookkeeping;
 mod digest;
 mod group_apply;
 pub(super) mod image;
@@ -34,7 +35,7 @@ use crate::record::Interest;
 
 /// How much an interest keeps out of a state.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Unheld {
+pub(crate) struct Unheld {
     /// Keys of the snapshot that it was loaded from.
     pub(crate) keys: u64,
     /// Records of the log.
@@ -50,23 +51,23 @@ pub(crate) struct State {
     entries: Entries,
     index: Mutex<KeyIndex>,
     totals: Totals,
-    pub(crate) ranges: RangeTombstones,
-    pub(crate) superseded: Superseded,
+    ranges: RangeTombstones,
+    superseded: Superseded,
     /// The slots of reaped entries that are not free yet.
     leavings: Leavings,
     /// A digest in the making.
     digesting: Mutex<Option<Digesting>>,
     /// Which keys are held here: whatever the log holds of others has no effect.
-    pub(crate) interest: Interest,
+    interest: Interest,
     /// Records without effect for that reason, since the tree was opened.
-    pub(crate) unheld: Unheld,
+    unheld: Unheld,
     /// Records that are left out when blocks are applied, and that no frontier may claim.
-    pub(crate) parked: Parked,
+    parked: Parked,
     /// There is, or was, a key of a stream.
-    pub(crate) has_streams: bool,
+    has_streams: bool,
     /// The end of the applied log.
-    pub(crate) next_lsn: Lsn,
-    pub(crate) progress: Progress,
+    next_lsn: Lsn,
+    progress: Progress,
 }
 
 impl State {

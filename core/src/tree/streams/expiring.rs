@@ -13,7 +13,7 @@ const PAUSE: Duration = Duration::from_secs(60);
 impl Tree {
     /// Looks after those that were there before the tree was opened.
     pub(in crate::tree) fn watch_expiry_again(&self) {
-        if self.0.applied.read().has_streams && self.0.streams.is_first_use() {
+        if self.0.applied.read().has_streams() && self.0.streams.is_first_use() {
             self.watch_expiry();
         }
     }

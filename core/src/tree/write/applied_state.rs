@@ -25,7 +25,7 @@ const SETTLING_STEPS: usize = 1 << 17;
 
 /// How far everything was applied when the state was last changed, all of one moment.
 #[derive(Debug)]
-pub(super) struct Shown {
+pub(crate) struct Shown {
     /// The end of the applied log.
     pub(crate) next_lsn: Lsn,
     /// The progress that other clusters may rely on: it ends before the first dead letter.
@@ -53,7 +53,7 @@ pub(crate) struct AppliedState {
 }
 
 /// A write lock on the state. Dropping it publishes the new progress before it releases the state.
-pub(super) struct Changing<'a> {
+pub(crate) struct Changing<'a> {
     state: RwLockWriteGuard<'a, State>,
     shown: &'a Mutex<Arc<Shown>>,
     /// Held by [`AppliedState::decide`]: readers of the progress block until this is dropped.
@@ -84,9 +84,9 @@ impl Drop for Changing<'_> {
 impl State {
     fn shown(&self) -> Shown {
         Shown {
-            next_lsn: self.next_lsn,
+            next_lsn: self.next_lsn(),
             claimed: self.claimed(),
-            frontier: self.progress.frontier.clone(),
+            frontier: self.progress().frontier.clone(),
             unsettled: self.is_unsettled(),
         }
     }

@@ -2,7 +2,9 @@
 
 pub(super) mod applied_state;
 pub(super) mod batch;
+mod checks;
 pub(super) mod conditions;
+mod keys;
 pub(super) mod known_origins;
 pub(super) mod observer;
 pub(super) mod operation;

@@ -62,7 +62,7 @@ impl Drop for Observing {
 
 /// The observers of a tree.
 #[derive(Default)]
-pub(super) struct Observers {
+pub(crate) struct Observers {
     /// How many there are: a tree without any looks at nothing else.
     count: AtomicUsize,
     list: Mutex<List>,

@@ -19,18 +19,18 @@ use crate::wal::{DurableGroups, Found, Lookup, WalStorage};
 
 /// Applies every durable group to the state, in log order: the step between the log's sync and the writer's answer.
 pub(crate) struct StateApplier {
-    pub(super) tree: TreeName,
-    pub(super) applied: Arc<AppliedState>,
-    pub(super) streams: Arc<Streams>,
-    pub(super) consumers: Arc<Consumers>,
-    pub(super) clock: Arc<HybridClock>,
-    pub(super) storage: Arc<dyn WalStorage>,
-    pub(super) known: Arc<KnownOrigins>,
-    pub(super) own: (OriginTag, Incarnation),
-    pub(super) conflicts: Counter,
-    pub(super) passed_over: Counter,
+    pub(crate) tree: TreeName,
+    pub(crate) applied: Arc<AppliedState>,
+    pub(crate) streams: Arc<Streams>,
+    pub(crate) consumers: Arc<Consumers>,
+    pub(crate) clock: Arc<HybridClock>,
+    pub(crate) storage: Arc<dyn WalStorage>,
+    pub(crate) known: Arc<KnownOrigins>,
+    pub(crate) own: (OriginTag, Incarnation),
+    pub(crate) conflicts: Counter,
+    pub(crate) passed_over: Counter,
     /// Below it the log's losers are forgotten.
-    pub(super) forgotten: AtomicU64,
+    pub(crate) forgotten: AtomicU64,
 }
 
 impl DurableGroups for StateApplier {
@@ -48,7 +48,7 @@ impl DurableGroups for StateApplier {
         }
         if !self.applied.observers.is_empty() {
             let part = group.first_lsn()..group.next_lsn();
-            let lost = self.applied.read().superseded.within(part);
+            let lost = self.applied.read().superseded_records().within(part);
             self.applied.observers.show(&self.tree, self.own.0, group, &lost);
         }
         self.streams.show(group, kept);
@@ -82,7 +82,7 @@ impl StateApplier {
     fn forget_trimmed(&self) {
         let first = self.storage.bounds().first.get();
         if self.forgotten.swap(first, Ordering::Relaxed) < first {
-            self.applied.write().superseded.forget(Lsn::new(first));
+            self.applied.write().forget_superseded(Lsn::new(first));
         }
     }
 }

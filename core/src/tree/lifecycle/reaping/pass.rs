@@ -65,7 +65,7 @@ impl Tree {
         let now = self.0.clock.wall_millis();
         let report = {
             let state = self.0.applied.read();
-            ReapReport { reaped: state.progress.reaped, gone, left: state.graves(now), held_by, complete }
+            ReapReport { reaped: state.progress().reaped, gone, left: state.graves(now), held_by, complete }
         };
         *self.0.reaper.last.lock() = Some(report.clone());
         Ok(report)
@@ -98,8 +98,8 @@ impl Tree {
             return (ReapHold::Unheard(unheard.clone()), complete);
         }
         let mut looked = *horizon;
-        let to = looked.look(complete, state.next_lsn, terms.acknowledged);
-        if to.is_some_and(|to| to > state.progress.reaped) && state.is_read() {
+        let to = looked.look(complete, state.next_lsn(), terms.acknowledged);
+        if to.is_some_and(|to| to > state.progress().reaped) && state.is_read() {
             return (ReapHold::Reading, complete);
         }
         if !terms.dry_run {
@@ -119,14 +119,14 @@ impl Tree {
     /// Up to which HLC every member is complete here, and the member that is furthest behind; None until the members
     /// are declared.
     fn complete(&self, state: &State, closed: Hlc, age: Option<Hlc>) -> Option<(ReapHold, Hlc)> {
-        let (own, frontier) = (self.0.identity.origin(), &state.progress.frontier);
+        let (own, frontier) = (self.0.identity.origin(), &state.progress().frontier);
         let origins = self.members()?.into_iter().map(|(origin, name)| {
             // The own promise counts what has its HLC already and is not applied yet.
             let promised = if origin == own { closed } else { Hlc::ZERO };
             (ReapHold::Origin(name), frontier.get(origin).max(promised))
         });
         // A dead letter may still be applied.
-        let parked = state.parked.lowest_hlc();
+        let parked = state.parked().lowest_hlc();
         let parked = parked.map(|parked| (ReapHold::Parked, Hlc::new(parked.get().saturating_sub(1))));
         let age = age.map(|age| (ReapHold::Age, age));
         origins.chain(age).chain(parked).min_by_key(|(_, hlc)| *hlc)
@@ -152,7 +152,7 @@ impl Tree {
         let last = *self.0.reaper.scanned.lock();
         let (graves, scan, same) = {
             let state = self.0.applied.read();
-            let scan = LastScan { reaped: state.progress.reaped, expired_by, epoch: self.0.seeds.epoch() };
+            let scan = LastScan { reaped: state.progress().reaped, expired_by, epoch: self.0.seeds.epoch() };
             let same = last.is_some_and(|last| {
                 LastScan { expired_by, ..last } == scan && !state.expires_between(last.expired_by, expired_by)
             });

@@ -47,7 +47,7 @@ impl Model {
         while let Some(at) = from {
             (from, _) = self.state.reap_slots(at, 7, 0);
         }
-        let reaped = self.state.progress.reaped.get();
+        let reaped = self.state.progress().reaped.get();
         self.keys.retain(|_, (hlc, live)| *live || *hlc > reaped);
         self.write_some();
         if self.state.begin_sweep() {

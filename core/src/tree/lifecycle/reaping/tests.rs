@@ -39,7 +39,7 @@ fn letter(version: Version) -> Letter {
 }
 
 fn set_aside(tree: &Tree, letters: &[Letter]) {
-    tree.0.applied.write().parked = Parked::of(letters.iter());
+    tree.0.applied.write().set_parked(Parked::of(letters.iter()));
 }
 
 async fn reap(tree: &Tree) -> Graves {
@@ -219,7 +219,7 @@ async fn a_pass_that_takes_nothing_does_not_put_off_the_next_one() {
     };
     tree.put("k", "v").await.expect("written");
     tree.delete("k").await.expect("deleted");
-    let first = tree.0.applied.read().next_lsn;
+    let first = tree.0.applied.read().next_lsn();
     let terms = acknowledged(Lsn::ZERO, false);
     assert_eq!(tree.reap(&terms).await.expect("reaped").gone.total(), 0, "the end is remembered");
     tree.put("other", "v").await.expect("written");

@@ -40,7 +40,7 @@ pub(in crate::tree) async fn load(
         return Ok(Err(FormatError::Field("a snapshot of a tree with another number of partitions").into()));
     }
     let mut state = State::new(origin, partitions);
-    state.interest = interest.clone();
+    state.set_interest(interest.clone());
     // An entry takes 33 bytes at least, and unpacking makes 256 bytes of one at most.
     let most = file.bytes.saturating_mul(8);
     let room = usize::try_from(file.footer.entries.min(most)).unwrap_or(0);
@@ -76,7 +76,7 @@ pub(in crate::tree) async fn load(
     }
     state.index_sorted(table(tags, tasks).await?);
     let dropped = file.footer.entries.saturating_sub(state.len() as u64);
-    state.unheld.keys = dropped;
+    state.set_unheld_keys(dropped);
     if dropped > 0 {
         tracing::info!(entries = dropped, %interest, "keys of a snapshot are not held any more");
     }
@@ -84,8 +84,8 @@ pub(in crate::tree) async fn load(
         state.install_range(range);
     }
     state.install_superseded(file.footer.superseded.clone(), file.footer.end);
-    state.progress = header.progress.clone();
-    state.next_lsn = header.covered;
+    state.set_progress(header.progress.clone());
+    state.set_next_lsn(header.covered);
     Ok(Ok(state))
 }
 

@@ -40,8 +40,8 @@ impl Picture {
             entries: state.export(None, usize::MAX),
             ranges: state.ranges(),
             superseded: state.superseded(),
-            next: state.next_lsn,
-            progress: state.progress.clone(),
+            next: state.next_lsn(),
+            progress: state.progress().clone(),
             observed,
         }
     }

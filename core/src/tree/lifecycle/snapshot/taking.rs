@@ -111,7 +111,7 @@ impl Tree {
     pub(in crate::tree) fn snapshot_header(&self, number: u64) -> (SnapshotHeader, ReapGuard) {
         let (covered, progress, ranges, reading) = {
             let state = self.0.applied.read();
-            (state.next_lsn, state.progress.clone(), state.ranges(), state.begin_reading())
+            (state.next_lsn(), state.progress().clone(), state.ranges(), state.begin_reading())
         };
         let header = SnapshotHeader {
             incarnation: self.0.identity.incarnation,
@@ -263,7 +263,7 @@ fn finish(
 ) -> io::Result<SnapshotInfo> {
     let (end, superseded) = {
         let state = applied.read();
-        (state.next_lsn, state.superseded())
+        (state.next_lsn(), state.superseded())
     };
     let (footer, bytes) = writer.finish(end, superseded)?;
     let info = SnapshotInfo::of(header, &footer, bytes);

@@ -49,8 +49,8 @@ impl Tree {
         let dropped = {
             // The seed does not cover dead letters: the receiver gets their records from the log.
             let state = self.0.applied.read();
-            header.progress.frontier = state.parked.claimed(&header.progress.frontier);
-            header.progress.watermarks = state.parked.covered(&header.progress.watermarks);
+            header.progress.frontier = state.parked().claimed(&header.progress.frontier);
+            header.progress.watermarks = state.parked().covered(&header.progress.watermarks);
             // It covers those that were dropped, and says which.
             self.dropped_for(&state, interest).encode()
         };
@@ -123,7 +123,7 @@ impl Giving {
             self.put(&bytes);
         }
         if self.after.is_none() {
-            self.footer.end = self.tree.0.applied.read().next_lsn;
+            self.footer.end = self.tree.0.applied.read().next_lsn();
             let footer = self.footer.encode(incarnation);
             self.put(&footer);
             self.whole = true;

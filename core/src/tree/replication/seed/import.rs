@@ -255,7 +255,7 @@ impl Tree {
         let finished = tasks.blocking(move || {
             let (end, superseded) = {
                 let state = applied.read();
-                (state.next_lsn, state.superseded())
+                (state.next_lsn(), state.superseded())
             };
             let (footer, bytes) = writer.finish(end, superseded)?;
             Ok(SnapshotInfo::of(&header, &footer, bytes))
@@ -324,7 +324,8 @@ impl Tree {
         {
             let mut state = self.0.applied.decide();
             theirs.ranges.iter().for_each(|range| state.install_range(range));
-            state.progress = joined(&state.progress, &theirs.progress, partitions);
+            let progress = joined(state.progress(), &theirs.progress, partitions);
+            state.set_progress(progress);
             self.0.seeds.has_joined();
             // In one moment with the marks: who reads the log from before never sees a record from after.
             self.0.seeds.next_epoch();

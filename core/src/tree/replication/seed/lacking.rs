@@ -81,7 +81,7 @@ impl Tree {
     #[doc(hidden)]
     pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
         let (seeds, origin) = (self.0.seeds.clone(), cluster.tag());
-        let covered = self.0.applied.read().progress.watermarks.clone();
+        let covered = self.0.applied.read().progress().watermarks.clone();
         let wanted = self.0.tasks.blocking(move || seeds.let_return(origin, &covered)).await??;
         if wanted {
             tracing::warn!(tree = %self.0.identity.tree, %cluster, "a snapshot is asked for: what this cluster wrote before it was sealed out may be lacking here");

@@ -41,7 +41,7 @@ impl Tree {
         let applied = self.0.applied.clone();
         let surveyed = self.0.tasks.blocking(move || {
             // Nothing is reaped while a seed is wanted, and no page is applied: it stays what it is.
-            let mine = applied.read().progress.clone();
+            let mine = applied.read().progress().clone();
             let late = |row: &EntryView<'_>| {
                 row.value.is_some()
                     && comes_too_late(&mine, own, row.version)
@@ -82,7 +82,7 @@ impl Tree {
     fn check(&self, header: &SnapshotHeader, theirs: &Theirs) -> Result<(), Error> {
         self.check_header(header)?;
         if let Some((first, rows)) = theirs.late {
-            let reaped = self.0.applied.read().progress.reaped;
+            let reaped = self.0.applied.read().progress().reaped;
             let late = LateRows { origin: self.origin_name(first.origin), rows, reaped };
             let said = format!("a seed of {} is not taken", self.0.identity.tree);
             return Err(Error::new(ErrorKind::Conflict, said).with_source(late));

@@ -42,7 +42,7 @@ pub(super) enum Verdict {
 
 /// What a site shows of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Shown {
+pub(crate) struct Shown {
     pub(super) version: Version,
     /// Hash of value and deadline; None if it shows no value: deleted or expired.
     pub(super) value: Option<u64>,

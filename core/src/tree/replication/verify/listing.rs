@@ -179,11 +179,12 @@ impl Tree {
         let closed = self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO);
         let (own, clock_ms) = (self.0.identity.origin(), self.0.clock.shown_millis());
         let state = self.0.applied.read();
-        let mut frontier = state.progress.frontier.clone();
-        let marks = state.progress.watermarks.origin(own);
+        let mut frontier = state.progress().frontier.clone();
+        let marks = state.progress().watermarks.origin(own);
         let last = marks.and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max());
         frontier.raise(own, closed.max(last.unwrap_or(Hlc::ZERO)));
-        let deleted = state.ranges.iter().filter(|(from, to, _)| terms.interest.overlaps(from, to));
+        let deleted =
+            state.range_tombstones().iter().filter(|(from, to, _)| terms.interest.overlaps(from, to));
         let deleted = deleted.map(|(from, to, cut)| DeletedRange {
             from: Bytes::copy_from_slice(from),
             to: Bytes::copy_from_slice(to),
@@ -191,9 +192,9 @@ impl Tree {
         });
         let deleted = deleted.collect();
         let reach = Reach {
-            claimed: state.parked.claimed(&frontier),
+            claimed: state.parked().claimed(&frontier),
             frontier,
-            reaped: state.progress.reaped,
+            reaped: state.progress().reaped,
             clock_ms,
             dropped: self.dropped_for(&state, &terms.interest).encode(),
         };

@@ -135,7 +135,7 @@ impl State {
 
     /// Puts an entry in its place, unless what is there is as new.
     #[cfg(test)]
-    pub(super) fn install(&mut self, image: &EntryImage) {
+    pub(crate) fn install(&mut self, image: &EntryImage) {
         let EntryImage { key, value, version, lsn, deadline_ms } = image;
         self.place(&NewEntry::new(key, value.as_deref(), *deadline_ms, *version, *lsn));
     }

@@ -1,0 +1,90 @@
+//! The checks that a local write must pass before it enters the log.
+
+use std::borrow::Borrow;
+
+use crate::contract::TreeIdentity;
+use crate::contract::stream_keys::is_stream_key;
+use crate::error::{Error, ErrorKind};
+use crate::limits::MAX_KEY_BYTES;
+use crate::record::{Kind, Mutation};
+use crate::tree::handle::Tree;
+
+impl Tree {
+    /// Checks what can be said of a caller's write before it is in the log.
+    pub(crate) fn check_write(&self, mutations: &[Mutation]) -> Result<(), Error> {
+        if mutations.iter().any(|mutation| is_stream_key(&mutation.key)) {
+            let said = "keys that begin with these bytes belong to streams, which have calls of their own";
+            return Err(Error::new(ErrorKind::Refused, said));
+        }
+        self.check_mutations(mutations)
+    }
+
+    /// Checks keys, sizes and memory.
+    pub(crate) fn check_mutations<M>(&self, mutations: impl IntoIterator<Item = M>) -> Result<(), Error>
+    where
+        M: Borrow<Mutation>,
+    {
+        let (mut total, mut sets) = (0, false);
+        for mutation in mutations {
+            let mutation = mutation.borrow();
+            sets |= mutation.kind == Kind::Set;
+            self.check_key(&mutation.key)?;
+            self.check_interest(mutation)?;
+            let bytes = mutation.record_bytes();
+            total += bytes;
+            if bytes > self.0.limits.max_record_bytes {
+                let limit = self.0.limits.max_record_bytes;
+                let said = format!("a record of {bytes} bytes is over max_record_bytes = {limit}");
+                return Err(Error::new(ErrorKind::TooLarge, said));
+            }
+        }
+        let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
+        if total > limit {
+            let said = format!("a batch of {total} bytes is over the limit of {limit} bytes; split it");
+            return Err(Error::new(ErrorKind::TooLarge, said));
+        }
+        self.0.seeds.check_writable()?;
+        if sets {
+            self.check_memory(total as u64)?;
+        }
+        Ok(())
+    }
+
+    /// Refuses what would make the tree larger while memory is full.
+    pub(crate) fn check_memory(&self, bytes: u64) -> Result<(), Error> {
+        self.0
+            .limits
+            .memory
+            .refuses(bytes)
+            .map_or(Ok(()), |full| Err(Error::new(ErrorKind::Unavailable, full)))
+    }
+
+    /// Refuses writes of keys that this cluster does not hold: a peer that is seeded from here would never get them.
+    pub(crate) fn check_interest(&self, mutation: &Mutation) -> Result<(), Error> {
+        let TreeIdentity { tree, cluster, .. } = &self.0.identity;
+        let interest = self.0.interest.read();
+        if interest.allows(mutation) {
+            return Ok(());
+        }
+        let what = if mutation.end_key.is_some() {
+            "a range outside of it, or of more than one prefix"
+        } else {
+            "other keys"
+        };
+        let said = format!(
+            "{cluster} holds {interest} of tree {tree}: write {what} on a cluster that holds them, or widen interest"
+        );
+        Err(Error::new(ErrorKind::Invalid, said))
+    }
+
+    pub(crate) fn check_key(&self, key: &[u8]) -> Result<(), Error> {
+        if key.is_empty() {
+            return Err(Error::new(ErrorKind::Invalid, "a key has at least one byte"));
+        }
+        if key.len() > MAX_KEY_BYTES {
+            let said = format!("a key of {} bytes is over the limit of {MAX_KEY_BYTES} bytes", key.len());
+            return Err(Error::new(ErrorKind::TooLarge, said));
+        }
+        Ok(())
+    }
+}
