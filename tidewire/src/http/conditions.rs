@@ -45,16 +45,17 @@ fn matching(tag: &str) -> Result<Condition, Error> {
 ///
 /// # Errors
 /// `Invalid` for what is not understood; that of a condition for tags that the key does not have.
-pub(super) fn condition_of(
+pub(super) async fn condition_of(
     headers: &HeaderMap,
-    found: impl FnOnce() -> Option<(Version, HeaderValue)>,
+    found: impl Future<Output = Result<Option<(Version, HeaderValue)>, Error>>,
 ) -> Result<Option<Condition>, Error> {
     match (the_one(headers, &IF_MATCH)?, the_one(headers, &IF_NONE_MATCH)?) {
         (None, None) => Ok(None),
         (Some("*"), None) => Ok(Some(Condition::Present)),
         (Some(tags), None) => {
-            let found =
-                found().ok_or_else(|| Error::condition_failed("the key has no value; nothing is written"))?;
+            let found = found
+                .await?
+                .ok_or_else(|| Error::condition_failed("the key has no value; nothing is written"))?;
             let is_named = tags.split(',').any(|tag| tag.trim().as_bytes() == found.1.as_bytes());
             let other = || Error::condition_failed("the key has another tag; nothing is written");
             is_named.then_some(Some(Condition::Version(found.0))).ok_or_else(other)
@@ -167,7 +168,8 @@ mod tests {
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), HeaderValue::from_static(value)));
-        condition_of(&headers.collect(), || Some((version(), HeaderValue::from_static("\"7@eu-west\""))))
+        let found = async { Ok(Some((version(), HeaderValue::from_static("\"7@eu-west\"")))) };
+        futures::executor::block_on(condition_of(&headers.collect(), found))
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl Api {
 
     pub(super) async fn get(&self, tree: &Tree, key: &[u8], headers: &HeaderMap) -> Result<Response, Error> {
         self.await_token(tree, headers).await?;
-        let Some(found) = tree.get(key) else {
+        let Some(found) = tree.fetch(key).await? else {
             return Err(Error::new(ErrorKind::NotFound, format!("no such key in {}", tree.identity().tree)));
         };
         let (version, tag) = marks_of(tree, found.version);
@@ -126,18 +126,21 @@ async fn write_one(
     headers: &HeaderMap,
     operation: (Operation, Option<u64>),
 ) -> Result<Version, RequestFailure> {
-    let found = || tree.get(&key).map(|found| (found.version, tag_of(tree, found.version)));
-    let written = match condition_of(headers, found) {
+    let current = || async {
+        let found = tree.fetch(&key).await?;
+        Ok::<_, Error>(found.map(|found| (found.version, tag_of(tree, found.version))))
+    };
+    let written = match condition_of(headers, current()).await {
         Ok(None) => return Ok(tree.batch_until(vec![operation]).await?),
         Ok(Some(condition)) => tree.batch_if(vec![(key.clone(), condition)], vec![operation]).await,
         Err(error) => Err(error),
     };
-    written.map_err(|error| match error.detail() {
-        Some(ErrorDetail::ConditionFailed) => {
-            RequestFailure::Condition(error, tree.get(&key).map(|found| tag_of(tree, found.version)))
+    match written {
+        Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => {
+            Err(RequestFailure::Condition(error, current().await?.map(|(_, tag)| tag)))
         }
-        _ => error.into(),
-    })
+        written => Ok(written?),
+    }
 }
 
 /// Refuses a write whose value would not expire though a header says so.

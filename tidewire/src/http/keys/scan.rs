@@ -40,14 +40,14 @@ impl Api {
         };
         self.await_token(&tree, headers).await?;
         let asked = headers.clone();
-        let page = move || {
-            let page = tree.page(&prefix, after.as_deref(), (limit, PAGE_BYTES));
+        let _turn = self.paging.acquire().await.expect("it is never closed");
+        let page = tree.fetch_page(&prefix, after.as_deref(), (limit, PAGE_BYTES)).await?;
+        let encode = move || {
             let tag = tag_of_page(&page);
             let is_known = is_known(&asked, &tag);
             (tag, if is_known { None } else { Some(page_json(&tree, &page)) })
         };
-        let _turn = self.paging.acquire().await.expect("it is never closed");
-        let (tag, page) = self.tasks.blocking(page).await?;
+        let (tag, page) = self.tasks.blocking(encode).await?;
         let Some(page) = page else { return Ok(not_modified(tag)) };
         let held = self.hold_page(page.len())?;
         let mut response = json_body(Bytes::from_owner(WaitingPage { page, _held: held }));
