@@ -128,7 +128,10 @@ fn metrics(files: &Files) -> BTreeSet<String> {
 }
 
 fn settings_of(files: &Files) -> BTreeSet<String> {
-    named_in_calls(text_of(files, "tidewire/src/config/schema.rs"), &[" key(", " required(", "(required("])
+    named_in_calls(
+        text_of(files, "tidewire/src/config/schema/mod.rs"),
+        &[" key(", " required(", "(required("],
+    )
 }
 
 /// The numbers of faults that names of tests begin with.
@@ -177,7 +180,7 @@ mod tests {
                 "core/src/x.rs",
                 "m.counters(\n  \"tidewire_a\", \"\"); m.gauges(\"tidewire_b\")\nfn f01_f62_it_holds() {}",
             ),
-            ("tidewire/src/config/schema.rs", " key(\"one\", X), required(\"two\", Y)"),
+            ("tidewire/src/config/schema/mod.rs", " key(\"one\", X), required(\"two\", Y)"),
             ("docs/monitoring.md", "`tidewire_a_total`\n## Log lines\n| `it_holds ...`, `it broke` | what |"),
             ("docs/kafka.md", "`two`"),
             ("tests/README.md", "f01"),

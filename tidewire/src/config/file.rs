@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::schema::{self, SECTIONS, Section};
-use super::unclear::Unclear;
+use super::unreadable_sections::Unclear;
 use super::{ClusterConfig, ConfigError, Problem, Types};
 
 /// Where the value of a key came from.

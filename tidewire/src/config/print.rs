@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use super::file::{self, Origin};
+use super::schema::connectors::SINK_TYPES;
 use super::schema::{SECTIONS, Section};
-use super::sink_schema::SINK_TYPES;
 use super::{ClusterConfig, ConfigError, Peer, Role, StreamRuleConfig, TokenConfig, TreeConfig, Types};
 
 /// The configuration that the example shows: every default, one tree.

@@ -1,6 +1,6 @@
-//! The types of sinks that are built in: what `type` in `[[sinks]]` can be.
+//! The built-in types of sink, which `type` in `[[sinks]]` can name.
 //!
-//! To add a connector: a row here, and its keys in `SINK_TYPES` of `sink_schema.rs`; a test compares the two.
+//! To add a connector, add a row here and list its settings in `schema/connectors.rs`. A test compares the two.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use tidewire_connectors::InvalidSettings;
 use tidewire_core::sink::Sink;
 
-use super::sink::{Delivery, SinkConfig};
+use super::{Delivery, SinkConfig};
 
 /// A type of sink.
 pub(crate) struct SinkType {
@@ -118,7 +118,7 @@ fn build<C: DeserializeOwned, S: Sink + 'static>(
 #[cfg(all(test, feature = "server"))]
 mod tests {
     use super::*;
-    use crate::config::sink_schema::SINK_TYPES;
+    use crate::config::schema::connectors::SINK_TYPES;
 
     #[test]
     fn every_type_that_can_be_built_has_its_keys_in_the_schema() {

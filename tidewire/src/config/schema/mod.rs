@@ -1,45 +1,49 @@
-//! Every section and key of a configuration file, in the order in which people read them: name, kind, meaning.
+//! The schema of the configuration file: its sections and their settings, in the order of the example.
 //!
-//! One table serves the check of a file, the environment, the example and `config show`, so they cannot disagree.
+//! The file check, the environment overrides, `config example` and `config show` all read this schema.
 
-use super::Types;
-use super::sink_schema::sink_keys;
-use super::stream_schema::{STREAM_RULES, STREAMS};
-pub(super) use super::value_kind::{ValueKind, did_you_mean};
+pub(crate) mod connectors;
+mod streams;
+mod value_kind;
+
+use crate::config::Types;
+use connectors::sink_keys;
+use streams::{STREAM_RULES, STREAMS};
+pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 /// One key of a section.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Key {
-    pub(super) name: &'static str,
-    pub(super) kind: ValueKind,
-    pub(super) required: bool,
-    pub(super) meaning: &'static str,
+pub(crate) struct Key {
+    pub(crate) name: &'static str,
+    pub(crate) kind: ValueKind,
+    pub(crate) required: bool,
+    pub(crate) meaning: &'static str,
 }
 
 /// One section. A repeated one is written `[[name]]`; an open one has further keys that depend on its type.
 #[derive(Debug)]
-pub(super) struct Section {
-    pub(super) name: &'static str,
-    pub(super) repeated: bool,
-    pub(super) open: bool,
-    pub(super) meaning: &'static str,
-    pub(super) keys: &'static [Key],
+pub(crate) struct Section {
+    pub(crate) name: &'static str,
+    pub(crate) repeated: bool,
+    pub(crate) open: bool,
+    pub(crate) meaning: &'static str,
+    pub(crate) keys: &'static [Key],
 }
 
-pub(super) const fn key(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
+pub(crate) const fn key(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
     Key { name, kind, required: false, meaning }
 }
 
-pub(super) const fn required(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
+pub(crate) const fn required(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
     Key { name, kind, required: true, meaning }
 }
 
-pub(super) const fn section(name: &'static str, meaning: &'static str, keys: &'static [Key]) -> Section {
+pub(crate) const fn section(name: &'static str, meaning: &'static str, keys: &'static [Key]) -> Section {
     Section { name, repeated: false, open: false, meaning, keys }
 }
 
 /// The whole file.
-pub(super) const SECTIONS: &[Section] = &[
+pub(crate) const SECTIONS: &[Section] = &[
     section(
         "cluster",
         "The name of this cluster, and its data directory.",
@@ -333,16 +337,16 @@ pub(super) const SECTIONS: &[Section] = &[
 ];
 
 impl Section {
-    pub(super) fn named(name: &str) -> Option<&'static Self> {
+    pub(crate) fn named(name: &str) -> Option<&'static Self> {
         SECTIONS.iter().find(|section| section.name == name)
     }
 
-    pub(super) fn key(&self, name: &str) -> Option<&'static Key> {
+    pub(crate) fn key(&self, name: &str) -> Option<&'static Key> {
         self.keys.iter().find(|key| key.name == name)
     }
 
     /// The keys that one table of this section may have: in an open one also those of the table's type. None: any.
-    pub(super) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<Key>> {
+    pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<Key>> {
         let mut keys = self.keys.to_vec();
         let own = |name: &'static str, kind| Key { name, kind, required: false, meaning: "" };
         if let Some(kind) = table.get("type").and_then(toml::Value::as_str).filter(|_| self.open) {
@@ -362,7 +366,7 @@ impl Section {
     }
 
     /// How the section's head is written.
-    pub(super) fn head(&self) -> String {
+    pub(crate) fn head(&self) -> String {
         if self.repeated { format!("[[{}]]", self.name) } else { format!("[{}]", self.name) }
     }
 }

@@ -1,11 +1,11 @@
-//! What is exchanged with a peer, tree by tree: its directions, its trees and its rights.
+//! Works out which trees a peer may read and write, from its `send`, `receive`, `trees` and `rights`.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::id::TreeName;
 
-use super::{ClusterConfig, Consistency, OnStall, Peer};
+use crate::config::{ClusterConfig, Consistency, OnStall, Peer};
 
 /// One of a peer's `rights`: what it may do with one tree.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -81,7 +81,7 @@ impl Peer {
 impl ClusterConfig {
     /// What is allowed and may surprise: one line each.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let waits = |tree: &&super::TreeConfig| {
+        let waits = |tree: &&crate::config::TreeConfig| {
             tree.consistency == Consistency::Causal && tree.on_stall == OnStall::Wait
         };
         let mut warnings = Vec::new();

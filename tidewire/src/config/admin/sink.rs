@@ -1,7 +1,8 @@
-//! The settings of one sink as an order has them, and what an order may not have.
+//! Builds or changes the settings of a sink from an admin command, and restricts the files that it can name.
 //!
-//! A client that may give orders must not thereby write files of this machine, or send them away. So a sink that writes
-//! files is taken from the configuration file alone, and a setting that names a file names one of `cluster.secrets_dir`.
+//! An admin client must not be able to write or read arbitrary files on the server. A sink that writes files
+//! can therefore only come from the configuration file, and any file that a setting names must be in
+//! `cluster.secrets_dir`.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
@@ -9,10 +10,10 @@ use std::path::{Component, Path};
 use serde_json::Value;
 use toml::Table;
 
-use super::order_settings::with_settings;
-use super::schema::{Key, Section};
-use super::sink_schema::sink_keys;
-use super::{ConfigError, Problem, SinkConfig, sink_types};
+use super::changes::with_settings;
+use crate::config::schema::connectors::sink_keys;
+use crate::config::schema::{Key, Section};
+use crate::config::{ConfigError, Problem, SinkConfig, built_in_sinks};
 
 /// Names the sink, and is never changed.
 const IDENTITY: [&str; 3] = ["name", "tree", "type"];
@@ -30,7 +31,7 @@ pub(crate) fn sink_of(mut given: BTreeMap<String, Value>) -> Result<SinkConfig, 
     });
     let [name, tree, kind] = names.each_mut().map(|name| std::mem::replace(name, Ok(String::new())));
     let sink = SinkConfig::new(name?, tree?, kind?);
-    if sink_types::named(&sink.kind).is_err() {
+    if built_in_sinks::named(&sink.kind).is_err() {
         // An order cannot have this type, whatever its keys are: the next check says why.
         return Ok(sink);
     }
@@ -57,7 +58,7 @@ pub(crate) fn sink_with(
 /// One problem for each setting that only the configuration file may have.
 pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<SinkConfig, ConfigError> {
     let mut problems = Vec::new();
-    if sink_types::named(&sink.kind).is_ok_and(|built_in| (built_in.file)(&sink.settings).is_some()) {
+    if built_in_sinks::named(&sink.kind).is_ok_and(|built_in| (built_in.file)(&sink.settings).is_some()) {
         let said = format!(
             "{:?} writes files of this machine: list this sink under [[sinks]] in the configuration file, and send SIGHUP",
             sink.kind

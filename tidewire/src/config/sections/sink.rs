@@ -1,4 +1,4 @@
-//! [`SinkConfig`]: one of `[[sinks]]`.
+//! `[[sinks]]`: the settings that all types of sink have in common.
 
 use serde::{Deserialize, Serialize};
 

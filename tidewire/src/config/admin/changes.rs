@@ -1,4 +1,4 @@
-//! Changes some settings of one section as an order has them, checked against the schema.
+//! Applies the `key=value` pairs of an admin command to a section, checking each against the schema.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::file::value_of_variable;
-use super::schema::{Key, did_you_mean};
-use super::{ConfigError, Problem};
+use crate::config::file::value_of_variable;
+use crate::config::schema::{Key, did_you_mean};
+use crate::config::{ConfigError, Problem};
 
 /// The same settings with some changed. A value may be a text as in the environment; null or an empty text is the default.
 ///

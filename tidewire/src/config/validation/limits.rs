@@ -1,4 +1,4 @@
-//! The rules for sizes and times: `[limits]`, `[log]`, and each of `[[trees]]`.
+//! Checks the sizes and durations in `[limits]`, `[tls]` and `[log]`, and each entry of `[[trees]]`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 use tidewire_core::id::TreeName;
 use tidewire_core::limits::{MAX_PARTITIONS, MAX_RECORD_BYTES_CEILING};
 
-use super::validate::{check_name, check_range};
-use super::{ByteSize, ClusterConfig, HumanDuration, Problem};
+use super::cluster::{check_name, check_range};
+use crate::config::{ByteSize, ClusterConfig, HumanDuration, Problem};
 
 /// Dead letters lie in the metadata store and in memory.
 const MAX_DEAD_LETTER_BYTES: u64 = 1024 * 1024 * 1024;

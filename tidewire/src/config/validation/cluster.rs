@@ -1,6 +1,6 @@
-//! The rules of a configuration: one function a subject, one [`Problem`] for each rule that is broken.
+//! [`ClusterConfig::validate`]: runs every check and reports one [`Problem`] for each broken rule.
 //!
-//! No value is corrected in silence, and a setting without an implementation is refused by name.
+//! An invalid value is always reported, never corrected.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -11,10 +11,10 @@ use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, SinkName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 
-use super::peer_rules::{is_loopback, mistakable, url_host};
+use super::peers::{is_loopback, mistakable, url_host};
 use super::sink_files::SinkFiles;
-use super::stream_settings::check_rules;
-use super::{ClusterConfig, ConfigError, Peer, Problem, Role, TlsSettings, Types};
+use crate::config::sections::streams::check_rules;
+use crate::config::{ClusterConfig, ConfigError, Peer, Problem, Role, TlsSettings, Types};
 
 impl ClusterConfig {
     /// Checks every rule and hands the configuration back unchanged.

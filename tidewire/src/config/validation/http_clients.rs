@@ -1,6 +1,6 @@
-//! What `[listen]` says to HTTP clients: certificate, and the pages that may use the API.
+//! Checks the settings of `[listen]` that concern HTTP clients: the certificate and the CORS origins.
 
-use super::{Listen, Problem, TlsSettings};
+use crate::config::{Listen, Problem, TlsSettings};
 
 impl Listen {
     /// What is wrong with it.

@@ -1,4 +1,4 @@
-//! The rules of one peer, in a file or added by an order.
+//! Checks a peer, whether it comes from the file or from an admin command, and finds its certificate names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::transport::CertificateNames;
 
-use super::{Forward, Peer};
+use crate::config::{Forward, Peer};
 
 impl Peer {
     /// Contradictions between the directions of an exchange: key and problem.

@@ -1,11 +1,11 @@
-//! Who may connect, and how that is proven: `[tls]` and `[[tokens]]`.
+//! `[tls]` and `[[tokens]]`: the certificates and tokens that authenticate peers and HTTP clients.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{HumanDuration, Listen};
+use crate::config::{HumanDuration, Listen};
 
 /// `[tls]`: the certificate of this cluster, and who issues those of its peers; files in PEM. All three, or none: then links
 /// are not encrypted, and everybody who reaches the port is believed to be who it says.
@@ -41,7 +41,10 @@ impl TlsSettings {
 
 impl Listen {
     /// What is wrong with the certificate for HTTP clients: key and problem.
-    pub(super) fn certificate_problem(&self, tls: &TlsSettings) -> Option<(&'static str, &'static str)> {
+    pub(in crate::config) fn certificate_problem(
+        &self,
+        tls: &TlsSettings,
+    ) -> Option<(&'static str, &'static str)> {
         let said = match (self.http_tls, &self.certificate, &self.key) {
             (false, None, None) | (true, Some(_), Some(_)) => return None,
             (true, None, None) if tls.is_set() => return None,

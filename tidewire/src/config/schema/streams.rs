@@ -1,6 +1,6 @@
-//! The sections about streams: a part of the [schema](super::schema).
+//! The schema of `[streams]` and `[[stream_rules]]`.
 
-use super::schema::{Section, ValueKind, key, required, section};
+use super::{Section, ValueKind, key, required, section};
 
 pub(super) const STREAMS: Section = section(
     "streams",

@@ -1,11 +1,11 @@
-//! The keys of each type of sink: a part of the [schema](super::schema).
+//! The schema of the settings that are specific to each built-in type of sink.
 
-use super::schema::Key;
+use super::Key;
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-use super::schema::{ValueKind, key, required};
+use super::{ValueKind, key, required};
 
 /// The keys of each type of sink, beside those of every sink.
-pub(super) const SINK_TYPES: &[(&str, &[Key])] = &[
+pub(crate) const SINK_TYPES: &[(&str, &[Key])] = &[
     #[cfg(feature = "jsonl")]
     (
         "jsonl",
@@ -121,6 +121,6 @@ const KAFKA: &[Key] = &[
 ];
 
 /// The keys of a type of sink; none for one that is not known.
-pub(super) fn sink_keys(kind: &str) -> &'static [Key] {
+pub(crate) fn sink_keys(kind: &str) -> &'static [Key] {
     SINK_TYPES.iter().find(|(name, _)| *name == kind).map_or(&[], |(_, keys)| keys)
 }

@@ -1,7 +1,7 @@
-//! [`ClusterConfig`] and its parts: the settings of a cluster, as plain data.
+//! [`ClusterConfig`] and its sections, as plain data.
 //!
-//! A part has the same names here, in the file and in the environment. Nothing here checks anything:
-//! [`ClusterConfig::validate`] does, once, before anything is opened.
+//! A setting has the same name in Rust, in the file and in the environment. Nothing is checked here:
+//! [`ClusterConfig::validate`] does that once, before anything is opened.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,8 +14,8 @@ use tidewire_core::limits::{DEFAULT_PARTITIONS, Limits, MemoryBound};
 use tidewire_core::record::{Interest, InterestError};
 use tidewire_shipper::Compression;
 
-use super::rights::{is_yes, yes};
-use super::{
+use super::peer_rights::{is_yes, yes};
+use crate::config::{
     ByteSize, Forward, HumanDuration, LogSettings, ProviderSettings, SinkConfig, StreamRuleConfig,
     StreamSettings, TlsSettings, TokenConfig, TreeRight,
 };

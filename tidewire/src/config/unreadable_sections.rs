@@ -1,5 +1,7 @@
-//! [`Unclear`]: the parts of a configuration file that cannot be read. They are left out, so that the rules find the mistakes of
-//! the rest in the same run; what only follows from their absence is no mistake of its own.
+//! Tracks the sections of a file that cannot be parsed.
+//!
+//! They are removed before validation, so that one run also finds the mistakes in the rest of the file.
+//! Problems that are only caused by the removal are not reported.
 
 use std::collections::BTreeSet;
 

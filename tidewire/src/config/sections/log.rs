@@ -1,4 +1,4 @@
-//! [`LogSettings`]: `[log]`, with the settings of log providers, which read them themselves.
+//! `[log]`: the settings of the write-ahead log, and the tables that are passed on to log providers.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::limits::Limits;
 use tidewire_core::wal::file::FileSource;
 
-use super::{ByteSize, HumanDuration};
+use crate::config::{ByteSize, HumanDuration};
 
 /// `[log]`: the write-ahead log of each tree.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]

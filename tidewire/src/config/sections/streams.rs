@@ -1,12 +1,12 @@
-//! [`StreamSettings`] and [`StreamRuleConfig`]: how streams are served, and what they keep.
+//! `[streams]` and `[[stream_rules]]`: how streams are served, and how long their items are retained.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::limits::{Limits, StreamRule};
 
-use super::problem::Problem;
-use super::{ByteSize, HumanDuration};
+use crate::config::Problem;
+use crate::config::{ByteSize, HumanDuration};
 
 /// `[streams]`: streams over HTTP.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -52,7 +52,7 @@ impl StreamRuleConfig {
     }
 }
 
-pub(super) fn check_rules(rules: &[StreamRuleConfig], problems: &mut Vec<Problem>) {
+pub(crate) fn check_rules(rules: &[StreamRuleConfig], problems: &mut Vec<Problem>) {
     for (index, rule) in rules.iter().enumerate() {
         let mut wrong = |key: &str, said: &str| {
             problems.push(Problem::new(format!("stream_rules[{index}].{key}"), said.to_owned()));

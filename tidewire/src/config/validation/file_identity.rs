@@ -1,5 +1,4 @@
-//! [`Place`]: whether two paths name one file, and [`inside`], whether one leads into a directory, as far as the disk of this
-//! machine can tell.
+//! Compares paths by the file that they lead to, following links. The file does not have to exist yet.
 
 use std::ffi::OsString;
 use std::fs::{canonicalize, metadata, read_link};

@@ -1,5 +1,6 @@
-//! [`Types`]: what the names in a configuration stand for, beside what is built in: sinks, log providers and transports of a
-//! program of one's own. A list that is passed down, so that one process can hold clusters with different ones.
+//! [`Types`]: the registry of the sinks, log providers and transports that a custom server adds.
+//!
+//! The registry is passed as an argument, so clusters in one process can have different plugins.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,8 +16,8 @@ use tidewire_core::wal::LogSource;
 use tidewire_core::wal::file::FileSource;
 
 #[cfg(feature = "server")]
-use super::value_kind::did_you_mean;
-use super::{LogSettings, ProviderSettings, SinkConfig, sink_types};
+use super::schema::did_you_mean;
+use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
 type Made<T> = Result<T, InvalidSettings>;
 
@@ -96,9 +97,10 @@ impl Types {
     pub(crate) fn sink(&self, sink: &SinkConfig) -> Made<Box<dyn Sink>> {
         if let Some(own) = self.sinks.iter().find(|own| own.name == sink.kind) {
             let exactly_once = own.keys.is_some_and(|keys| keys.contains(&"delivery"));
-            return (own.make)(sink_types::settings_of(sink, exactly_once)?);
+            return (own.make)(built_in_sinks::settings_of(sink, exactly_once)?);
         }
-        let built_in = sink_types::named(&sink.kind).map_err(|said| self.unknown_sink(&sink.kind, said))?;
+        let built_in =
+            built_in_sinks::named(&sink.kind).map_err(|said| self.unknown_sink(&sink.kind, said))?;
         built_in.make(sink)
     }
 
@@ -119,10 +121,10 @@ impl Types {
     }
 
     fn unknown_sink(&self, kind: &str, said: String) -> InvalidSettings {
-        if self.sinks.is_empty() || sink_types::left_out(kind).is_some() {
+        if self.sinks.is_empty() || built_in_sinks::left_out(kind).is_some() {
             return InvalidSettings::form(said);
         }
-        let built_in = sink_types::BUILT_IN.iter().map(|built| built.name);
+        let built_in = built_in_sinks::BUILT_IN.iter().map(|built| built.name);
         let names = built_in.chain(self.sinks.iter().map(|own| own.name));
         InvalidSettings::form(format!("{kind:?} is not known; allowed: {}", quoted(names)))
     }
@@ -132,7 +134,7 @@ impl Types {
         if self.sinks.iter().any(|own| own.name == sink.kind) {
             return None;
         }
-        (sink_types::named(&sink.kind).ok()?.file)(&sink.settings)
+        (built_in_sinks::named(&sink.kind).ok()?.file)(&sink.settings)
     }
 
     /// The log provider that the configuration names; None: files.

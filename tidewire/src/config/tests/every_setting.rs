@@ -1,11 +1,11 @@
-//! Every key of the schema can be set by the file and, in a section that stands once, by the environment; and a reload takes
-//! it over or names it, as the manual says. A new key is covered by itself.
+//! Tests that every setting can be set in the file and, unless its section repeats, in the environment, and
+//! that a reload treats it as the manual says. New settings are covered automatically.
 
 use toml::{Table, Value};
 
-use super::file::read;
-use super::schema::{Key, SECTIONS, Section, ValueKind};
-use super::{ClusterConfig, Types, needs_restart};
+use crate::config::file::read;
+use crate::config::schema::{Key, SECTIONS, Section, ValueKind};
+use crate::config::{ClusterConfig, Types, needs_restart};
 
 /// What each section needs beside the key that is looked at.
 const NEEDED: &[(&str, &[&str])] = &[

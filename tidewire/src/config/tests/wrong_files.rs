@@ -1,6 +1,6 @@
-//! Wrong configuration files, each with the expected error: the line, the key and the words.
+//! Tests that invalid configuration files are reported with the right line, key and message.
 
-use super::file::parse;
+use crate::config::file::parse;
 
 /// The expected error for a wrong text: line (0: none), key, and parts of the message.
 type Case = (&'static str, usize, &'static str, &'static [&'static str]);

@@ -1,12 +1,12 @@
-//! The settings of one tree as an order has them: some keys of `[[trees]]`, checked against the schema.
+//! Builds or changes the settings of a tree from an admin command.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::order_settings::with_settings;
-use super::schema::{Key, Section};
-use super::{ConfigError, Problem, TreeConfig};
+use super::changes::with_settings;
+use crate::config::schema::{Key, Section};
+use crate::config::{ConfigError, Problem, TreeConfig};
 
 /// A new tree of an order: `name` is needed, other keys have their defaults.
 ///

@@ -1,10 +1,10 @@
-//! `[transports.NAME]`: which transports of a program of one's own run, with which settings.
+//! Finds the plugin transports that a configuration uses, and checks their `[transports.NAME]` tables.
 
 use std::collections::BTreeMap;
 
 use tidewire_connectors::InvalidSettings;
 
-use super::{ClusterConfig, Problem, ProviderSettings, Types};
+use crate::config::{ClusterConfig, Problem, ProviderSettings, Types};
 
 impl ClusterConfig {
     /// The transports that run beside the built-in one: those that have a table, and those that a peer names.
@@ -55,7 +55,7 @@ mod tests {
 
     use super::*;
     use crate::config::file::parse_with;
-    use crate::config::own_types::problem;
+    use crate::config::plugins::problem;
     use crate::config::print::{example_with, render};
 
     #[derive(Deserialize)]

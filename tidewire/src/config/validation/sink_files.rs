@@ -1,10 +1,10 @@
-//! [`SinkFiles`]: the files that the sinks of a configuration write, and why a sink cannot have one.
+//! [`SinkFiles`]: checks that no two sinks write the same file, and that none overwrites the stored data.
 
 use std::collections::BTreeMap;
 use std::fs::metadata;
 use std::path::Path;
 
-use super::place::{Place, inside};
+use super::file_identity::{Place, inside};
 
 /// What the data directory holds of its own. Beside it there may be other files.
 const OWN: [&str; 4] = ["VERSION", "LOCK", "meta.redb", "trees"];

@@ -1,10 +1,10 @@
-//! [`ValueKind`]: what the value of a key may be: a part of the [schema](super::schema).
+//! [`ValueKind`]: the TOML values that a setting accepts, and the error message for any other value.
 
-use super::{ByteSize, HumanDuration};
+use crate::config::{ByteSize, HumanDuration};
 
 /// The type of a key's value.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum ValueKind {
+pub(crate) enum ValueKind {
     Text,
     Bool,
     /// true, false, or one of these.
@@ -26,8 +26,8 @@ pub(super) enum ValueKind {
 }
 
 impl ValueKind {
-    /// Checks a value's form; its bounds are a matter of [`validate`](super::ClusterConfig::validate).
-    pub(super) fn check(self, value: &toml::Value) -> Result<(), String> {
+    /// Checks a value's form; its bounds are a matter of [`validate`](crate::config::ClusterConfig::validate).
+    pub(crate) fn check(self, value: &toml::Value) -> Result<(), String> {
         let fits = match (self, value) {
             (Self::Text, toml::Value::String(_))
             | (Self::Bool | Self::BoolOr(_), toml::Value::Boolean(_)) => true,
@@ -101,7 +101,7 @@ fn shown(value: &toml::Value) -> String {
 }
 
 /// `; did you mean "x"?` for the nearest candidate, if one is near.
-pub(super) fn did_you_mean<'a>(given: &str, candidates: impl Iterator<Item = &'a str>) -> String {
+pub(crate) fn did_you_mean<'a>(given: &str, candidates: impl Iterator<Item = &'a str>) -> String {
     let given = given.to_lowercase();
     candidates
         .map(|candidate| (strsim::jaro_winkler(&given, &candidate.to_lowercase()), candidate))

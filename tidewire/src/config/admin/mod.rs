@@ -1,0 +1,5 @@
+//! Settings that arrive in admin commands instead of the configuration file.
+
+mod changes;
+pub(super) mod sink;
+pub(super) mod tree;

@@ -1,0 +1,4 @@
+//! Tests that cover the whole path from the text of a file to a validated configuration.
+
+mod every_setting;
+mod wrong_files;

@@ -1,0 +1,9 @@
+//! The rules that a configuration must satisfy before a cluster opens.
+
+mod cluster;
+mod file_identity;
+mod http_clients;
+mod limits;
+pub(super) mod peers;
+mod sink_files;
+mod transports;
