@@ -11,7 +11,7 @@ use tidewire_core::sink::Sink;
 use super::{Delivery, SinkConfig};
 
 /// A type of sink.
-pub(crate) struct SinkType {
+pub(crate) struct BuiltInSink {
     /// Its name in a configuration.
     pub(crate) name: &'static str,
     /// Reads and checks its settings, and makes a sink of them that has touched nothing yet: no file, no connection, no
@@ -23,7 +23,7 @@ pub(crate) struct SinkType {
     pub(crate) file: fn(&toml::Table) -> Option<PathBuf>,
 }
 
-impl SinkType {
+impl BuiltInSink {
     /// The sink of a section, which has touched nothing yet. Also called only to check.
     pub(crate) fn make(&self, sink: &SinkConfig) -> Result<Box<dyn Sink>, InvalidSettings> {
         (self.build)(settings_of(sink, self.exactly_once)?)
@@ -39,9 +39,9 @@ pub(super) fn settings_of(sink: &SinkConfig, exactly_once: bool) -> Result<toml:
     if sink.delivery == Delivery::ExactlyOnce {
         if !exactly_once {
             let kind = &sink.kind;
-            let said =
+            let message =
                 format!("a sink of type {kind:?} delivers at least once; write delivery = \"at_least_once\"");
-            InvalidSettings::unless_empty(vec![("delivery".to_owned(), said)])?;
+            InvalidSettings::unless_empty(vec![("delivery".to_owned(), message)])?;
         }
         settings.insert("delivery".to_owned(), "exactly_once".into());
     }
@@ -49,9 +49,9 @@ pub(super) fn settings_of(sink: &SinkConfig, exactly_once: bool) -> Result<toml:
 }
 
 /// All built-in types, in the order in which messages list them.
-pub(crate) const BUILT_IN: &[SinkType] = &[
+pub(crate) const BUILT_IN: &[BuiltInSink] = &[
     #[cfg(feature = "jsonl")]
-    SinkType {
+    BuiltInSink {
         name: "jsonl",
         build: |table| build(table, tidewire_connectors::jsonl::JsonlSink::new),
         exactly_once: false,
@@ -61,14 +61,14 @@ pub(crate) const BUILT_IN: &[SinkType] = &[
         },
     },
     #[cfg(feature = "http")]
-    SinkType {
+    BuiltInSink {
         name: "http",
         build: |table| build(table, tidewire_connectors::http::HttpSink::new),
         exactly_once: false,
         file: |_| None,
     },
     #[cfg(feature = "kafka")]
-    SinkType {
+    BuiltInSink {
         name: "kafka",
         build: |table| build(table, tidewire_connectors::kafka::KafkaSink::new),
         exactly_once: true,
@@ -89,9 +89,9 @@ pub(super) fn left_out(name: &str) -> Option<String> {
 ///
 /// # Errors
 /// A sentence that names those there are.
-pub(crate) fn named(name: &str) -> Result<&'static SinkType, String> {
-    if let Some(said) = left_out(name) {
-        return Err(said);
+pub(crate) fn named(name: &str) -> Result<&'static BuiltInSink, String> {
+    if let Some(message) = left_out(name) {
+        return Err(message);
     }
     let names: Vec<String> = BUILT_IN.iter().map(|built| format!("{:?}", built.name)).collect();
     BUILT_IN.iter().find(|built| built.name == name).ok_or_else(|| match names.as_slice() {
@@ -135,7 +135,7 @@ mod tests {
             ("kafka", cfg!(feature = "kafka")),
         ] {
             let feature = format!("with the feature {name:?}");
-            assert_eq!(left_out(name).is_some_and(|said| said.contains(&feature)), !is_built, "{name}");
+            assert_eq!(left_out(name).is_some_and(|message| message.contains(&feature)), !is_built, "{name}");
         }
         assert_eq!(left_out("other"), None);
     }

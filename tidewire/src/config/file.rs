@@ -9,13 +9,13 @@ use std::path::Path;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::schema::{self, SECTIONS, Section};
-use super::unreadable_sections::Unclear;
+use super::schema::{self, SECTIONS, SectionSchema};
+use super::unreadable_sections::UnreadableSections;
 use super::{ClusterConfig, ConfigError, Problem, Types};
 
 /// Where the value of a key came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Origin {
+pub(super) enum ValueSource {
     /// A line of the file.
     Line(usize),
     /// The environment.
@@ -24,9 +24,9 @@ pub(super) enum Origin {
 
 /// A checked configuration, and where each of its keys came from; keys that are not listed have their default.
 #[derive(Debug)]
-pub(super) struct Loaded {
+pub(super) struct LoadedConfig {
     pub(super) config: ClusterConfig,
-    pub(super) origins: BTreeMap<String, Origin>,
+    pub(super) sources: BTreeMap<String, ValueSource>,
 }
 
 /// Reads, overrides and validates the configuration of a file.
@@ -39,10 +39,10 @@ pub fn load(path: &Path) -> Result<ClusterConfig, ConfigError> {
 
 /// The same with types of one's own.
 pub(crate) fn load_with(path: &Path, types: &Types) -> Result<ClusterConfig, ConfigError> {
-    load_with_origins(path, types).map(|loaded| loaded.config)
+    load_with_sources(path, types).map(|loaded| loaded.config)
 }
 
-pub(super) fn load_with_origins(path: &Path, types: &Types) -> Result<Loaded, ConfigError> {
+pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConfig, ConfigError> {
     let file = path.display().to_string();
     #[expect(clippy::disallowed_methods, reason = "the configuration is read once, before there is a Disk")]
     let text = std::fs::read_to_string(path).map_err(|error| {
@@ -59,7 +59,7 @@ pub(super) fn load_with_origins(path: &Path, types: &Types) -> Result<Loaded, Co
 pub(super) fn parse(
     text: &str,
     environment: impl Iterator<Item = (String, String)>,
-) -> Result<Loaded, ConfigError> {
+) -> Result<LoadedConfig, ConfigError> {
     parse_with(text, environment, &Types::default())
 }
 
@@ -68,13 +68,13 @@ pub(super) fn parse_with(
     text: &str,
     environment: impl Iterator<Item = (String, String)>,
     types: &Types,
-) -> Result<Loaded, ConfigError> {
+) -> Result<LoadedConfig, ConfigError> {
     let (config, mut problems, reader) = read(text, environment, types)?;
     let config = config.validate_with(types);
     let broken_rules = config.as_ref().err().into_iter().flat_map(ConfigError::problems);
     problems.extend(broken_rules.filter_map(|problem| reader.located(problem)));
     ConfigError::unless_empty(problems)?;
-    Ok(Loaded { config: config?, origins: reader.origins })
+    Ok(LoadedConfig { config: config?, sources: reader.sources })
 }
 
 /// The configuration before its rules are looked at, without the keys that are named as problems.
@@ -82,14 +82,14 @@ pub(super) fn read<'a>(
     text: &'a str,
     environment: impl Iterator<Item = (String, String)>,
     types: &'a Types,
-) -> Result<(ClusterConfig, Vec<Problem>, Reader<'a>), ConfigError> {
-    let mut reader = Reader {
+) -> Result<(ClusterConfig, Vec<Problem>, ConfigReader<'a>), ConfigError> {
+    let mut reader = ConfigReader {
         text,
         types,
         problems: Vec::new(),
-        unfit: Vec::new(),
-        unclear: Unclear::default(),
-        origins: BTreeMap::new(),
+        invalid_keys: Vec::new(),
+        unreadable: UnreadableSections::default(),
+        sources: BTreeMap::new(),
     };
     let tree = DeTable::parse(text).map_err(|error| reader.syntax(&error))?;
     let mut values: toml::Table = toml::from_str(text).map_err(|error| reader.syntax(&error))?;
@@ -97,8 +97,8 @@ pub(super) fn read<'a>(
     reader.overlay(environment, &mut values);
     reader.check_required(&values);
     let problems = std::mem::take(&mut reader.problems);
-    reader.unfit.iter().for_each(|(path, key)| leave_out(&mut values, path, key));
-    reader.unclear.leave_out(&mut values);
+    reader.invalid_keys.iter().for_each(|(path, key)| leave_out(&mut values, path, key));
+    reader.unreadable.leave_out(&mut values);
     match values.try_into() {
         Ok(config) => Ok((config, problems, reader)),
         Err(error) => ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into())),
@@ -121,17 +121,17 @@ fn leave_out(values: &mut toml::Table, path: &str, key: &str) {
 }
 
 /// Reads a text, and collects what is wrong with it.
-pub(super) struct Reader<'a> {
+pub(super) struct ConfigReader<'a> {
     text: &'a str,
     types: &'a Types,
     problems: Vec<Problem>,
     /// Sections with a key that is unknown or has a wrong value.
-    unfit: Vec<(String, String)>,
-    unclear: Unclear,
-    origins: BTreeMap<String, Origin>,
+    invalid_keys: Vec<(String, String)>,
+    unreadable: UnreadableSections,
+    sources: BTreeMap<String, ValueSource>,
 }
 
-impl Reader<'_> {
+impl ConfigReader<'_> {
     fn line_of(&self, position: usize) -> usize {
         1 + self.text.bytes().take(position).filter(|byte| *byte == b'\n').count()
     }
@@ -152,13 +152,13 @@ impl Reader<'_> {
         for (name, value) in entries {
             let line = self.line_of(name.span().start);
             let name: &str = name.get_ref();
-            let Some(section) = Section::named(name) else {
+            let Some(section) = SectionSchema::named(name) else {
                 let is_section = !matches!(
                     value.get_ref(),
                     DeValue::String(_) | DeValue::Integer(_) | DeValue::Boolean(_)
                 );
                 self.report(line, name, unknown_section(name, is_section));
-                self.unclear.add(name, sections_meant(name, is_section));
+                self.unreadable.add(name, sections_meant(name, is_section));
                 continue;
             };
             match (section.repeated, value.get_ref(), &values[name]) {
@@ -172,7 +172,7 @@ impl Reader<'_> {
                 }
                 _ => {
                     self.report(line, name, format!("is a section: write it as {}", section.head()));
-                    self.unclear.add(name, Some(section));
+                    self.unreadable.add(name, Some(section));
                 }
             }
         }
@@ -180,26 +180,26 @@ impl Reader<'_> {
 
     fn check_item(
         &mut self,
-        section: &Section,
+        section: &SectionSchema,
         index: usize,
         item: &Spanned<DeValue<'_>>,
         plain: &toml::Value,
     ) {
         let path = format!("{}[{index}]", section.name);
         let line = self.line_of(item.span().start);
-        self.origins.insert(path.clone(), Origin::Line(line));
+        self.sources.insert(path.clone(), ValueSource::Line(line));
         match (item.get_ref(), plain) {
             (DeValue::Table(table), toml::Value::Table(plain)) => {
                 self.check_keys(section, &path, table, plain)
             }
             _ => {
                 self.report(line, &path, format!("is a section: write it as {}", section.head()));
-                self.unclear.add(&path, Some(section));
+                self.unreadable.add(&path, Some(section));
             }
         }
     }
 
-    fn check_keys(&mut self, section: &Section, path: &str, table: &DeTable<'_>, plain: &toml::Table) {
+    fn check_keys(&mut self, section: &SectionSchema, path: &str, table: &DeTable<'_>, plain: &toml::Table) {
         // Which keys a table of an unknown type may have, nobody can say; the type is what is reported.
         let known = section.keys_of(plain, self.types);
         let takes_any = known.is_none();
@@ -215,16 +215,16 @@ impl Reader<'_> {
                     if let Err(message) = key.kind.check(&plain[name]) {
                         self.report(line, &at, message);
                         if key.required {
-                            self.unclear.add(path, Some(section));
+                            self.unreadable.add(path, Some(section));
                         }
-                        self.unfit.push((path.to_owned(), name.to_owned()));
+                        self.invalid_keys.push((path.to_owned(), name.to_owned()));
                     }
-                    self.origins.insert(at, Origin::Line(line));
+                    self.sources.insert(at, ValueSource::Line(line));
                 }
                 None if takes_any => {}
                 None => {
                     self.report(line, at, unknown_key(name, section, &keys));
-                    self.unfit.push((path.to_owned(), name.to_owned()));
+                    self.invalid_keys.push((path.to_owned(), name.to_owned()));
                 }
             }
         }
@@ -236,10 +236,10 @@ impl Reader<'_> {
         variables.sort();
         for (variable, given) in variables {
             let Some((section, key)) =
-                singles().find(|(section, key)| variable_name(section, key) == variable)
+                overridable_settings().find(|(section, key)| variable_name(section, key) == variable)
             else {
                 let names: Vec<String> =
-                    singles().map(|(section, key)| variable_name(section, key)).collect();
+                    overridable_settings().map(|(section, key)| variable_name(section, key)).collect();
                 let hint = schema::did_you_mean(&variable, names.iter().map(String::as_str));
                 self.problems.push(Problem::new(
                     &variable,
@@ -258,7 +258,7 @@ impl Reader<'_> {
             let entry = values.entry(section.name).or_insert_with(|| toml::Value::Table(toml::Table::new()));
             if let toml::Value::Table(table) = entry {
                 table.insert(key.name.to_owned(), value);
-                self.origins.insert(format!("{}.{}", section.name, key.name), Origin::Environment);
+                self.sources.insert(format!("{}.{}", section.name, key.name), ValueSource::Environment);
             }
         }
     }
@@ -287,7 +287,7 @@ impl Reader<'_> {
                             .trim_start_matches([':', ';', '.', ' ']);
                         let message = format!("is missing; {} needs it: {meaning}", section.head());
                         self.problems.push(Problem { line, key: format!("{path}.{}", key.name), message });
-                        self.unclear.add(&path, Some(section));
+                        self.unreadable.add(&path, Some(section));
                     }
                 }
             }
@@ -295,34 +295,34 @@ impl Reader<'_> {
     }
 
     fn line(&self, path: &str) -> Option<usize> {
-        match self.origins.get(path) {
-            Some(Origin::Line(line)) => Some(*line),
-            Some(Origin::Environment) | None => None,
+        match self.sources.get(path) {
+            Some(ValueSource::Line(line)) => Some(*line),
+            Some(ValueSource::Environment) | None => None,
         }
     }
 
     /// A broken rule with the line of its key, or of the entry that holds it; None if it follows from another mistake.
     fn located(&self, problem: &Problem) -> Option<Problem> {
-        let problem = self.unclear.in_file(problem)?;
+        let problem = self.unreadable.in_file(problem)?;
         let parent = problem.key.rsplit_once('.').map_or("", |(parent, _)| parent);
         Some(Problem { line: self.line(&problem.key).or_else(|| self.line(parent)), ..problem })
     }
 }
 
 /// The keys that the environment can set.
-fn singles() -> impl Iterator<Item = (&'static Section, &'static schema::Key)> {
+fn overridable_settings() -> impl Iterator<Item = (&'static SectionSchema, &'static schema::SettingSchema)> {
     SECTIONS
         .iter()
         .filter(|section| !section.repeated)
         .flat_map(|section| section.keys.iter().map(move |key| (section, key)))
 }
 
-fn variable_name(section: &Section, key: &schema::Key) -> String {
+fn variable_name(section: &SectionSchema, key: &schema::SettingSchema) -> String {
     format!("TIDEWIRE__{}__{}", section.name, key.name).to_uppercase()
 }
 
 /// The sections that have a key of this name, or a name like it.
-fn sections_meant(name: &str, is_section: bool) -> impl Iterator<Item = &'static Section> {
+fn sections_meant(name: &str, is_section: bool) -> impl Iterator<Item = &'static SectionSchema> {
     SECTIONS.iter().filter(move |section| {
         let is_like = !schema::did_you_mean(name, std::iter::once(section.name)).is_empty();
         is_like || !is_section && section.key(name).is_some()
@@ -330,8 +330,8 @@ fn sections_meant(name: &str, is_section: bool) -> impl Iterator<Item = &'static
 }
 
 fn unknown_section(name: &str, is_section: bool) -> String {
-    let heads = SECTIONS.iter().map(Section::head).collect::<Vec<_>>().join(", ");
-    let holds = |section: &&Section| !is_section && section.key(name).is_some();
+    let heads = SECTIONS.iter().map(SectionSchema::head).collect::<Vec<_>>().join(", ");
+    let holds = |section: &&SectionSchema| !is_section && section.key(name).is_some();
     if let Some(section) = SECTIONS.iter().find(holds) {
         return format!("stands outside a section; write it under {}", section.head());
     }
@@ -354,7 +354,7 @@ pub(super) fn value_of_variable(kind: schema::ValueKind, given: String) -> toml:
     }
 }
 
-fn unknown_key(name: &str, section: &Section, keys: &[schema::Key]) -> String {
+fn unknown_key(name: &str, section: &SectionSchema, keys: &[schema::SettingSchema]) -> String {
     if keys.is_empty() {
         return "is not known: this program has no transport of its own; take the section out".to_owned();
     }

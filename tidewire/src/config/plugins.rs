@@ -19,26 +19,26 @@ use tidewire_core::wal::file::FileSource;
 use super::schema::did_you_mean;
 use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
-type Made<T> = Result<T, InvalidSettings>;
+type BuildResult<T> = Result<T, InvalidSettings>;
 
 /// A type from outside, of which `T` is made.
-struct OwnType<T> {
+struct PluginType<T> {
     name: &'static str,
     /// The names of its settings; None: any.
     keys: Option<&'static [&'static str]>,
-    make: Arc<dyn Fn(toml::Table) -> Made<T> + Send + Sync>,
+    make: Arc<dyn Fn(toml::Table) -> BuildResult<T> + Send + Sync>,
 }
 
-impl<T> Clone for OwnType<T> {
+impl<T> Clone for PluginType<T> {
     fn clone(&self) -> Self {
         Self { make: self.make.clone(), ..*self }
     }
 }
 
-impl<T> OwnType<T> {
+impl<T> PluginType<T> {
     fn new<C: DeserializeOwned>(
         name: &'static str,
-        make: impl Fn(C) -> Made<T> + Send + Sync + 'static,
+        make: impl Fn(C) -> BuildResult<T> + Send + Sync + 'static,
     ) -> Self {
         Self { name, keys: field_names::<C>(), make: Arc::new(move |table| make(settings(table)?)) }
     }
@@ -47,9 +47,9 @@ impl<T> OwnType<T> {
 /// The types of one program.
 #[derive(Clone, Default)]
 pub(crate) struct Types {
-    sinks: Vec<OwnType<Box<dyn Sink>>>,
-    logs: Vec<OwnType<Arc<dyn LogSource>>>,
-    transports: Vec<OwnType<Arc<dyn Transport>>>,
+    sinks: Vec<PluginType<Box<dyn Sink>>>,
+    logs: Vec<PluginType<Arc<dyn LogSource>>>,
+    transports: Vec<PluginType<Arc<dyn Transport>>>,
     /// A log provider that a program handed over: it counts unless the configuration names another one.
     log: Option<Arc<dyn LogSource>>,
 }
@@ -60,9 +60,9 @@ impl Types {
     pub(crate) fn add_sink<C: DeserializeOwned>(
         &mut self,
         name: &'static str,
-        make: impl Fn(C) -> Made<Box<dyn Sink>> + Send + Sync + 'static,
+        make: impl Fn(C) -> BuildResult<Box<dyn Sink>> + Send + Sync + 'static,
     ) {
-        self.sinks.push(OwnType::new(name, make));
+        self.sinks.push(PluginType::new(name, make));
     }
 
     /// Adds a log provider.
@@ -70,9 +70,9 @@ impl Types {
     pub(crate) fn add_log_type<C: DeserializeOwned>(
         &mut self,
         name: &'static str,
-        make: impl Fn(C) -> Made<Arc<dyn LogSource>> + Send + Sync + 'static,
+        make: impl Fn(C) -> BuildResult<Arc<dyn LogSource>> + Send + Sync + 'static,
     ) {
-        self.logs.push(OwnType::new(name, make));
+        self.logs.push(PluginType::new(name, make));
     }
 
     /// Adds a transport.
@@ -80,9 +80,9 @@ impl Types {
     pub(crate) fn add_transport<C: DeserializeOwned>(
         &mut self,
         name: &'static str,
-        make: impl Fn(C) -> Made<Arc<dyn Transport>> + Send + Sync + 'static,
+        make: impl Fn(C) -> BuildResult<Arc<dyn Transport>> + Send + Sync + 'static,
     ) {
-        self.transports.push(OwnType::new(name, make));
+        self.transports.push(PluginType::new(name, make));
     }
 
     /// Takes a log provider that is there already.
@@ -94,13 +94,13 @@ impl Types {
     ///
     /// # Errors
     /// Its type is not known, with key `type`; or what is wrong with its settings.
-    pub(crate) fn sink(&self, sink: &SinkConfig) -> Made<Box<dyn Sink>> {
+    pub(crate) fn sink(&self, sink: &SinkConfig) -> BuildResult<Box<dyn Sink>> {
         if let Some(own) = self.sinks.iter().find(|own| own.name == sink.kind) {
             let exactly_once = own.keys.is_some_and(|keys| keys.contains(&"delivery"));
             return (own.make)(built_in_sinks::settings_of(sink, exactly_once)?);
         }
         let built_in =
-            built_in_sinks::named(&sink.kind).map_err(|said| self.unknown_sink(&sink.kind, said))?;
+            built_in_sinks::named(&sink.kind).map_err(|message| self.unknown_sink(&sink.kind, message))?;
         built_in.make(sink)
     }
 
@@ -113,16 +113,16 @@ impl Types {
         if !self.sinks.iter().any(|own| own.name == sink.kind) {
             return Ok(());
         }
-        let said = format!(
+        let message = format!(
             "sink {}: type: {:?} comes with this program, and may use files of this machine: list this sink under [[sinks]] in the configuration file, and send SIGHUP",
             sink.name, sink.kind
         );
-        Err(Error::new(ErrorKind::Invalid, said))
+        Err(Error::new(ErrorKind::Invalid, message))
     }
 
-    fn unknown_sink(&self, kind: &str, said: String) -> InvalidSettings {
+    fn unknown_sink(&self, kind: &str, message: String) -> InvalidSettings {
         if self.sinks.is_empty() || built_in_sinks::left_out(kind).is_some() {
-            return InvalidSettings::form(said);
+            return InvalidSettings::form(message);
         }
         let built_in = built_in_sinks::BUILT_IN.iter().map(|built| built.name);
         let names = built_in.chain(self.sinks.iter().map(|own| own.name));
@@ -141,14 +141,14 @@ impl Types {
     ///
     /// # Errors
     /// There is none of that name, with key `provider`; or what is wrong with its settings, with keys as `table.url`.
-    pub(crate) fn log_source(&self, log: &LogSettings) -> Made<Option<Arc<dyn LogSource>>> {
+    pub(crate) fn log_source(&self, log: &LogSettings) -> BuildResult<Option<Arc<dyn LogSource>>> {
         let (name, given) = (log.provider.as_str(), self.log.as_ref());
         if let Some(given) = given.filter(|given| name == FileSource::NAME || name == given.name()) {
             return Ok(Some(given.clone()));
         }
         if let Some(stray) = log.providers.keys().find(|key| *key != name) {
-            let said = format!("settings of a log provider that is not used: log.provider is {name:?}");
-            return Err(problem(stray, &said));
+            let message = format!("settings of a log provider that is not used: log.provider is {name:?}");
+            return Err(problem(stray, &message));
         }
         if name == FileSource::NAME {
             return Ok(None);
@@ -159,14 +159,15 @@ impl Types {
         };
         let table = log.providers.get(name).map(|settings| settings.0.clone()).unwrap_or_default();
         let made = (own.make)(table).map_err(|invalid| {
-            let located = invalid.problems().iter().map(|(key, said)| {
-                (if key.is_empty() { name.to_owned() } else { format!("{name}.{key}") }, said.clone())
+            let located = invalid.problems().iter().map(|(key, message)| {
+                (if key.is_empty() { name.to_owned() } else { format!("{name}.{key}") }, message.clone())
             });
             InvalidSettings::unless_empty(located.collect()).err().unwrap_or(invalid)
         })?;
         if made.name() != name {
-            let said = format!("the provider calls itself {:?}: both names have to be the same", made.name());
-            return Err(problem("provider", &said));
+            let message =
+                format!("the provider calls itself {:?}: both names have to be the same", made.name());
+            return Err(problem("provider", &message));
         }
         Ok(Some(made))
     }
@@ -175,20 +176,24 @@ impl Types {
     ///
     /// # Errors
     /// There is none of that name, without a key; or what is wrong with its settings.
-    pub(crate) fn transport(&self, name: &str, settings: &ProviderSettings) -> Made<Arc<dyn Transport>> {
+    pub(crate) fn transport(
+        &self,
+        name: &str,
+        settings: &ProviderSettings,
+    ) -> BuildResult<Arc<dyn Transport>> {
         if let Some(own) = self.transports.iter().find(|own| own.name == name) {
             return (own.make)(settings.0.clone());
         }
         let names = || self.transports.iter().map(|own| own.name);
         if names().next().is_none() {
-            let said =
+            let message =
                 "is not known: this program has no transport of its own; leave it out for the built-in one";
-            return Err(InvalidSettings::form(format!("{name:?} {said}")));
+            return Err(InvalidSettings::form(format!("{name:?} {message}")));
         }
         let (hint, names) = (hint(name, names()), quoted(names()));
-        let said =
+        let message =
             format!("{name:?} is not known{hint}; allowed: {names}; without a name it is the built-in one");
-        Err(InvalidSettings::form(said))
+        Err(InvalidSettings::form(message))
     }
 
     /// Whether there is a transport of this name.
@@ -203,19 +208,23 @@ impl Types {
 
     /// The names and keys of the types of sinks from outside; None: any keys.
     #[cfg(feature = "server")]
-    pub(super) fn own_sinks(&self) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
+    pub(super) fn plugin_sinks(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
         self.sinks.iter().map(|own| (own.name, own.keys))
     }
 
     /// The same of log providers.
     #[cfg(feature = "server")]
-    pub(super) fn own_logs(&self) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
+    pub(super) fn plugin_logs(
+        &self,
+    ) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
         self.logs.iter().map(|own| (own.name, own.keys))
     }
 
     /// The same of transports.
     #[cfg(feature = "server")]
-    pub(super) fn own_transports(
+    pub(super) fn plugin_transports(
         &self,
     ) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
         self.transports.iter().map(|own| (own.name, own.keys))
@@ -237,26 +246,26 @@ fn quoted<'a>(names: impl Iterator<Item = &'a str>) -> String {
     names.map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) fn problem(key: &str, said: &str) -> InvalidSettings {
-    let problems = vec![(key.to_owned(), said.to_owned())];
-    InvalidSettings::unless_empty(problems).err().unwrap_or_else(|| InvalidSettings::form(said))
+pub(super) fn problem(key: &str, message: &str) -> InvalidSettings {
+    let problems = vec![(key.to_owned(), message.to_owned())];
+    InvalidSettings::unless_empty(problems).err().unwrap_or_else(|| InvalidSettings::form(message))
 }
 
 /// Reads the settings of a type into its own struct. A key that the struct does not have is a mistake.
-fn settings<C: DeserializeOwned>(table: toml::Table) -> Made<C> {
+fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
     if let Some(known) = field_names::<C>() {
         let strange = table.keys().filter(|key| !known.contains(&key.as_str()));
-        let said = |key: &String| {
+        let message = |key: &String| {
             format!("unknown key{}; allowed: {}", hint(key, known.iter().copied()), known.join(", "))
         };
-        InvalidSettings::unless_empty(strange.map(|key| (key.clone(), said(key))).collect())?;
+        InvalidSettings::unless_empty(strange.map(|key| (key.clone(), message(key))).collect())?;
     }
     table.try_into().map_err(|error: toml::de::Error| {
-        let said = error.message().lines().collect::<Vec<_>>().join(", ");
+        let message = error.message().lines().collect::<Vec<_>>().join(", ");
         // Only the whole text names the key, in its last line.
         let whole = error.to_string();
         let key = whole.trim_end().rsplit_once("\nin `").and_then(|(_, key)| key.strip_suffix('`'));
-        problem(key.unwrap_or_default(), &said)
+        problem(key.unwrap_or_default(), &message)
     })
 }
 
@@ -264,14 +273,14 @@ fn settings<C: DeserializeOwned>(table: toml::Table) -> Made<C> {
 fn field_names<C: DeserializeOwned>() -> Option<&'static [&'static str]> {
     let mut names = None;
     // It asks for its fields, learns that there are none, and gives up.
-    drop(C::deserialize(Asked(&mut names)));
+    drop(C::deserialize(NameProbe(&mut names)));
     names
 }
 
 /// Notes which fields are asked for.
-struct Asked<'a>(&'a mut Option<&'static [&'static str]>);
+struct NameProbe<'a>(&'a mut Option<&'static [&'static str]>);
 
-impl<'de> Deserializer<'de> for Asked<'_> {
+impl<'de> Deserializer<'de> for NameProbe<'_> {
     type Error = de::value::Error;
 
     fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, Self::Error> {
@@ -332,15 +341,15 @@ mod tests {
     fn a_configuration_can_name_types_of_the_program_and_their_keys_are_checked() {
         let sink = "[[sinks]]\nname = \"s\"\ntree = \"t\"\ntype = \"shelf\"\n";
         assert_eq!(problems(&format!("{sink}url = \"x\"\n")), [""; 0]);
-        for (more, told) in [
+        for (more, parts) in [
             (format!("{sink}url = \"\"\n"), ["url", "is empty"]),
             (format!("{sink}url = \"x\"\nurk = 1\n"), ["urk", "did you mean \"url\""]),
             (sink.to_owned(), ["type", "missing field `url`"]),
             (format!("{sink}url = 5\n"), ["sinks[0].url: ", "expected a string"]),
             ("[[sinks]]\nname = \"s\"\ntree = \"t\"\ntype = \"self\"\n".to_owned(), ["type", "\"shelf\""]),
         ] {
-            let said = problems(&more).join("\n");
-            assert!(told.iter().all(|told| said.contains(told)), "{more}: {said}");
+            let message = problems(&more).join("\n");
+            assert!(parts.iter().all(|part| message.contains(part)), "{more}: {message}");
         }
     }
 
@@ -357,15 +366,15 @@ mod tests {
     #[test]
     fn a_log_provider_is_named_and_has_a_section_of_its_own() {
         assert_eq!(problems("[log]\nprovider = \"memory\"\n[log.memory]\nurl = \"x\"\n"), [""; 0]);
-        for (more, told) in [
+        for (more, parts) in [
             ("[log]\nprovider = \"memory\"\n", ["log.memory", "missing field `url`"]),
             ("[log]\nprovider = \"memory\"\n[log.memory]\nurl = \"x\"\nurk = 1\n", ["log.memory.urk", "url"]),
             ("[log]\nprovider = \"memry\"\n", ["log.provider", "\"memory\""]),
             ("[log.memory]\nurl = \"x\"\n", ["log.memory", "not used"]),
             ("[log.other]\nurl = \"x\"\n", ["log.other", "unknown key"]),
         ] {
-            let said = problems(more).join("\n");
-            assert!(told.iter().all(|told| said.contains(told)), "{more}: {said}");
+            let message = problems(more).join("\n");
+            assert!(parts.iter().all(|part| message.contains(part)), "{more}: {message}");
         }
         let alone = ClusterConfig::new("a", "./data").validate().expect("the defaults");
         assert!(types().log_source(&alone.log).expect("valid").is_none(), "files");

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::file::{self, Origin};
+use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
-use super::schema::{SECTIONS, Section};
+use super::schema::{SECTIONS, SectionSchema};
 use super::{ClusterConfig, ConfigError, Peer, Role, StreamRuleConfig, TokenConfig, TreeConfig, Types};
 
 /// The configuration that the example shows: every default, one tree.
@@ -39,7 +39,7 @@ pub(crate) fn example_with(types: &Types) -> String {
     let values = to_table(&config);
     for section in SECTIONS {
         if section.name == "transports" {
-            own_transports(&mut text, section, types);
+            plugin_transports(&mut text, section, types);
             continue;
         }
         let table = match values.get(section.name) {
@@ -64,10 +64,10 @@ pub(crate) fn example_with(types: &Types) -> String {
         }
         if section.open {
             sink_types(&mut text);
-            own_types(&mut text, "Of type = ", types.own_sinks());
+            plugin_keys(&mut text, "Of type = ", types.plugin_sinks());
         }
         if section.name == "log" {
-            own_types(&mut text, "In a section of its own, for provider = ", types.own_logs());
+            plugin_keys(&mut text, "In a section of its own, for provider = ", types.plugin_logs());
         }
     }
     text
@@ -84,8 +84,8 @@ fn sink_types(text: &mut String) {
 }
 
 /// The section of each transport from outside, as comments.
-fn own_transports(text: &mut String, section: &Section, types: &Types) {
-    for (index, (name, keys)) in types.own_transports().enumerate() {
+fn plugin_transports(text: &mut String, section: &SectionSchema, types: &Types) {
+    for (index, (name, keys)) in types.plugin_transports().enumerate() {
         if index == 0 {
             line(text, format_args!("\n# {}", section.meaning));
         }
@@ -98,7 +98,7 @@ fn names_of(keys: Option<&[&str]>) -> String {
 }
 
 /// The keys of types from outside, as comments: their own documentation says what they mean.
-fn own_types(
+fn plugin_keys(
     text: &mut String,
     what: &str,
     types: impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)>,
@@ -118,10 +118,10 @@ pub fn show(path: &Path) -> Result<String, ConfigError> {
 
 /// The same with types of one's own.
 pub(crate) fn show_with(path: &Path, types: &Types) -> Result<String, ConfigError> {
-    Ok(render(&file::load_with_origins(path, types)?, types))
+    Ok(render(&file::load_with_sources(path, types)?, types))
 }
 
-pub(super) fn render(loaded: &file::Loaded, types: &Types) -> String {
+pub(super) fn render(loaded: &file::LoadedConfig, types: &Types) -> String {
     let values = to_table(&loaded.config);
     let mut text = String::new();
     for section in SECTIONS {
@@ -148,10 +148,10 @@ pub(super) fn render(loaded: &file::Loaded, types: &Types) -> String {
 
 fn show_section(
     text: &mut String,
-    section: &Section,
+    section: &SectionSchema,
     path: &str,
     table: &toml::Table,
-    (loaded, types): (&file::Loaded, &Types),
+    (loaded, types): (&file::LoadedConfig, &Types),
 ) {
     if !text.is_empty() {
         text.push('\n');
@@ -159,9 +159,9 @@ fn show_section(
     line(text, format_args!("{}", section.head()));
     let keys = section.keys_of(table, types).unwrap_or_else(|| section.keys.to_vec());
     for key in keys.into_iter().filter(|key| table.contains_key(key.name)) {
-        let origin = match loaded.origins.get(&format!("{path}.{}", key.name)) {
-            Some(Origin::Line(line)) => format!("line {line}"),
-            Some(Origin::Environment) => "environment".to_owned(),
+        let origin = match loaded.sources.get(&format!("{path}.{}", key.name)) {
+            Some(ValueSource::Line(line)) => format!("line {line}"),
+            Some(ValueSource::Environment) => "environment".to_owned(),
             None => "default".to_owned(),
         };
         let assignment = format!("{} = {}", key.name, table[key.name]);

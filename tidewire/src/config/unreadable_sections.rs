@@ -6,19 +6,19 @@
 use std::collections::BTreeSet;
 
 use super::Problem;
-use super::schema::Section;
+use super::schema::SectionSchema;
 
 /// Sections, and entries of repeated ones, that are misspelt or lack a required key.
 #[derive(Debug, Default)]
-pub(super) struct Unclear {
+pub(super) struct UnreadableSections {
     /// As `tls` or `trees[0]`.
     paths: BTreeSet<String>,
     /// The names of the sections that they are, or may have been meant to be.
     sections: BTreeSet<&'static str>,
 }
 
-impl Unclear {
-    pub(super) fn add<'s>(&mut self, path: &str, meant: impl IntoIterator<Item = &'s Section>) {
+impl UnreadableSections {
+    pub(super) fn add<'s>(&mut self, path: &str, meant: impl IntoIterator<Item = &'s SectionSchema>) {
         self.paths.insert(path.to_owned());
         self.sections.extend(meant.into_iter().map(|section| section.name));
     }

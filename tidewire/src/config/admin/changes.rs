@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::config::file::value_of_variable;
-use crate::config::schema::{Key, did_you_mean};
+use crate::config::schema::{SettingSchema, did_you_mean};
 use crate::config::{ConfigError, Problem};
 
 /// The same settings with some changed. A value may be a text as in the environment; null or an empty text is the default.
@@ -16,7 +16,7 @@ use crate::config::{ConfigError, Problem};
 /// One problem for each key that is unknown or has a wrong value.
 pub(super) fn with_settings<T: Serialize + DeserializeOwned>(
     settings: &T,
-    keys: &[&Key],
+    keys: &[&SettingSchema],
     given: BTreeMap<String, Value>,
 ) -> Result<T, ConfigError> {
     let unfit = |error: &dyn std::fmt::Display| ConfigError::from(Problem::new("", error.to_string()));

@@ -12,7 +12,7 @@ use toml::Table;
 
 use super::changes::with_settings;
 use crate::config::schema::connectors::sink_keys;
-use crate::config::schema::{Key, Section};
+use crate::config::schema::{SectionSchema, SettingSchema};
 use crate::config::{ConfigError, Problem, SinkConfig, built_in_sinks};
 
 /// Names the sink, and is never changed.
@@ -46,8 +46,8 @@ pub(crate) fn sink_with(
     sink: &SinkConfig,
     given: BTreeMap<String, Value>,
 ) -> Result<SinkConfig, ConfigError> {
-    let all = Section::named("sinks").map_or(&[][..], |section| section.keys);
-    let keys: Vec<&Key> =
+    let all = SectionSchema::named("sinks").map_or(&[][..], |section| section.keys);
+    let keys: Vec<&SettingSchema> =
         all.iter().chain(sink_keys(&sink.kind)).filter(|key| !IDENTITY.contains(&key.name)).collect();
     with_settings(sink, &keys, given)
 }
@@ -59,16 +59,16 @@ pub(crate) fn sink_with(
 pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<SinkConfig, ConfigError> {
     let mut problems = Vec::new();
     if built_in_sinks::named(&sink.kind).is_ok_and(|built_in| (built_in.file)(&sink.settings).is_some()) {
-        let said = format!(
+        let message = format!(
             "{:?} writes files of this machine: list this sink under [[sinks]] in the configuration file, and send SIGHUP",
             sink.kind
         );
-        problems.push(Problem::new("type", said));
+        problems.push(Problem::new("type", message));
     }
     if sink.settings.contains_key(UNCHECKED) {
-        let said =
+        let message =
             "can name any file and program of this machine, so only the configuration file may have it";
-        problems.push(Problem::new(UNCHECKED, said));
+        problems.push(Problem::new(UNCHECKED, message));
     }
     let mut sink = sink.clone();
     resolve("", &mut sink.settings, secrets, &mut problems);
@@ -88,13 +88,13 @@ fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, problems: &mu
                 match secrets.filter(|_| is_name).map(|secrets| secrets.join(name.as_str())) {
                     Some(path) => *name = path.to_string_lossy().into_owned(),
                     None if is_name => {
-                        let said =
+                        let message =
                             "names a file of cluster.secrets_dir, which is not set in the configuration file";
-                        problems.push(Problem::new(place, said));
+                        problems.push(Problem::new(place, message));
                     }
                     None => {
-                        let said = "is the name of a file in cluster.secrets_dir, without a path";
-                        problems.push(Problem::new(place, said));
+                        let message = "is the name of a file in cluster.secrets_dir, without a path";
+                        problems.push(Problem::new(place, message));
                     }
                 }
             }

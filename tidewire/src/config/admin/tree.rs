@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::changes::with_settings;
-use crate::config::schema::{Key, Section};
+use crate::config::schema::{SectionSchema, SettingSchema};
 use crate::config::{ConfigError, Problem, TreeConfig};
 
 /// A new tree of an order: `name` is needed, other keys have their defaults.
@@ -27,8 +27,8 @@ pub(crate) fn tree_with(
     tree: &TreeConfig,
     given: BTreeMap<String, Value>,
 ) -> Result<TreeConfig, ConfigError> {
-    let keys = Section::named("trees").map_or(&[][..], |section| section.keys);
-    let keys: Vec<&Key> = keys.iter().filter(|key| key.name != "name").collect();
+    let keys = SectionSchema::named("trees").map_or(&[][..], |section| section.keys);
+    let keys: Vec<&SettingSchema> = keys.iter().filter(|key| key.name != "name").collect();
     with_settings(tree, &keys, given)
 }
 
@@ -62,8 +62,8 @@ mod tests {
     fn each_mistake_is_named() {
         let error = with(&json!({"name": "t", "wal_retentoin": "2d", "partitions": "x", "merge": "lwv"}));
         let error = error.expect_err("wrong").to_string();
-        for said in ["did you mean \"wal_retention\"", "partitions", "did you mean \"lww\""] {
-            assert!(error.contains(said), "{error}");
+        for message in ["did you mean \"wal_retention\"", "partitions", "did you mean \"lww\""] {
+            assert!(error.contains(message), "{error}");
         }
         assert!(with(&json!({"partitions": 4})).expect_err("nameless").to_string().contains("name the tree"));
     }

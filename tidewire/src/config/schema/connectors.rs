@@ -1,11 +1,11 @@
 //! The schema of the settings that are specific to each built-in type of sink.
 
-use super::Key;
+use super::SettingSchema;
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
 use super::{ValueKind, key, required};
 
 /// The keys of each type of sink, beside those of every sink.
-pub(crate) const SINK_TYPES: &[(&str, &[Key])] = &[
+pub(crate) const SINK_TYPES: &[(&str, &[SettingSchema])] = &[
     #[cfg(feature = "jsonl")]
     (
         "jsonl",
@@ -27,26 +27,26 @@ pub(crate) const SINK_TYPES: &[(&str, &[Key])] = &[
 ];
 
 #[cfg(any(feature = "jsonl", feature = "http"))]
-const ROW_FORMAT: Key = key(
+const ROW_FORMAT: SettingSchema = key(
     "format",
     ValueKind::Choice(&["json", "flat", "debezium"]),
     "What a change looks like; default \"json\". See docs/formats.md.",
 );
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-const SCHEMAS_ENABLE: Key = key(
+const SCHEMAS_ENABLE: SettingSchema = key(
     "schemas_enable",
     ValueKind::Bool,
     "Of flat and debezium: each message has its schema. Default: only debezium.",
 );
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-const COLUMNS: Key = key(
+const COLUMNS: SettingSchema = key(
     "columns",
     ValueKind::Table,
     "Of flat and debezium: { total = \"double\" } makes columns of fields of the value.",
 );
 
 #[cfg(feature = "http")]
-const HTTP: &[Key] = &[
+const HTTP: &[SettingSchema] = &[
     required("url", ValueKind::Text, "Required: where changes are sent to, http:// or https://."),
     key("batch", ValueKind::Count { most: 1_000 }, "Changes in one request. Default 100."),
     key("secret_file", ValueKind::Text, "The file with the secret that signs requests; whsec_ and base64."),
@@ -58,7 +58,7 @@ const HTTP: &[Key] = &[
 ];
 
 #[cfg(feature = "kafka")]
-const KAFKA: &[Key] = &[
+const KAFKA: &[SettingSchema] = &[
     required("brokers", ValueKind::Text, "Required: host:port, several with commas."),
     key("topic", ValueKind::Text, "The topic; {tree} stands for the name of the tree. Default \"{tree}\"."),
     key(
@@ -121,6 +121,6 @@ const KAFKA: &[Key] = &[
 ];
 
 /// The keys of a type of sink; none for one that is not known.
-pub(crate) fn sink_keys(kind: &str) -> &'static [Key] {
+pub(crate) fn sink_keys(kind: &str) -> &'static [SettingSchema] {
     SINK_TYPES.iter().find(|(name, _)| *name == kind).map_or(&[], |(_, keys)| keys)
 }

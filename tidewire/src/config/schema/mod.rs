@@ -13,7 +13,7 @@ pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 /// One key of a section.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Key {
+pub(crate) struct SettingSchema {
     pub(crate) name: &'static str,
     pub(crate) kind: ValueKind,
     pub(crate) required: bool,
@@ -22,28 +22,32 @@ pub(crate) struct Key {
 
 /// One section. A repeated one is written `[[name]]`; an open one has further keys that depend on its type.
 #[derive(Debug)]
-pub(crate) struct Section {
+pub(crate) struct SectionSchema {
     pub(crate) name: &'static str,
     pub(crate) repeated: bool,
     pub(crate) open: bool,
     pub(crate) meaning: &'static str,
-    pub(crate) keys: &'static [Key],
+    pub(crate) keys: &'static [SettingSchema],
 }
 
-pub(crate) const fn key(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
-    Key { name, kind, required: false, meaning }
+pub(crate) const fn key(name: &'static str, kind: ValueKind, meaning: &'static str) -> SettingSchema {
+    SettingSchema { name, kind, required: false, meaning }
 }
 
-pub(crate) const fn required(name: &'static str, kind: ValueKind, meaning: &'static str) -> Key {
-    Key { name, kind, required: true, meaning }
+pub(crate) const fn required(name: &'static str, kind: ValueKind, meaning: &'static str) -> SettingSchema {
+    SettingSchema { name, kind, required: true, meaning }
 }
 
-pub(crate) const fn section(name: &'static str, meaning: &'static str, keys: &'static [Key]) -> Section {
-    Section { name, repeated: false, open: false, meaning, keys }
+pub(crate) const fn section(
+    name: &'static str,
+    meaning: &'static str,
+    keys: &'static [SettingSchema],
+) -> SectionSchema {
+    SectionSchema { name, repeated: false, open: false, meaning, keys }
 }
 
 /// The whole file.
-pub(crate) const SECTIONS: &[Section] = &[
+pub(crate) const SECTIONS: &[SectionSchema] = &[
     section(
         "cluster",
         "The name of this cluster, and its data directory.",
@@ -99,7 +103,7 @@ pub(crate) const SECTIONS: &[Section] = &[
             ),
         ],
     ),
-    Section {
+    SectionSchema {
         name: "tokens",
         repeated: true,
         open: false,
@@ -202,7 +206,7 @@ pub(crate) const SECTIONS: &[Section] = &[
         "Backups of the running server.",
         &[key("dir", ValueKind::Text, "The directory below which `tidewire backup` writes; default: none.")],
     ),
-    Section {
+    SectionSchema {
         name: "trees",
         repeated: true,
         open: false,
@@ -246,7 +250,7 @@ pub(crate) const SECTIONS: &[Section] = &[
         "Transports of your own server, which peers can name. The settings of each stand in [transports.NAME].",
         &[],
     ),
-    Section {
+    SectionSchema {
         name: "peers",
         repeated: true,
         open: false,
@@ -298,7 +302,7 @@ pub(crate) const SECTIONS: &[Section] = &[
             ),
         ],
     },
-    Section {
+    SectionSchema {
         name: "sinks",
         repeated: true,
         open: true,
@@ -336,31 +340,31 @@ pub(crate) const SECTIONS: &[Section] = &[
     },
 ];
 
-impl Section {
+impl SectionSchema {
     pub(crate) fn named(name: &str) -> Option<&'static Self> {
         SECTIONS.iter().find(|section| section.name == name)
     }
 
-    pub(crate) fn key(&self, name: &str) -> Option<&'static Key> {
+    pub(crate) fn key(&self, name: &str) -> Option<&'static SettingSchema> {
         self.keys.iter().find(|key| key.name == name)
     }
 
     /// The keys that one table of this section may have: in an open one also those of the table's type. None: any.
-    pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<Key>> {
+    pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<SettingSchema>> {
         let mut keys = self.keys.to_vec();
-        let own = |name: &'static str, kind| Key { name, kind, required: false, meaning: "" };
+        let own = |name: &'static str, kind| SettingSchema { name, kind, required: false, meaning: "" };
         if let Some(kind) = table.get("type").and_then(toml::Value::as_str).filter(|_| self.open) {
-            match types.own_sinks().find(|(name, _)| *name == kind) {
+            match types.plugin_sinks().find(|(name, _)| *name == kind) {
                 Some((_, names)) => keys.extend(names?.iter().map(|name| own(name, ValueKind::Own))),
                 None if sink_keys(kind).is_empty() => return None,
                 None => keys.extend_from_slice(sink_keys(kind)),
             }
         }
         if self.name == "log" {
-            keys.extend(types.own_logs().map(|(name, _)| own(name, ValueKind::Table)));
+            keys.extend(types.plugin_logs().map(|(name, _)| own(name, ValueKind::Table)));
         }
         if self.name == "transports" {
-            keys.extend(types.own_transports().map(|(name, _)| own(name, ValueKind::Table)));
+            keys.extend(types.plugin_transports().map(|(name, _)| own(name, ValueKind::Table)));
         }
         Some(keys)
     }

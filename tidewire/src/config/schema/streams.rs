@@ -1,8 +1,8 @@
 //! The schema of `[streams]` and `[[stream_rules]]`.
 
-use super::{Section, ValueKind, key, required, section};
+use super::{SectionSchema, ValueKind, key, required, section};
 
-pub(super) const STREAMS: Section = section(
+pub(super) const STREAMS: SectionSchema = section(
     "streams",
     "Streams over HTTP.",
     &[
@@ -12,7 +12,7 @@ pub(super) const STREAMS: Section = section(
     ],
 );
 
-pub(super) const STREAM_RULES: Section = Section {
+pub(super) const STREAM_RULES: SectionSchema = SectionSchema {
     name: "stream_rules",
     repeated: true,
     open: false,

@@ -45,7 +45,7 @@ impl Listen {
         &self,
         tls: &TlsSettings,
     ) -> Option<(&'static str, &'static str)> {
-        let said = match (self.http_tls, &self.certificate, &self.key) {
+        let message = match (self.http_tls, &self.certificate, &self.key) {
             (false, None, None) | (true, Some(_), Some(_)) => return None,
             (true, None, None) if tls.is_set() => return None,
             (true, None, None) => {
@@ -59,7 +59,7 @@ impl Listen {
             (None, Some(_)) => "listen.key",
             (None, None) => "listen.http_tls",
         };
-        Some((key, said))
+        Some((key, message))
     }
 }
 

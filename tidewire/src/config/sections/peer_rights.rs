@@ -87,8 +87,8 @@ impl ClusterConfig {
         let mut warnings = Vec::new();
         if !self.listen.http.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty()
         {
-            let said = "other machines can reach the HTTP API, and it asks for no token: everybody may read and write; set listen.token_file";
-            warnings.push(said.to_owned());
+            let message = "other machines can reach the HTTP API, and it asks for no token: everybody may read and write; set listen.token_file";
+            warnings.push(message.to_owned());
         }
         for tree in self.trees.iter().filter(waits) {
             let exchanging = self.peers.iter().filter(|peer| peer.receive && peer.exchanges(&tree.name));

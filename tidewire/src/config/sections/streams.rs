@@ -54,8 +54,8 @@ impl StreamRuleConfig {
 
 pub(crate) fn check_rules(rules: &[StreamRuleConfig], problems: &mut Vec<Problem>) {
     for (index, rule) in rules.iter().enumerate() {
-        let mut wrong = |key: &str, said: &str| {
-            problems.push(Problem::new(format!("stream_rules[{index}].{key}"), said.to_owned()));
+        let mut wrong = |key: &str, message: &str| {
+            problems.push(Problem::new(format!("stream_rules[{index}].{key}"), message.to_owned()));
         };
         if rules[..index].iter().any(|other| other.prefix == rule.prefix) {
             wrong("prefix", &format!("{:?} has a rule above", rule.prefix));
@@ -82,7 +82,10 @@ mod tests {
         };
         let mut problems = Vec::new();
         check_rules(&[rule("a", "1s", 1), rule("", "30d", 1), rule("a", "999ms", 0)], &mut problems);
-        let said: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        assert!(said.len() == 3 && said.iter().all(|said| said.contains("stream_rules[2]")), "{said:?}");
+        let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        assert!(
+            messages.len() == 3 && messages.iter().all(|message| message.contains("stream_rules[2]")),
+            "{messages:?}"
+        );
     }
 }

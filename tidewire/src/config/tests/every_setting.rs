@@ -4,7 +4,7 @@
 use toml::{Table, Value};
 
 use crate::config::file::read;
-use crate::config::schema::{Key, SECTIONS, Section, ValueKind};
+use crate::config::schema::{SECTIONS, SectionSchema, SettingSchema, ValueKind};
 use crate::config::{ClusterConfig, Types, needs_restart};
 
 /// What each section needs beside the key that is looked at.
@@ -39,7 +39,7 @@ fn values(kind: ValueKind) -> Vec<Value> {
 }
 
 /// A file with one key set, or without it.
-fn file(section: &Section, key: Option<(&Key, &Value)>) -> String {
+fn file(section: &SectionSchema, key: Option<(&SettingSchema, &Value)>) -> String {
     let mut text = String::new();
     for known in SECTIONS {
         let needed = NEEDED.iter().find(|(name, _)| *name == known.name).map_or(&[][..], |(_, lines)| lines);
@@ -61,7 +61,7 @@ fn config(text: &str, environment: &[(String, String)]) -> ClusterConfig {
 }
 
 /// What a configuration holds under a key.
-fn held(config: &ClusterConfig, section: &Section, key: &Key) -> Option<Value> {
+fn held(config: &ClusterConfig, section: &SectionSchema, key: &SettingSchema) -> Option<Value> {
     let all = Table::try_from(config).expect("plain data");
     let section = match &all[section.name] {
         Value::Array(items) => items[0].as_table(),
@@ -77,7 +77,7 @@ fn manual() -> Option<String> {
 }
 
 /// Whether the manual says that SIGHUP takes a key over; None where its table has no such column.
-fn is_taken_over(manual: &str, section: &Section, key: &Key) -> Option<bool> {
+fn is_taken_over(manual: &str, section: &SectionSchema, key: &SettingSchema) -> Option<bool> {
     let (_, rest) = manual.split_once(&format!("\n## `{}`", section.head())).expect("a heading");
     let table = rest.split("\n## ").next().unwrap_or_default();
     let has_column = table.lines().any(|line| line.starts_with("| key") && line.ends_with("SIGHUP |"));

@@ -58,8 +58,8 @@ impl ClusterConfig {
         self.check_peers(&mut problems);
         self.check_sinks(types, &mut problems);
         if let Err(invalid) = types.log_source(&self.log) {
-            let told = invalid.problems().iter();
-            problems.extend(told.map(|(key, said)| Problem::new(format!("log.{key}"), said.clone())));
+            let found = invalid.problems().iter();
+            problems.extend(found.map(|(key, message)| Problem::new(format!("log.{key}"), message.clone())));
         }
         ConfigError::unless_empty(problems)?;
         Ok(self)
@@ -96,14 +96,15 @@ impl ClusterConfig {
     fn check_tokens(&self, problems: &mut Vec<Problem>) {
         let (known, mut seen) = (self.tree_names(), BTreeSet::new());
         if self.listen.metrics_token && self.listen.token_file.is_none() && self.tokens.is_empty() {
-            let said = "there is no token that /metrics could ask for; set listen.token_file or [[tokens]]";
-            problems.push(Problem::new("listen.metrics_token", said));
+            let message =
+                "there is no token that /metrics could ask for; set listen.token_file or [[tokens]]";
+            problems.push(Problem::new("listen.metrics_token", message));
         }
         for (index, token) in self.tokens.iter().enumerate() {
             let at = |key: &str| format!("tokens[{index}].{key}");
             if token.name.is_empty() || !seen.insert(&token.name) {
-                let said = format!("{:?} is no name of its own; give each token one", token.name);
-                problems.push(Problem::new(at("name"), said));
+                let message = format!("{:?} is no name of its own; give each token one", token.name);
+                problems.push(Problem::new(at("name"), message));
             }
             if token.file.as_os_str().is_empty() || token.file.starts_with("~") {
                 problems.push(Problem::new(
@@ -115,8 +116,8 @@ impl ClusterConfig {
                 problems.push(Problem::new(at("trees"), no_such_tree(name, &known)));
             }
             if token.role == Role::Admin && !token.trees.is_empty() {
-                let said = "orders of operators are about the whole cluster; leave trees out, or write role = \"write\"";
-                problems.push(Problem::new(at("trees"), said));
+                let message = "orders of operators are about the whole cluster; leave trees out, or write role = \"write\"";
+                problems.push(Problem::new(at("trees"), message));
             }
         }
     }
@@ -189,7 +190,8 @@ impl ClusterConfig {
                     format!("{:?} is listed twice; list each peer once", peer.id),
                 ));
             }
-            problems.extend(peer.ways().into_iter().map(|(key, said)| Problem::new(at(key), said)));
+            problems
+                .extend(peer.conflicts().into_iter().map(|(key, message)| Problem::new(at(key), message)));
             self.check_peer_trees(peer, &at, problems);
             self.check_peer_url(peer, &at("url"), problems);
         }
@@ -213,8 +215,8 @@ impl ClusterConfig {
             None => {}
             Some(Err(message)) => problems.push(Problem::new(key, message)),
             Some(Ok(_)) if peer.uses_tls() && !self.tls.is_set() => {
-                let said = "asks for TLS, and this cluster has no certificate; set the files of [tls]";
-                problems.push(Problem::new(key, said));
+                let message = "asks for TLS, and this cluster has no certificate; set the files of [tls]";
+                problems.push(Problem::new(key, message));
             }
             Some(Ok(host)) if peer.uses_tls() || is_loopback(host) => {}
             Some(Ok(host)) => self.need_plaintext(key, &host, problems),
@@ -228,26 +230,26 @@ impl ClusterConfig {
             let at = |key: &str| format!("sinks[{index}].{key}");
             check_name(&at("name"), SinkName::new(&sink.name), problems);
             if !seen.insert((&sink.tree, &sink.name)) {
-                let said =
+                let message =
                     format!("{:?} is listed twice for tree {:?}; give each its own", sink.name, sink.tree);
-                problems.push(Problem::new(at("name"), said));
+                problems.push(Problem::new(at("name"), message));
             }
             if !known.contains(&sink.tree.as_str()) {
                 problems.push(Problem::new(at("tree"), no_such_tree(&sink.tree, &known)));
             }
             if sink.key_prefixes.iter().any(String::is_empty) {
-                let said = "holds an empty text, with which every key begins; remove it";
-                problems.push(Problem::new(at("key_prefixes"), said));
+                let message = "holds an empty text, with which every key begins; remove it";
+                problems.push(Problem::new(at("key_prefixes"), message));
             }
             if let Err(invalid) = types.sink(sink) {
-                let told = invalid.problems().iter();
-                problems.extend(told.map(|(key, message)| {
+                let found = invalid.problems().iter();
+                problems.extend(found.map(|(key, message)| {
                     let key = if key.is_empty() { at("type") } else { at(key) };
                     Problem::new(key, message.clone())
                 }));
             }
             let taken = types.file_of(sink).and_then(|path| files.take(&sink.name, &path));
-            problems.extend(taken.map(|said| Problem::new(at("path"), said)));
+            problems.extend(taken.map(|message| Problem::new(at("path"), message)));
         }
     }
 }

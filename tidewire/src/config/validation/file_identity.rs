@@ -6,21 +6,21 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
 /// Links to links are followed so often; the system stops there, too.
-const MOST_LINKS: usize = 40;
+const MAX_LINKS: usize = 40;
 
 /// Where a path leads: the deepest file or directory that exists, and the names below it that do not exist yet. Equal for
 /// every spelling of a path: relative, through symbolic links, or a hard link.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct FileIdentity {
     device: u64,
     inode: u64,
     missing: PathBuf,
 }
 
-impl Place {
+impl FileIdentity {
     /// None when the disk cannot tell.
     pub(super) fn of(path: &Path) -> Option<Self> {
-        let (there, missing) = split(path, MOST_LINKS)?;
+        let (there, missing) = split(path, MAX_LINKS)?;
         let there = metadata(there).ok()?;
         Some(Self { device: there.dev(), inode: there.ino(), missing })
     }
@@ -30,7 +30,7 @@ impl Place {
 /// tell.
 pub(super) fn inside(path: &Path, dir: &Path) -> Option<OsString> {
     let real = |path: &Path| {
-        let (there, missing) = split(path, MOST_LINKS)?;
+        let (there, missing) = split(path, MAX_LINKS)?;
         Some(canonicalize(there).ok()?.join(missing))
     };
     let (path, dir) = (real(path)?, real(dir)?);
@@ -67,7 +67,7 @@ mod tests {
     fn a_file_is_known_by_every_spelling_of_its_path() {
         let dir = tempfile::tempdir().expect("a directory");
         let at = |path: &str| dir.path().join(path);
-        let place = |path: &str| Place::of(&at(path)).expect("the disk can tell");
+        let place = |path: &str| FileIdentity::of(&at(path)).expect("the disk can tell");
         symlink(dir.path(), at("here")).expect("linked");
         symlink("new.jsonl", at("dangling")).expect("linked");
         symlink("loop", at("loop")).expect("linked");
@@ -76,13 +76,13 @@ mod tests {
         }
         assert_ne!(place("other.jsonl"), place("new.jsonl"));
         assert_ne!(place("x/new.jsonl"), place("new.jsonl"));
-        assert_eq!(Place::of(&at("loop")), None);
+        assert_eq!(FileIdentity::of(&at("loop")), None);
         let old = tempfile::NamedTempFile::new_in(dir.path()).expect("a file");
         std::fs::hard_link(old.path(), at("hard")).expect("linked");
-        assert_eq!(Place::of(old.path()), Some(place("hard")));
+        assert_eq!(FileIdentity::of(old.path()), Some(place("hard")));
         assert_eq!(
-            Place::of(Path::new("new.jsonl")),
-            Place::of(&std::env::current_dir().expect("one").join("new.jsonl"))
+            FileIdentity::of(Path::new("new.jsonl")),
+            FileIdentity::of(&std::env::current_dir().expect("one").join("new.jsonl"))
         );
     }
 }

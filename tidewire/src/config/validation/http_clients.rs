@@ -5,7 +5,7 @@ use crate::config::{Listen, Problem, TlsSettings};
 impl Listen {
     /// What is wrong with it.
     pub(super) fn client_problems(&self, tls: &TlsSettings) -> Vec<Problem> {
-        let certificate = self.certificate_problem(tls).map(|(key, said)| Problem::new(key, said));
+        let certificate = self.certificate_problem(tls).map(|(key, message)| Problem::new(key, message));
         let wrong = self.cors_origins.iter().enumerate().filter(|(_, origin)| !is_origin(origin));
         let origins = wrong.map(|(index, origin)| {
             Problem::new(

@@ -11,36 +11,36 @@ use crate::config::{Forward, Peer};
 
 impl Peer {
     /// Contradictions between the directions of an exchange: key and problem.
-    pub(super) fn ways(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn conflicts(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
         if self.url.is_none() && self.send {
-            let said = "is missing; give the address of";
+            let message = "is missing; give the address of";
             problems.push((
                 "url",
-                format!("{said} {:?}, or write send = false to only receive from it", self.id),
+                format!("{message} {:?}, or write send = false to only receive from it", self.id),
             ));
         }
         if self.forward != Forward::Never && !self.send {
-            let said = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = false";
-            problems.push(("forward", said.to_owned()));
+            let message = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = false";
+            problems.push(("forward", message.to_owned()));
         }
         if self.certificate.as_ref().is_some_and(|name| name.is_empty() || name.contains('*')) {
-            let said =
+            let message =
                 "has to be one name, a URI or a DNS name; a wildcard would let clusters pass for each other";
-            problems.push(("certificate", said.to_owned()));
+            problems.push(("certificate", message.to_owned()));
         }
         let is_plain = self.url.as_deref().is_some_and(|url| url.starts_with("http://"));
         if self.certificate.is_some() && self.transport.is_none() && is_plain {
-            let said = "is only asked for under TLS; write https:// in url, or leave it out";
-            problems.push(("certificate", said.to_owned()));
+            let message = "is only asked for under TLS; write https:// in url, or leave it out";
+            problems.push(("certificate", message.to_owned()));
         }
         let mut seen = BTreeSet::new();
         for right in self.rights.iter().filter(|right| !seen.insert(&right.tree)) {
             problems.push(("rights", format!("names tree {:?} twice; name each tree once", right.tree)));
         }
         if !self.send && !self.receive {
-            let said = "nothing is sent to this peer, and nothing is taken from it; write send = true, or take it out";
-            problems.push(("receive", said.to_owned()));
+            let message = "nothing is sent to this peer, and nothing is taken from it; write send = true, or take it out";
+            problems.push(("receive", message.to_owned()));
         }
         problems
     }
@@ -62,7 +62,7 @@ impl Peer {
     /// are dialled by it.
     pub(crate) fn problems(&self, cluster: &ClusterId, dials_urls: bool) -> Vec<String> {
         let mut problems: Vec<String> =
-            self.ways().into_iter().map(|(key, said)| format!("{key}: {said}")).collect();
+            self.conflicts().into_iter().map(|(key, message)| format!("{key}: {message}")).collect();
         let name = ClusterId::new(&self.id).map(drop);
         let trees = self.trees.iter().chain(self.rights.iter().map(|right| &right.tree));
         let trees = trees.map(|tree| TreeName::new(tree).map(drop));
@@ -71,8 +71,8 @@ impl Peer {
         if self.id == cluster.as_str() {
             problems.push(format!("{:?} is this cluster itself; name the other one", self.id));
         }
-        if let Some(Err(said)) = self.own_url().filter(|_| dials_urls).map(url_host) {
-            problems.push(said);
+        if let Some(Err(message)) = self.own_url().filter(|_| dials_urls).map(url_host) {
+            problems.push(message);
         }
         problems
     }
@@ -99,12 +99,12 @@ pub(crate) fn certificate_names<'a>(
 }
 
 /// Two peers that one name would prove: one could pass for the other.
-pub(crate) struct Mistakable {
+pub(crate) struct AmbiguousPeers {
     pub(crate) one: ClusterId,
     pub(crate) other: ClusterId,
 }
 
-impl fmt::Display for Mistakable {
+impl fmt::Display for AmbiguousPeers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { one, other } = self;
         write!(f, "one certificate would prove {one} and {other}; give each a name of its own")
@@ -112,13 +112,13 @@ impl fmt::Display for Mistakable {
 }
 
 /// All such pairs.
-pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> Vec<Mistakable> {
+pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> Vec<AmbiguousPeers> {
     let (names, mut seen) = (certificate_names(peers), BTreeMap::new());
     let mut pairs = Vec::new();
     for (id, names) in &names {
         for name in names.iter() {
             if let Some(other) = seen.insert(name.to_lowercase(), id).filter(|other| *other != id) {
-                pairs.push(Mistakable { one: other.clone(), other: id.clone() });
+                pairs.push(AmbiguousPeers { one: other.clone(), other: id.clone() });
             }
         }
     }
@@ -188,9 +188,9 @@ mod tests {
         let peer = |id: &str, host: &str| Peer::new(id, format!("https://{host}:7400"));
         let peers = [peer("b", "gate.example"), peer("c", "Gate.example"), peer("d", "d.example")];
         let names = certificate_names(peers.iter());
-        let said: Vec<String> = names.values().map(ToString::to_string).collect();
+        let proofs: Vec<String> = names.values().map(ToString::to_string).collect();
         assert_eq!(
-            said,
+            proofs,
             ["tidewire://cluster/b", "tidewire://cluster/c", "tidewire://cluster/d or d.example"]
         );
         assert!(mistakable(peers.iter()).is_empty());
@@ -207,9 +207,9 @@ mod tests {
         let proven = Peer { certificate: Some("spiffe://c".to_owned()), ..c };
         assert_eq!(proven.problems(&me, true), [""; 0]);
         let peers = [b, proven, Peer::new("d", "https://harbour.example:4")];
-        let said: Vec<String> = certificate_names(peers.iter()).values().map(ToString::to_string).collect();
+        let proofs: Vec<String> = certificate_names(peers.iter()).values().map(ToString::to_string).collect();
         assert_eq!(
-            said,
+            proofs,
             [
                 "tidewire://cluster/b or the transport \"ship\"",
                 "spiffe://c",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::metadata;
 use std::path::Path;
 
-use super::file_identity::{Place, inside};
+use super::file_identity::{FileIdentity, inside};
 
 /// What the data directory holds of its own. Beside it there may be other files.
 const OWN: [&str; 4] = ["VERSION", "LOCK", "meta.redb", "trees"];
@@ -12,7 +12,7 @@ const OWN: [&str; 4] = ["VERSION", "LOCK", "meta.redb", "trees"];
 /// The files that are taken, each by the sink of a name.
 pub(super) struct SinkFiles<'a> {
     data_dir: &'a Path,
-    taken: BTreeMap<Place, &'a str>,
+    taken: BTreeMap<FileIdentity, &'a str>,
     /// The sinks on standard output, which share it.
     on_stdout: Vec<&'a str>,
 }
@@ -30,7 +30,8 @@ impl<'a> SinkFiles<'a> {
     fn take_beside(&mut self, sink: &'a str, path: &Path, stdout: &Path) -> Option<String> {
         let is_stdout = path.as_os_str() == "-";
         // A terminal or a pipe is no file that another sink could write.
-        let stdout = metadata(stdout).is_ok_and(|out| out.is_file()).then(|| Place::of(stdout)).flatten();
+        let stdout =
+            metadata(stdout).is_ok_and(|out| out.is_file()).then(|| FileIdentity::of(stdout)).flatten();
         if is_stdout {
             self.on_stdout.push(sink);
             let other = self.taken.get(&stdout?)?;
@@ -39,7 +40,7 @@ impl<'a> SinkFiles<'a> {
             ));
         }
         let shown = path.display();
-        let place = Place::of(path);
+        let place = FileIdentity::of(path);
         if let Some(name) = inside(path, self.data_dir)
             && OWN.iter().any(|own| name == *own || name == format!("{own}.tmp").as_str())
         {
@@ -81,14 +82,17 @@ mod tests {
                     .persist(data.join("VERSION"))
                     .expect("kept");
             }
-            let said = |path: &Path| SinkFiles::new(&data).take("out", path);
+            let problem = |path: &Path| SinkFiles::new(&data).take("out", path);
             for own in ["VERSION", "LOCK", "x/../meta.redb", "VERSION.tmp", "trees/orders/wal/MANIFEST"] {
-                let said = said(&data.join(own)).expect(own);
-                assert!(said.contains("belongs to the data directory") && said.contains(own), "{said}");
+                let message = problem(&data.join(own)).expect(own);
+                assert!(
+                    message.contains("belongs to the data directory") && message.contains(own),
+                    "{message}"
+                );
             }
-            assert!(said(&link.join("orders/SEED")).is_some(), "through a link");
+            assert!(problem(&link.join("orders/SEED")).is_some(), "through a link");
             for other in ["out.jsonl", "spool/out.jsonl", "../VERSION", "spool/VERSION"] {
-                assert_eq!(said(&data.join(other)), None, "{other}");
+                assert_eq!(problem(&data.join(other)), None, "{other}");
             }
         }
     }
@@ -109,8 +113,8 @@ mod tests {
         };
         let (dash, other) = (Path::new("-"), dir.path().join("other"));
         for paths in [[dash, dash, file.path()], [file.path(), &other, dash], [&other, dash, &stdout]] {
-            let said = problems(paths);
-            assert!(said.contains("standard output leads to") && said.contains("sink \""), "{said}");
+            let message = problems(paths);
+            assert!(message.contains("standard output leads to") && message.contains("sink \""), "{message}");
         }
         assert_eq!(problems([dash, &other, dash]), "");
     }

@@ -21,10 +21,10 @@ impl ClusterConfig {
         let wrong = |name: &str, settings: &ProviderSettings| types.transport(name, settings).err();
         for (name, settings) in &self.transports {
             let invalid = wrong(name, settings);
-            let told = invalid.iter().flat_map(InvalidSettings::problems);
-            problems.extend(told.map(|(key, said)| {
+            let found = invalid.iter().flat_map(InvalidSettings::problems);
+            problems.extend(found.map(|(key, message)| {
                 let gap = if key.is_empty() { "" } else { "." };
-                Problem::new(format!("transports.{name}{gap}{key}"), said.clone())
+                Problem::new(format!("transports.{name}{gap}{key}"), message.clone())
             }));
         }
         for (index, peer) in self.peers.iter().enumerate() {
@@ -94,7 +94,7 @@ mod tests {
         for more in [peer("mail"), format!("{ship}{}", peer("ship")), ship.to_owned()] {
             assert_eq!(problems(&more, &types()), [""; 0], "{more}");
         }
-        for (more, told) in [
+        for (more, parts) in [
             (peer("ship"), ["peers[0].transport", "missing field `harbour`", "[transports.ship]"]),
             (peer("shp"), ["peers[0].transport", "did you mean \"ship\"", "allowed: \"ship\", \"mail\""]),
             (peer("Ship"), ["peers[0].transport", "did you mean \"ship\"", "built-in"]),
@@ -106,16 +106,22 @@ mod tests {
             ("[transports.ship]\nharbour = \"A\"\n".to_owned(), ["line 3", "transports.ship.harbour", "A"]),
             ("[transports]\nship = 3\n".to_owned(), ["transports.ship", "3", "a table"]),
         ] {
-            let said = problems(&more, &types());
-            assert!(said.len() == 1 && told.iter().all(|told| said[0].contains(told)), "{more}: {said:?}");
+            let messages = problems(&more, &types());
+            assert!(
+                messages.len() == 1 && parts.iter().all(|part| messages[0].contains(part)),
+                "{more}: {messages:?}"
+            );
         }
     }
 
     #[test]
     fn a_program_without_transports_of_its_own_says_so() {
         for more in [peer("ship"), "[transports.ship]\n".to_owned()] {
-            let said = problems(&more, &Types::default());
-            assert!(said.len() == 1 && said[0].contains("no transport of its own"), "{more}: {said:?}");
+            let messages = problems(&more, &Types::default());
+            assert!(
+                messages.len() == 1 && messages[0].contains("no transport of its own"),
+                "{more}: {messages:?}"
+            );
         }
         let url = "[[peers]]\nid = \"b\"\nurl = \"berth 7\"\n";
         assert!(problems(url, &types())[0].contains("http://HOST:PORT"), "of the built-in one");
