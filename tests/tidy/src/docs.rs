@@ -14,11 +14,6 @@ pub(super) fn findings(files: &Files) -> Vec<String> {
     findings.extend(unexplained(files, "docs/monitoring.md", &metrics(files)));
     findings.extend(unexplained(files, "tests/README.md", &faults(files)));
     findings.extend(log_lines(files, "docs/monitoring.md"));
-    let settings =
-        ["docs/configuration.md", "docs/sinks.md", "docs/kafka.md"].map(|page| text_of(files, page));
-    let unknown =
-        settings_of(files).into_iter().filter(|key| !settings.concat().contains(&format!("`{key}`")));
-    findings.extend(unknown.map(|key| format!("docs/configuration.md: the setting `{key}` is missing")));
     findings
 }
 
@@ -127,13 +122,6 @@ fn metrics(files: &Files) -> BTreeSet<String> {
     names.filter(|name| name.starts_with("tidewire_")).collect()
 }
 
-fn settings_of(files: &Files) -> BTreeSet<String> {
-    named_in_calls(
-        text_of(files, "tidewire/src/config/schema/mod.rs"),
-        &[" key(", " required(", "(required("],
-    )
-}
-
 /// The numbers of faults that names of tests begin with.
 fn faults(files: &Files) -> BTreeSet<String> {
     let sources = files.iter().filter(|(path, _)| path.ends_with(".rs"));
@@ -180,14 +168,12 @@ mod tests {
                 "core/src/x.rs",
                 "m.counters(\n  \"tidewire_a\", \"\"); m.gauges(\"tidewire_b\")\nfn f01_f62_it_holds() {}",
             ),
-            ("tidewire/src/config/schema/mod.rs", " key(\"one\", X), required(\"two\", Y)"),
             ("docs/monitoring.md", "`tidewire_a_total`\n## Log lines\n| `it_holds ...`, `it broke` | what |"),
-            ("docs/kafka.md", "`two`"),
             ("tests/README.md", "f01"),
         ]);
         let found = findings(&files);
-        assert_eq!(found.len(), 4, "{found:?}");
-        for (finding, part) in found.iter().zip(["tidewire_b", "f62", "it broke", "`one`"]) {
+        assert_eq!(found.len(), 3, "{found:?}");
+        for (finding, part) in found.iter().zip(["tidewire_b", "f62", "it broke"]) {
             assert!(finding.contains(part), "{finding}");
         }
     }

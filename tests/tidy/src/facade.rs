@@ -19,11 +19,24 @@ type Names = BTreeMap<String, Vec<String>>;
 
 pub(super) fn findings(project: &[(String, String)]) -> Vec<String> {
     let code = project.iter().filter(|(path, _)| path.contains("/src/") && path.ends_with(".rs"));
-    let files: Files = code.map(|(path, text)| (path.clone(), Source::new(path, text))).collect();
+    let files: Files =
+        code.map(|(path, text)| (path.clone(), Source::new(path, &expand_settings(text)))).collect();
     let mut names = Names::new();
     exports(&files, FACADE, &mut names);
     let shipped = files.values().filter(|source| !source.path.ends_with("tests.rs"));
     shipped.flat_map(|source| unnamed(source, &names)).collect()
+}
+
+/// Turns each struct inside `settings! {` into a plain one, unindented and without defaults. Line numbers are kept.
+fn expand_settings(text: &str) -> String {
+    let mut is_inside = false;
+    let lines = text.lines().map(|line| {
+        is_inside = line == "settings! {" || (is_inside && line != "}");
+        let Some(line) = line.strip_prefix("    ").filter(|_| is_inside) else { return format!("{line}\n") };
+        let field = line.split_once(" = ").filter(|_| line.starts_with("    pub "));
+        field.map_or_else(|| format!("{line}\n"), |(field, _)| format!("{field},\n"))
+    });
+    lines.collect()
 }
 
 /// What a module exports: by `pub use`, by a public module, by defining it.
@@ -198,6 +211,7 @@ mod tests {
         for bad in [
             "\nimpl Tree {\n    pub async fn get(\n        &self,\n    ) -> Result<Value, Error> {\n        x\n    }\n}\n",
             "\npub struct Tree {\n    pub value: Option<Value>,\n}\n",
+            "\nsettings! {\n    pub struct Tree {\n        pub value: Value = Private::new(),\n    }\n}\n",
             "\npub struct Tree(pub Value);\n",
             "\npub enum Tree {\n    Error,\n    Row(Value),\n}\n",
             "\npub enum Tree {\n    Row {\n        value: Value,\n    },\n}\n",

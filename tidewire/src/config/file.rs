@@ -203,7 +203,7 @@ impl ConfigReader<'_> {
         // Which keys a table of an unknown type may have, nobody can say; the type is what is reported.
         let known = section.keys_of(plain, self.types);
         let takes_any = known.is_none();
-        let keys = known.unwrap_or_else(|| section.keys.to_vec());
+        let keys = known.unwrap_or_else(|| section.keys.clone());
         let mut names: Vec<_> = table.keys().collect();
         names.sort_by_key(|name| name.span().start);
         for name in names {
@@ -264,7 +264,7 @@ impl ConfigReader<'_> {
     }
 
     fn check_required(&mut self, values: &toml::Table) {
-        for section in SECTIONS {
+        for section in SECTIONS.iter() {
             let tables: Vec<(String, Option<&toml::Value>)> = match values.get(section.name) {
                 Some(toml::Value::Array(items)) => items
                     .iter()
@@ -277,12 +277,12 @@ impl ConfigReader<'_> {
             for (path, table) in tables {
                 let plain = table.and_then(toml::Value::as_table);
                 let known = plain.and_then(|plain| section.keys_of(plain, self.types));
-                let keys = known.unwrap_or_else(|| section.keys.to_vec());
+                let keys = known.unwrap_or_else(|| section.keys.clone());
                 for key in keys.into_iter().filter(|key| key.required) {
                     if table.is_none_or(|table| table.get(key.name).is_none()) {
                         let line = self.line(&path);
-                        let meaning = key
-                            .meaning
+                        let description = key.description();
+                        let meaning = description
                             .trim_start_matches("Required")
                             .trim_start_matches([':', ';', '.', ' ']);
                         let message = format!("is missing; {} needs it: {meaning}", section.head());

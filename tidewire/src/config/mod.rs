@@ -6,7 +6,9 @@
 
 #[cfg(feature = "server")]
 mod admin;
+mod bounds;
 mod built_in_sinks;
+mod declaration;
 mod difference;
 #[cfg(feature = "server")]
 mod file;
@@ -17,6 +19,7 @@ mod problem;
 #[cfg(feature = "server")]
 mod schema;
 mod sections;
+mod serde_names;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]
@@ -38,16 +41,17 @@ pub use print::{example, show};
 #[cfg(feature = "server")]
 pub(crate) use print::{example_with, show_with};
 pub use problem::{ConfigError, Problem};
-pub use sections::cluster::{
-    BackupSettings, ClusterConfig, Consistency, Identity, LimitSettings, Listen, Merge, OnStall, Peer,
-    TreeConfig,
-};
+pub use sections::cluster::{BackupSettings, ClusterConfig, Identity};
 pub use sections::credentials::{Role, TlsSettings, TokenConfig};
+pub use sections::limits::LimitSettings;
+pub use sections::listen::Listen;
 pub use sections::log::{LogSettings, ProviderSettings};
+pub use sections::peer::Peer;
 pub use sections::peer_rights::TreeRight;
 pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
 pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
+pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;

@@ -5,8 +5,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
-use serde::forward_to_deserialize_any;
+use serde::de::DeserializeOwned;
 use tidewire_connectors::InvalidSettings;
 #[cfg(feature = "server")]
 use tidewire_core::error::{Error, ErrorKind};
@@ -17,6 +16,7 @@ use tidewire_core::wal::file::FileSource;
 
 #[cfg(feature = "server")]
 use super::schema::did_you_mean;
+use super::serde_names::field_names;
 use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
 type BuildResult<T> = Result<T, InvalidSettings>;
@@ -267,40 +267,6 @@ fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
         let key = whole.trim_end().rsplit_once("\nin `").and_then(|(_, key)| key.strip_suffix('`'));
         problem(key.unwrap_or_default(), &message)
     })
-}
-
-/// The names of the fields that a struct is read from; None if it takes any.
-fn field_names<C: DeserializeOwned>() -> Option<&'static [&'static str]> {
-    let mut names = None;
-    // It asks for its fields, learns that there are none, and gives up.
-    drop(C::deserialize(NameProbe(&mut names)));
-    names
-}
-
-/// Notes which fields are asked for.
-struct NameProbe<'a>(&'a mut Option<&'static [&'static str]>);
-
-impl<'de> Deserializer<'de> for NameProbe<'_> {
-    type Error = de::value::Error;
-
-    fn deserialize_any<V: Visitor<'de>>(self, _visitor: V) -> Result<V::Value, Self::Error> {
-        Err(de::Error::custom("only its fields are wanted"))
-    }
-
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _name: &'static str,
-        fields: &'static [&'static str],
-        visitor: V,
-    ) -> Result<V::Value, Self::Error> {
-        *self.0 = Some(fields);
-        self.deserialize_any(visitor)
-    }
-
-    forward_to_deserialize_any! {
-        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct
-        newtype_struct seq tuple tuple_struct map enum identifier ignored_any
-    }
 }
 
 #[cfg(all(test, feature = "server"))]

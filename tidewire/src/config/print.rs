@@ -6,7 +6,7 @@ use std::path::Path;
 use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
 use super::schema::{SECTIONS, SectionSchema};
-use super::{ClusterConfig, ConfigError, Peer, Role, StreamRuleConfig, TokenConfig, TreeConfig, Types};
+use super::{ClusterConfig, ConfigError, Peer, StreamRuleConfig, TokenConfig, TreeConfig, Types};
 
 /// The configuration that the example shows: every default, one tree.
 fn example_config() -> ClusterConfig {
@@ -29,15 +29,10 @@ pub(crate) fn example_with(types: &Types) -> String {
     );
     let mut config = example_config();
     config.peers.push(Peer::new("us-east", "http://127.0.0.1:7410"));
-    config.tokens.push(TokenConfig {
-        name: "dashboard".to_owned(),
-        file: "dashboard.token".into(),
-        role: Role::Read,
-        trees: Vec::new(),
-    });
+    config.tokens.push(TokenConfig::with_defaults("dashboard".to_owned(), "dashboard.token".into()));
     config.stream_rules.push(StreamRuleConfig { prefix: "mail/".to_owned(), ..StreamRuleConfig::default() });
     let values = to_table(&config);
-    for section in SECTIONS {
+    for section in SECTIONS.iter() {
         if section.name == "transports" {
             plugin_transports(&mut text, section, types);
             continue;
@@ -48,17 +43,17 @@ pub(crate) fn example_with(types: &Types) -> String {
         };
         let mark =
             if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules") { "# " } else { "" };
-        line(&mut text, format_args!("\n# {}\n{mark}{}", section.meaning, section.head()));
-        for key in section.keys {
+        line(&mut text, format_args!("\n# {}\n{mark}{}", section.description, section.head()));
+        for key in &section.keys {
             match table.and_then(|table| table.get(key.name)) {
                 Some(value) => {
                     let assignment = format!("{mark}{} = {value}", key.name);
-                    line(&mut text, format_args!("{assignment:<42} # {}", key.meaning));
+                    line(&mut text, format_args!("{assignment:<42} # {}", key.description()));
                 }
                 // A comment also for those who take in the section.
                 None => {
                     let mark = if table.is_some() { mark } else { "" };
-                    line(&mut text, format_args!("{mark}# {:<40} # {}", key.name, key.meaning));
+                    line(&mut text, format_args!("{mark}# {:<40} # {}", key.name, key.description()));
                 }
             }
         }
@@ -75,10 +70,10 @@ pub(crate) fn example_with(types: &Types) -> String {
 
 /// The keys of each type of sink, as comments.
 fn sink_types(text: &mut String) {
-    for (kind, keys) in SINK_TYPES {
+    for (kind, keys) in SINK_TYPES.iter() {
         line(text, format_args!("# Of type = {kind:?}:"));
-        for key in *keys {
-            line(text, format_args!("# {:<40} # {}", key.name, key.meaning));
+        for key in keys {
+            line(text, format_args!("# {:<40} # {}", key.name, key.description()));
         }
     }
 }
@@ -87,7 +82,7 @@ fn sink_types(text: &mut String) {
 fn plugin_transports(text: &mut String, section: &SectionSchema, types: &Types) {
     for (index, (name, keys)) in types.plugin_transports().enumerate() {
         if index == 0 {
-            line(text, format_args!("\n# {}", section.meaning));
+            line(text, format_args!("\n# {}", section.description));
         }
         line(text, format_args!("# [{}.{name}]: {}", section.name, names_of(keys)));
     }
@@ -124,7 +119,7 @@ pub(crate) fn show_with(path: &Path, types: &Types) -> Result<String, ConfigErro
 pub(super) fn render(loaded: &file::LoadedConfig, types: &Types) -> String {
     let values = to_table(&loaded.config);
     let mut text = String::new();
-    for section in SECTIONS {
+    for section in SECTIONS.iter() {
         match values.get(section.name) {
             Some(toml::Value::Array(items)) => {
                 for (index, table) in items.iter().filter_map(toml::Value::as_table).enumerate() {
@@ -157,7 +152,7 @@ fn show_section(
         text.push('\n');
     }
     line(text, format_args!("{}", section.head()));
-    let keys = section.keys_of(table, types).unwrap_or_else(|| section.keys.to_vec());
+    let keys = section.keys_of(table, types).unwrap_or_else(|| section.keys.clone());
     for key in keys.into_iter().filter(|key| table.contains_key(key.name)) {
         let origin = match loaded.sources.get(&format!("{path}.{}", key.name)) {
             Some(ValueSource::Line(line)) => format!("line {line}"),
@@ -197,8 +192,8 @@ mod tests {
         // A program that has no transports of its own has nothing to set there.
         for section in SECTIONS.iter().filter(|section| section.name != "transports") {
             assert!(text.contains(&section.head()), "{}", section.name);
-            for key in section.keys {
-                assert!(text.contains(key.meaning), "{}.{}", section.name, key.name);
+            for key in &section.keys {
+                assert!(text.contains(&key.description()), "{}.{}", section.name, key.name);
             }
         }
         let peers = text.find("# [[peers]]").expect("peers are shown");

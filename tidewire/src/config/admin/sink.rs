@@ -46,7 +46,7 @@ pub(crate) fn sink_with(
     sink: &SinkConfig,
     given: BTreeMap<String, Value>,
 ) -> Result<SinkConfig, ConfigError> {
-    let all = SectionSchema::named("sinks").map_or(&[][..], |section| section.keys);
+    let all = SectionSchema::named("sinks").map_or(&[][..], |section| &section.keys);
     let keys: Vec<&SettingSchema> =
         all.iter().chain(sink_keys(&sink.kind)).filter(|key| !IDENTITY.contains(&key.name)).collect();
     with_settings(sink, &keys, given)

@@ -27,7 +27,7 @@ pub(crate) fn tree_with(
     tree: &TreeConfig,
     given: BTreeMap<String, Value>,
 ) -> Result<TreeConfig, ConfigError> {
-    let keys = SectionSchema::named("trees").map_or(&[][..], |section| section.keys);
+    let keys = SectionSchema::named("trees").map_or(&[][..], |section| &section.keys);
     let keys: Vec<&SettingSchema> = keys.iter().filter(|key| key.name != "name").collect();
     with_settings(tree, &keys, given)
 }

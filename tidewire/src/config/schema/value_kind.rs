@@ -10,7 +10,8 @@ pub(crate) enum ValueKind {
     /// true, false, or one of these.
     BoolOr(&'static [&'static str]),
     Count {
-        most: u32,
+        min: i64,
+        max: i64,
     },
     Duration,
     Size,
@@ -31,7 +32,7 @@ impl ValueKind {
         let fits = match (self, value) {
             (Self::Text, toml::Value::String(_))
             | (Self::Bool | Self::BoolOr(_), toml::Value::Boolean(_)) => true,
-            (Self::Count { most }, toml::Value::Integer(number)) => (1..=i64::from(most)).contains(number),
+            (Self::Count { min, max }, toml::Value::Integer(number)) => (min..=max).contains(number),
             (Self::Duration, toml::Value::String(text)) => text.parse::<HumanDuration>().is_ok(),
             (Self::Size, toml::Value::String(text)) => text.parse::<ByteSize>().is_ok(),
             (Self::Address, toml::Value::String(text)) => text.parse::<std::net::SocketAddr>().is_ok(),
@@ -66,7 +67,7 @@ impl ValueKind {
                 let quoted: Vec<String> = choices.iter().map(|choice| format!("{choice:?}")).collect();
                 format!("true, false, {}", quoted.join(", "))
             }
-            Self::Count { most } => format!("a whole number from 1 to {most}"),
+            Self::Count { min, max } => format!("a whole number from {min} to {max}"),
             Self::Duration => HumanDuration::ALLOWED.to_owned(),
             Self::Size => ByteSize::ALLOWED.to_owned(),
             Self::Address => "IP:PORT in quotes, such as \"127.0.0.1:7401\" or \"[::1]:7401\"".to_owned(),

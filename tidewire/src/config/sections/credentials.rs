@@ -1,34 +1,41 @@
 //! `[tls]` and `[[tokens]]`: the certificates and tokens that authenticate peers and HTTP clients.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::bounds::{between, hours, seconds};
+use crate::config::declaration::settings;
 use crate::config::{HumanDuration, Listen};
 
-/// `[tls]`: the certificate of this cluster, and who issues those of its peers; files in PEM. All three, or none: then links
-/// are not encrypted, and everybody who reaches the port is believed to be who it says.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct TlsSettings {
-    /// The certificate, for server and client use, and those between it and its authority.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub certificate: Option<PathBuf>,
-    /// Its private key.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub key: Option<PathBuf>,
-    /// The authorities that issue the certificates of peers.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub ca: Option<PathBuf>,
-    /// How old a connection to a peer may get before links leave it for a new one, on which certificates are looked at.
-    pub max_connection_age: HumanDuration,
+settings! {
+    /// `[tls]`: the certificate of this cluster, and who issues those of its peers; files in PEM. All three, or none: then links
+    /// are not encrypted, and everybody who reaches the port is believed to be who it says.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct TlsSettings {
+        /// Of this cluster, for server and client use.
+        ///
+        /// The file also holds any intermediate certificates.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub certificate: Option<PathBuf> = None,
+        /// Its private key.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub key: Option<PathBuf> = None,
+        /// The authorities that issue the certificates of peers.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub ca: Option<PathBuf> = None,
+        /// How old a connection to a peer gets before a new one takes its place.
+        ///
+        /// Certificates are checked again on the new connection.
+        #[bounds(between(seconds(10), hours(24)))]
+        pub max_connection_age: HumanDuration = hours(1),
+    }
 }
 
 impl Default for TlsSettings {
     fn default() -> Self {
-        let max_connection_age = Duration::from_hours(1).into();
-        Self { certificate: None, key: None, ca: None, max_connection_age }
+        Self::with_defaults()
     }
 }
 
@@ -86,18 +93,20 @@ impl std::fmt::Display for Role {
     }
 }
 
-/// One of `[[tokens]]`: a token that allows a part of the HTTP API.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct TokenConfig {
-    /// Its name, for people.
-    pub name: String,
-    /// The file that holds it. With several lines each of them is valid, for the time of a change.
-    pub file: PathBuf,
-    /// What it allows.
-    #[serde(default)]
-    pub role: Role,
-    /// The trees that it is good for; empty: all.
-    #[serde(default)]
-    pub trees: Vec<String>,
+settings! {
+    /// One of `[[tokens]]`: a token that allows a part of the HTTP API.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct TokenConfig {
+        #[required]
+        /// Required; for people.
+        pub name: String,
+        #[required]
+        /// Required: the file that holds it; of several lines each is valid.
+        pub file: PathBuf,
+        /// "read"; "write": that and writing; "admin": everything.
+        pub role: Role = Role::default(),
+        /// The trees that it is good for; empty: all.
+        pub trees: Vec<String> = Vec::new(),
+    }
 }

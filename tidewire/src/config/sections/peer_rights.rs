@@ -21,7 +21,7 @@ pub struct TreeRight {
     pub write: bool,
 }
 
-pub(super) fn yes() -> bool {
+fn yes() -> bool {
     true
 }
 

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::declaration::settings;
+
 /// What a sink that delivers in transactions may have taken over without having committed it: more than it can deliver until
 /// a transaction ends. It holds none of that in memory once the destination has it.
 pub(crate) const TRANSACTION_WINDOW_BYTES: u64 = 64 << 20;
@@ -50,49 +52,39 @@ pub enum OnPositionLost {
     Resnapshot,
 }
 
-/// One of `[[sinks]]`: the keys that every type has, and those of its type.
-#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
-pub struct SinkConfig {
-    /// The sink's name.
-    pub name: String,
-    /// The tree that feeds it.
-    pub tree: String,
-    /// Its type.
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// How often it may deliver one record.
-    #[serde(default)]
-    pub delivery: Delivery,
-    /// Where it begins when it has never run.
-    #[serde(default)]
-    pub start: SinkStart,
-    /// How to handle a record that the destination will never take.
-    #[serde(default)]
-    pub on_poison: OnPoison,
-    /// What it does when its position is lost.
-    #[serde(default)]
-    pub on_position_lost: OnPositionLost,
-    /// It gets the keys with one of these beginnings; none: all.
-    #[serde(default)]
-    pub key_prefixes: Vec<String>,
-    /// The keys of its type; the connector reads and checks them.
-    #[serde(flatten)]
-    pub settings: toml::Table,
+settings! {
+    /// One of `[[sinks]]`: the keys that every type has, and those of its type.
+    #[derive(Clone, Debug, PartialEq)]
+    pub struct SinkConfig {
+        #[required]
+        /// Required; the position is kept under it. [a-z0-9][a-z0-9_.-]{0,62}
+        pub name: String,
+        #[required]
+        /// Required: the tree that feeds it.
+        pub tree: String,
+        #[required]
+        /// Required: the type of the sink.
+        #[serde(rename = "type")]
+        pub kind: String,
+        /// "at_least_once"; or "exactly_once", which kafka can.
+        pub delivery: Delivery = Delivery::default(),
+        /// Where a new one begins: "beginning" of what the log retains, or "now".
+        pub start: SinkStart = SinkStart::default(),
+        /// A record that the destination refuses: "stop", or "dead_letter" parks it and goes on.
+        pub on_poison: OnPoison = OnPoison::default(),
+        /// Another destination, or a log without the position: "stop", or "resnapshot" delivers all anew.
+        pub on_position_lost: OnPositionLost = OnPositionLost::default(),
+        /// It gets the keys that begin so; []: all.
+        pub key_prefixes: Vec<String> = Vec::new(),
+        #[other_keys]
+        /// The keys of its type; the connector reads and checks them.
+        pub settings: toml::Table,
+    }
 }
 
 impl SinkConfig {
     /// A sink with the defaults and no keys of its type yet.
     pub fn new(name: impl Into<String>, tree: impl Into<String>, kind: impl Into<String>) -> Self {
-        Self {
-            name: name.into(),
-            tree: tree.into(),
-            kind: kind.into(),
-            delivery: Delivery::default(),
-            start: SinkStart::default(),
-            on_poison: OnPoison::default(),
-            on_position_lost: OnPositionLost::default(),
-            key_prefixes: Vec::new(),
-            settings: toml::Table::new(),
-        }
+        Self::with_defaults(name.into(), tree.into(), kind.into())
     }
 }

@@ -1,45 +1,62 @@
 //! `[streams]` and `[[stream_rules]]`: how streams are served, and how long their items are retained.
 
-use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
 use tidewire_core::limits::{Limits, StreamRule};
 
-use crate::config::Problem;
-use crate::config::{ByteSize, HumanDuration};
+use crate::config::bounds::{at_least, between, bytes, minutes, seconds};
+use crate::config::declaration::{DeclaredSection, settings};
+use crate::config::{ByteSize, HumanDuration, Problem};
 
-/// `[streams]`: streams over HTTP.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct StreamSettings {
-    /// The tree of the streams under `/v1/stream`; None: the only one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub tree: Option<String>,
-    /// How long a reader waits for more before it is answered that there is nothing.
-    pub long_poll: HumanDuration,
-    /// Bytes that the streams of a tree may keep; zero: no bound.
-    pub max_bytes: ByteSize,
+settings! {
+    /// `[streams]`: streams over HTTP.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct StreamSettings {
+        /// The tree of the streams under /v1/stream; default: the only one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub tree: Option<String> = None,
+        /// How long a reader waits for more; 1s to 5m.
+        #[bounds(between(seconds(1), minutes(5)).message(|value, bounds| {
+            format!("{value} is not allowed; allowed: {bounds}")
+        }))]
+        pub long_poll: HumanDuration = seconds(30),
+        /// What the streams of a tree may keep; above it: 429. 0B: none.
+        pub max_bytes: ByteSize = bytes(Limits::default().stream_bytes),
+    }
 }
 
 impl Default for StreamSettings {
     fn default() -> Self {
-        let max_bytes = ByteSize::new(Limits::default().stream_bytes);
-        Self { tree: None, long_poll: Duration::from_secs(30).into(), max_bytes }
+        Self::with_defaults()
     }
 }
 
-/// `[[stream_rules]]`: what the streams keep whose paths begin so.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct StreamRuleConfig {
-    /// What the paths begin with; the longest prefix counts.
-    pub prefix: String,
-    /// Items that were appended longer ago are trimmed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_age: Option<HumanDuration>,
-    /// The oldest items are trimmed while a stream has more.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_bytes: Option<ByteSize>,
+settings! {
+    /// `[[stream_rules]]`: what the streams keep whose paths begin so.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct StreamRuleConfig {
+        #[required]
+        /// Required: what the paths begin with; "": all.
+        pub prefix: String,
+        /// Older items are trimmed.
+        #[bounds(at_least(seconds(1)).message(|_, bounds| {
+            format!("at least {}; leave it out to keep items of any age", bounds.min)
+        }))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub max_age: Option<HumanDuration> = None,
+        /// The oldest items are trimmed while a stream has more.
+        #[bounds(at_least(bytes(1)).message(|_, bounds| {
+            format!("at least {}; leave it out to keep any size", bounds.min)
+        }))]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub max_bytes: Option<ByteSize> = None,
+    }
+}
+
+impl Default for StreamRuleConfig {
+    fn default() -> Self {
+        Self::with_defaults(String::new())
+    }
 }
 
 impl StreamRuleConfig {
@@ -54,18 +71,12 @@ impl StreamRuleConfig {
 
 pub(crate) fn check_rules(rules: &[StreamRuleConfig], problems: &mut Vec<Problem>) {
     for (index, rule) in rules.iter().enumerate() {
-        let mut wrong = |key: &str, message: &str| {
-            problems.push(Problem::new(format!("stream_rules[{index}].{key}"), message.to_owned()));
-        };
+        let path = format!("stream_rules[{index}]");
         if rules[..index].iter().any(|other| other.prefix == rule.prefix) {
-            wrong("prefix", &format!("{:?} has a rule above", rule.prefix));
+            problems
+                .push(Problem::new(format!("{path}.prefix"), format!("{:?} has a rule above", rule.prefix)));
         }
-        if rule.max_age.is_some_and(|age| age.get() < Duration::from_secs(1)) {
-            wrong("max_age", "at least 1s; leave it out to keep items of any age");
-        }
-        if rule.max_bytes.is_some_and(|most| most.get() == 0) {
-            wrong("max_bytes", "at least 1B; leave it out to keep any size");
-        }
+        rule.check_bounds(&path, problems);
     }
 }
 

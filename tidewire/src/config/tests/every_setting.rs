@@ -1,9 +1,10 @@
-//! Tests that every setting can be set in the file and, unless its section repeats, in the environment, and
-//! that a reload treats it as the manual says. New settings are covered automatically.
+//! Tests that every setting is documented, that it can be set in the file and, unless its section repeats, in the
+//! environment, and that a reload treats it as the manual says. New settings are covered automatically.
 
 use toml::{Table, Value};
 
 use crate::config::file::read;
+use crate::config::schema::connectors::SINK_TYPES;
 use crate::config::schema::{SECTIONS, SectionSchema, SettingSchema, ValueKind};
 use crate::config::{ClusterConfig, Types, needs_restart};
 
@@ -41,7 +42,7 @@ fn values(kind: ValueKind) -> Vec<Value> {
 /// A file with one key set, or without it.
 fn file(section: &SectionSchema, key: Option<(&SettingSchema, &Value)>) -> String {
     let mut text = String::new();
-    for known in SECTIONS {
+    for known in SECTIONS.iter() {
         let needed = NEEDED.iter().find(|(name, _)| *name == known.name).map_or(&[][..], |(_, lines)| lines);
         let set = key.filter(|_| known.name == section.name);
         let is_other =
@@ -70,30 +71,65 @@ fn held(config: &ClusterConfig, section: &SectionSchema, key: &SettingSchema) ->
     section.expect("a section").get(key.name).cloned()
 }
 
-/// The manual; a package comes without it.
-fn manual() -> Option<String> {
+/// A page of the manual. A published package does not include the manual.
+fn page(name: &str) -> Option<String> {
     #[expect(clippy::disallowed_methods, reason = "the manual lies beside the source")]
-    std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/configuration.md")).ok()
+    std::fs::read_to_string(format!("{}/../docs/{name}", env!("CARGO_MANIFEST_DIR"))).ok()
+}
+
+/// The part of the manual under the heading of a section.
+fn chapter<'a>(manual: &'a str, section: &SectionSchema) -> &'a str {
+    let (_, rest) = manual.split_once(&format!("\n## `{}`", section.head())).expect("a heading");
+    rest.split("\n## ").next().unwrap_or_default()
+}
+
+/// The table row that documents a setting.
+fn row<'a>(chapter: &'a str, setting: &str) -> Option<&'a str> {
+    chapter.lines().find(|line| {
+        line.strip_prefix("| ")
+            .and_then(|line| line.split(" |").next())
+            .is_some_and(|names| names.split(", ").any(|name| name == format!("`{setting}`")))
+    })
 }
 
 /// Whether the manual says that SIGHUP takes a key over; None where its table has no such column.
 fn is_taken_over(manual: &str, section: &SectionSchema, key: &SettingSchema) -> Option<bool> {
-    let (_, rest) = manual.split_once(&format!("\n## `{}`", section.head())).expect("a heading");
-    let table = rest.split("\n## ").next().unwrap_or_default();
-    let has_column = table.lines().any(|line| line.starts_with("| key") && line.ends_with("SIGHUP |"));
-    let row = table.lines().find(|line| {
-        line.strip_prefix("| ")
-            .and_then(|line| line.split(" |").next())
-            .is_some_and(|names| names.split(", ").any(|name| name == format!("`{}`", key.name)))
-    });
-    has_column.then(|| row.expect("the manual has every key").ends_with("| yes |"))
+    let chapter = chapter(manual, section);
+    let has_column = chapter.lines().any(|line| line.starts_with("| key") && line.ends_with("SIGHUP |"));
+    has_column.then(|| row(chapter, key.name).expect("the manual has every key").ends_with("| yes |"))
+}
+
+/// The settings that have no row in the table of their section.
+fn undocumented(manual: &str) -> Vec<String> {
+    let settings = SECTIONS.iter().flat_map(|section| section.keys.iter().map(move |key| (section, key)));
+    let missing = settings.filter(|(section, key)| row(chapter(manual, section), key.name).is_none());
+    missing.map(|(section, key)| format!("{}.{}", section.name, key.name)).collect()
+}
+
+#[test]
+fn every_setting_is_in_the_manual() {
+    // Only a published package lacks this file. In the repository, a missing page fails the test.
+    if page("../ARCHITECTURE.md").is_none() {
+        return;
+    }
+    let manual = page("configuration.md").expect("the repository has the manual");
+    assert_eq!(undocumented(&manual), [""; 0], "missing from docs/configuration.md");
+    assert_eq!(undocumented(&manual.replace("| `linger` |", "| linger |")), ["log.linger"]);
+
+    let pages = ["sinks.md", "http-sink.md", "kafka.md", "formats.md"];
+    let pages = pages.map(|name| page(name).expect(name)).concat();
+    for (kind, keys) in SINK_TYPES.iter() {
+        for key in keys {
+            assert!(pages.contains(&format!("`{}`", key.name)), "{} of a {kind} sink is missing", key.name);
+        }
+    }
 }
 
 #[test]
 fn every_setting_comes_through_every_door() {
-    let manual = manual();
-    for section in SECTIONS {
-        for key in section.keys {
+    let manual = page("configuration.md");
+    for section in SECTIONS.iter() {
+        for key in &section.keys {
             let at = format!("{}.{}", section.name, key.name);
             let plain = config(&file(section, None), &[]);
             let set = |value: Value| (config(&file(section, Some((key, &value))), &[]), value);

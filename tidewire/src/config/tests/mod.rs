@@ -1,4 +1,5 @@
 //! Tests that cover the whole path from the text of a file to a validated configuration.
 
+mod declarations;
 mod every_setting;
 mod wrong_files;

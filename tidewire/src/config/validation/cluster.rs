@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, SinkName};
@@ -13,6 +12,7 @@ use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 
 use super::peers::{is_loopback, mistakable, url_host};
 use super::sink_files::SinkFiles;
+use crate::config::declaration::DeclaredSection;
 use crate::config::sections::streams::check_rules;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, Role, TlsSettings, Types};
 
@@ -51,7 +51,10 @@ impl ClusterConfig {
         self.check_tls(&mut problems);
         self.check_tokens(&mut problems);
         self.check_names(&mut problems);
-        self.check_bounds(&mut problems);
+        self.cluster.check_bounds("cluster", &mut problems);
+        self.listen.check_bounds("listen", &mut problems);
+        self.backup.check_bounds("backup", &mut problems);
+        self.check_limits(&mut problems);
         self.check_trees(&mut problems);
         self.check_streams(&mut problems);
         self.check_transports(types, &mut problems);
@@ -102,6 +105,7 @@ impl ClusterConfig {
         }
         for (index, token) in self.tokens.iter().enumerate() {
             let at = |key: &str| format!("tokens[{index}].{key}");
+            token.check_bounds(&format!("tokens[{index}]"), problems);
             if token.name.is_empty() || !seen.insert(&token.name) {
                 let message = format!("{:?} is no name of its own; give each token one", token.name);
                 problems.push(Problem::new(at("name"), message));
@@ -127,14 +131,11 @@ impl ClusterConfig {
     }
 
     fn check_streams(&self, problems: &mut Vec<Problem>) {
-        let (known, wait) = (self.tree_names(), self.streams.long_poll);
+        let known = self.tree_names();
         if let Some(name) = self.streams.tree.as_ref().filter(|name| !known.contains(&name.as_str())) {
             problems.push(Problem::new("streams.tree", no_such_tree(name, &known)));
         }
-        if !(Duration::from_secs(1)..=Duration::from_secs(300)).contains(&wait.get()) {
-            problems
-                .push(Problem::new("streams.long_poll", format!("{wait} is not allowed; allowed: 1s to 5m")));
-        }
+        self.streams.check_bounds("streams", problems);
         check_rules(&self.stream_rules, problems);
     }
 
@@ -229,6 +230,7 @@ impl ClusterConfig {
         for (index, sink) in self.sinks.iter().enumerate() {
             let at = |key: &str| format!("sinks[{index}].{key}");
             check_name(&at("name"), SinkName::new(&sink.name), problems);
+            sink.check_bounds(&format!("sinks[{index}]"), problems);
             if !seen.insert((&sink.tree, &sink.name)) {
                 let message =
                     format!("{:?} is listed twice for tree {:?}; give each its own", sink.name, sink.tree);
@@ -257,18 +259,6 @@ impl ClusterConfig {
 pub(super) fn check_name<T>(key: &str, name: Result<T, Error>, problems: &mut Vec<Problem>) {
     if let Err(error) = name {
         problems.push(Problem::new(key, error.to_string()));
-    }
-}
-
-pub(super) fn check_range<T: PartialOrd + Display>(
-    key: &str,
-    given: T,
-    least: T,
-    most: T,
-    problems: &mut Vec<Problem>,
-) {
-    if given < least || given > most {
-        problems.push(Problem::new(key, format!("{given} is outside {least} to {most}")));
     }
 }
 

@@ -7,12 +7,14 @@ use std::net::{IpAddr, SocketAddr};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::transport::CertificateNames;
 
+use crate::config::declaration::DeclaredSection;
 use crate::config::{Forward, Peer};
 
 impl Peer {
-    /// Contradictions between the directions of an exchange: key and problem.
+    /// The settings that are out of bounds or contradict each other, as pairs of key and message.
     pub(super) fn conflicts(&self) -> Vec<(&'static str, String)> {
-        let mut problems = Vec::new();
+        let mut problems: Vec<_> =
+            self.violations().into_iter().map(|violation| (violation.key, violation.message)).collect();
         if self.url.is_none() && self.send {
             let message = "is missing; give the address of";
             problems.push((
