@@ -50,7 +50,7 @@ pub(super) struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run three clusters here, cut and heal a link, kill one, and compare them at the end
+    /// Run three local sites, cut a link, kill a site, and check that their data matches
     Demo(DemoArgs),
     /// Run a cluster
     Serve(ServeArgs),

@@ -40,4 +40,4 @@ pub use command::main;
 pub(crate) use command::main_with;
 pub(crate) use failure::CommandFailure;
 pub(crate) use printable::on_one_line;
-pub(crate) use table::{Table, bytes_for_people};
+pub(crate) use table::Table;

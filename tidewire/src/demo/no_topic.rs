@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use tidewire_core::error::{Error, ErrorKind};
 
+use super::verdict::TopicCheck;
 use crate::local::LocalSite;
 
 /// There is none.
@@ -26,7 +27,7 @@ impl Topic {
         match self.0 {}
     }
 
-    pub(super) async fn compare(&self, _site: &LocalSite) -> Result<(bool, String), Error> {
+    pub(super) async fn compare(&self, _site: &LocalSite) -> Result<TopicCheck, Error> {
         match self.0 {}
     }
 }

@@ -1,223 +1,313 @@
-//! The course of the demo, on a clock.
+//! The course of the demo: starts the sites, causes the outages on a schedule, and waits for the sites to agree.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::causal::VersionVector;
+use tidewire_core::error::Error;
 use tidewire_core::tasks::{Tasks, Threads};
-use tidewire_core::tree::Tree;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::board::Board;
+use super::failure::DemoFailure;
+use super::stall::StallDetector;
+use super::story::{self, StoryEvent};
+use super::summary::{self, Measurements};
+use super::table::{Progress, SiteRow, SiteState};
 use super::topic::Topic;
-use super::verdict::{counted, digests, first_difference, rate, settled};
-use super::workload::{PACE, Write, fingerprint, writes};
-use crate::cli::CommandFailure;
-use crate::local::{LocalSite, Probes, connect_all, millis};
+use super::verdict::{Checks, counted};
+use super::workload::{SHARED_KEYS, Write, fingerprint, writes};
+use super::writers::Writers;
+use crate::local::{LocalSite, Probes, connect_all};
+use crate::status::{Direction, Status};
 
 const NAMES: [&str; 3] = ["eu-west", "us-east", "ap-south"];
-/// What happens when, in tenths of a second.
+/// The two sites whose link is cut.
+const CUT: [usize; 2] = [0, 1];
+/// The site that is killed. It also feeds the Kafka topic.
+const KILLED: usize = 2;
+
+/// The schedule counts ticks instead of time, so it stretches when the machine is too busy to keep up.
+const TICK: Duration = Duration::from_millis(100);
 const CUT_AT: u64 = 25;
 const HEAL_AT: u64 = 45;
 const KILL_AT: u64 = 60;
 const RESTART_AT: u64 = 70;
-/// How long everything together may take.
-const PATIENCE: Duration = Duration::from_secs(50);
+/// Ticks without progress before the demo gives up. This exceeds the longest pause between two retries of a link or sink.
+const STALL_TICKS: u32 = 400;
+/// Without a live table, a progress line is printed after this much silence.
+const LONGEST_SILENCE: Duration = Duration::from_secs(15);
 
-/// Where a writer finds its tree; empty while the cluster is down.
-type Slot = Arc<Mutex<Option<Tree>>>;
+const CONFLICTS: &str = "tidewire_conflicts_total";
+const REPLICATED: &str = "tidewire_applied_records_total";
 
-struct Demo {
-    sites: Vec<LocalSite>,
-    slots: Vec<Slot>,
-    probes: Probes,
-    tasks: Tasks,
-    board: Board,
-    issued: Arc<AtomicU64>,
-    /// Counted in runs that have ended: a killed cluster takes its counters with it.
-    before: (u64, u64),
-    began: Instant,
-    topic: Option<Topic>,
+/// Sites that are catching up after an outage.
+struct Recovery {
+    sites: &'static [usize],
+    since: Instant,
+    /// Covers every write that had been made when the outage ended.
+    target: VersionVector,
 }
 
-/// Plays it; says whether all three were equal at the end.
-pub(super) async fn play(seed: u64, brokers: Option<&str>) -> Result<bool, CommandFailure> {
-    let dir = tempfile::tempdir().map_err(no_directory)?;
-    let mut board = Board::new();
-    board.say(&format!("seed {seed}: three clusters below {}", dir.path().display()))?;
+struct Demo<'a> {
+    board: &'a Board,
+    sites: Vec<LocalSite>,
+    states: [SiteState; 3],
+    writers: [Writers; 3],
+    topic: Option<Topic>,
+    probes: Probes,
+    tasks: Tasks,
+    recoveries: Vec<Recovery>,
+    /// The counters of the killed site, which start from zero when it restarts.
+    conflicts_before_kill: u64,
+    replicated_before_kill: u64,
+    started: Instant,
+    last_entry: Instant,
+}
+
+/// Plays the demo with its data in `dir`, and returns whether every check passed.
+pub(super) async fn play(
+    seed: u64,
+    brokers: Option<&str>,
+    dir: &Path,
+    board: &Board,
+) -> Result<bool, DemoFailure> {
+    let topic = brokers.map(Topic::new).transpose()?;
+    board.print(&story::introduction(dir))?;
+    let started = Instant::now();
     let mut sites = Vec::new();
     for name in NAMES {
-        sites.push(LocalSite::start(name, dir.path()).await?);
+        sites.push(LocalSite::start(name, dir).await?);
     }
     connect_all(&sites).await?;
-    let topic = brokers.map(Topic::new).transpose()?;
-    if let Some(topic) = &topic {
-        topic.feed_from(&sites[2]).await?;
-        board.say(&format!("{} feeds the topic {}", NAMES[2], topic.name()))?;
-    }
-    let slots = sites.iter().map(|site| Arc::new(Mutex::new(site.tree().cloned()))).collect();
     let mut demo = Demo {
+        board,
         sites,
-        slots,
+        states: [SiteState::Running; 3],
+        writers: Default::default(),
+        topic,
         probes: Probes::default(),
         tasks: Tasks::new(Threads::Spawn),
-        board,
-        issued: Arc::default(),
-        before: (0, 0),
-        began: Instant::now(),
-        topic,
+        recoveries: Vec::new(),
+        conflicts_before_kill: 0,
+        replicated_before_kill: 0,
+        started,
+        last_entry: started,
     };
-    let equal = demo.play(seed).await?;
+    let passed = demo.play(seed).await?;
     demo.tasks.join().await;
     for site in &mut demo.sites {
         site.shutdown().await?;
     }
-    Ok(equal)
+    board.print(&summary::conclusion(passed))?;
+    Ok(passed)
 }
 
-impl Demo {
-    async fn play(&mut self, seed: u64) -> Result<bool, CommandFailure> {
+impl Demo<'_> {
+    async fn play(&mut self, seed: u64) -> Result<bool, DemoFailure> {
+        self.tell(&StoryEvent::SitesStarted { sites: NAMES })?;
+        if let Some(topic) = self.topic.clone() {
+            topic.feed_from(&self.sites[KILLED]).await?;
+            self.tell(&StoryEvent::SinkStarted { site: NAMES[KILLED], topic: topic.name() })?;
+        }
+
         let work: Vec<Vec<Write>> = NAMES.iter().map(|name| writes(seed, name)).collect();
         let fingerprint = fingerprint(work.iter().flatten());
         let total: u64 = work.iter().map(|work| work.len() as u64).sum();
-        for site in &self.sites {
-            self.watch(site);
+        (0..NAMES.len()).for_each(|site| self.attach(site));
+        self.tell(&StoryEvent::WritesStarted { total, shared_keys: SHARED_KEYS })?;
+        let writing_since = Instant::now();
+        for (writers, work) in self.writers.iter().zip(work) {
+            writers.start(&self.tasks, &self.probes, work);
         }
-        for (slot, work) in self.slots.iter().zip(work) {
-            self.start_writers(slot, work);
-        }
-        let mut ticks = interval(Duration::from_millis(100));
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let end = self.began + PATIENCE;
-        for tick in 0.. {
-            ticks.tick().await;
-            self.act(tick).await?;
-            let issued = self.issued.load(Ordering::Relaxed);
-            if tick % 10 == 0 {
-                self.board.show(self.began.elapsed(), issued, &self.sites)?;
+
+        let checks = self.run_schedule(total).await?;
+        let measurements = self.measure(seed, fingerprint, writing_since.elapsed());
+        self.board.remove_table();
+        let mut topic_check = None;
+        if let Some(topic) = self.topic.clone() {
+            if checks.passed() {
+                self.tell(&StoryEvent::SinkCaughtUp)?;
             }
-            let over = issued == total && tick > RESTART_AT && tick % 5 == 0 && settled(&self.sites);
-            if over || Instant::now() > end {
-                break;
-            }
+            self.tell(&StoryEvent::ReadingTopic)?;
+            topic_check = Some(topic.compare(&self.sites[KILLED]).await);
         }
-        let equal = self.report(total, fingerprint)?;
-        let Some(topic) = &self.topic else { return Ok(equal) };
-        let (same, said) = topic.compare(&self.sites[2]).await?;
-        self.board.say(&said)?;
-        Ok(equal && same)
+
+        // The results of the sites are shown even if the topic could not be read.
+        self.board.print(&summary::measured(&measurements))?;
+        self.board.print(&summary::verified(&checks))?;
+        let Some(topic_check) = topic_check.transpose()? else { return Ok(checks.passed()) };
+        self.board.print(&[summary::topic_verified(&topic_check, NAMES[KILLED])])?;
+        Ok(checks.passed() && topic_check.matches)
     }
 
-    async fn act(&mut self, tick: u64) -> Result<(), CommandFailure> {
-        match tick {
-            CUT_AT => {
-                self.board.say(&format!("---- link {} = {} is cut", NAMES[0], NAMES[1]))?;
-                self.sites[0].cut(NAMES[1])?;
-                self.sites[1].cut(NAMES[0])?;
+    /// Causes the outages, then waits until the checks pass or the demo stalls.
+    async fn run_schedule(&mut self, total: u64) -> Result<Checks, DemoFailure> {
+        let mut ticks = interval(TICK);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut stall = StallDetector::default();
+        let (mut tick, mut writes_finished) = (0, false);
+        loop {
+            ticks.tick().await;
+            match tick {
+                CUT_AT => self.cut_link()?,
+                HEAL_AT => self.restore_link()?,
+                KILL_AT => self.kill_site().await?,
+                RESTART_AT => self.restart_site().await?,
+                _ => {}
             }
-            HEAL_AT => {
-                self.board.say(&format!("---- link {} = {} is healed", NAMES[0], NAMES[1]))?;
-                self.sites[0].heal(NAMES[1])?;
-                self.sites[1].heal(NAMES[0])?;
+            self.finish_recoveries(false)?;
+            let progress = self.progress();
+            self.board.update_table(&progress);
+            let (accepted, backlog) = (progress.writes(), progress.backlog());
+
+            if accepted == total && !writes_finished {
+                writes_finished = true;
+                self.tell(&StoryEvent::WritesFinished { total })?;
             }
-            KILL_AT => {
-                self.board.say(&format!("---- {} is stopped hard", NAMES[2]))?;
-                self.slots[2].lock().take();
-                self.before.0 += counted(&self.sites[2..], "tidewire_conflicts_total");
-                self.before.1 += counted(&self.sites[2..], "tidewire_applied_records_total");
-                self.sites[2].kill().await;
-            }
-            RESTART_AT => {
-                self.board.say(&format!("---- {} is started again", NAMES[2]))?;
-                self.sites[2].open().await?;
-                for other in &self.sites[..2] {
-                    self.sites[2].connect(&other.as_peer()).await?;
+            // The checks read all data, so they wait until they have a chance to pass.
+            if writes_finished && tick > RESTART_AT && backlog == 0 {
+                let checks = Checks::of(&self.sites, accepted, total);
+                if checks.passed() {
+                    self.finish_recoveries(true)?;
+                    return Ok(checks);
                 }
-                if let Some(topic) = &self.topic {
-                    topic.feed_from(&self.sites[2]).await?;
-                }
-                self.watch(&self.sites[2]);
-                *self.slots[2].lock() = self.sites[2].tree().cloned();
             }
-            _ => {}
+            if stall.observe(accepted, backlog) >= STALL_TICKS {
+                self.tell(&StoryEvent::GaveUp { waited: TICK * STALL_TICKS })?;
+                return Ok(Checks::of(&self.sites, accepted, total));
+            }
+            if !self.board.has_table() && self.last_entry.elapsed() >= LONGEST_SILENCE {
+                self.tell(&StoryEvent::StillRunning { accepted, total, backlog })?;
+            }
+            tick += 1;
+        }
+    }
+
+    fn cut_link(&mut self) -> Result<(), DemoFailure> {
+        self.switch_link(LocalSite::cut)?;
+        CUT.into_iter().for_each(|site| self.states[site] = SiteState::LinkCut);
+        Ok(self.tell(&StoryEvent::LinkCut { sites: CUT.map(|site| NAMES[site]) })?)
+    }
+
+    fn restore_link(&mut self) -> Result<(), DemoFailure> {
+        let progress = self.progress();
+        self.switch_link(LocalSite::heal)?;
+        self.start_recovery(&CUT);
+        let behind = CUT.map(|site| progress.sites[site].behind);
+        Ok(self.tell(&StoryEvent::LinkRestored { sites: CUT.map(|site| NAMES[site]), behind })?)
+    }
+
+    /// Cuts or restores the link at both of its ends.
+    fn switch_link(&self, switch: fn(&LocalSite, &str) -> Result<(), Error>) -> Result<(), Error> {
+        let [first, second] = CUT;
+        switch(&self.sites[first], NAMES[second])?;
+        switch(&self.sites[second], NAMES[first])
+    }
+
+    async fn kill_site(&mut self) -> io::Result<()> {
+        self.writers[KILLED].set_tree(None);
+        self.conflicts_before_kill = counted(&self.sites[KILLED..=KILLED], CONFLICTS);
+        self.replicated_before_kill = counted(&self.sites[KILLED..=KILLED], REPLICATED);
+        self.sites[KILLED].kill().await;
+        self.states[KILLED] = SiteState::Down;
+        self.tell(&StoryEvent::SiteKilled { site: NAMES[KILLED], has_sink: self.topic.is_some() })
+    }
+
+    async fn restart_site(&mut self) -> Result<(), DemoFailure> {
+        let behind = self.progress().sites[KILLED].behind;
+        self.sites[KILLED].open().await?;
+        let site = &self.sites[KILLED];
+        for other in self.sites.iter().filter(|other| other.name() != site.name()) {
+            site.connect(&other.as_peer()).await?;
+        }
+        if let Some(topic) = &self.topic {
+            topic.feed_from(site).await?;
+        }
+        self.attach(KILLED);
+        self.start_recovery(&[KILLED]);
+        let has_sink = self.topic.is_some();
+        Ok(self.tell(&StoryEvent::SiteRestarted { site: NAMES[KILLED], behind, has_sink })?)
+    }
+
+    /// Points the writers and the latency probes at a site that has just started.
+    fn attach(&self, site: usize) {
+        let tree = self.sites[site].tree();
+        if let Some(tree) = tree {
+            self.probes.watch(&self.tasks, tree);
+        }
+        self.writers[site].set_tree(tree.cloned());
+    }
+
+    fn start_recovery(&mut self, sites: &'static [usize]) {
+        let mut target = VersionVector::default();
+        for tree in self.sites.iter().filter_map(LocalSite::tree) {
+            target.join(&tree.frontier());
+        }
+        sites.iter().for_each(|&site| self.states[site] = SiteState::CatchingUp);
+        self.recoveries.push(Recovery { sites, since: Instant::now(), target });
+    }
+
+    /// Reports the sites that have caught up. New writes keep arriving, so a backlog of zero would be the wrong test: a
+    /// site has caught up when it has everything that was written before its outage ended, or when all sites agree.
+    fn finish_recoveries(&mut self, sites_agree: bool) -> io::Result<()> {
+        for recovery in std::mem::take(&mut self.recoveries) {
+            let reached = |&site: &usize| {
+                self.sites[site].tree().is_some_and(|tree| tree.frontier().covers(&recovery.target))
+            };
+            if sites_agree || recovery.sites.iter().all(reached) {
+                recovery.sites.iter().for_each(|&site| self.states[site] = SiteState::Running);
+                let names: Vec<&str> = recovery.sites.iter().map(|&site| NAMES[site]).collect();
+                self.tell(&StoryEvent::CaughtUp { sites: &names, took: recovery.since.elapsed() })?;
+            } else {
+                self.recoveries.push(recovery);
+            }
         }
         Ok(())
     }
 
-    fn watch(&self, site: &LocalSite) {
-        if let Some(tree) = site.tree() {
-            self.probes.watch(&self.tasks, tree);
-        }
-    }
-
-    /// A few writers share the writes of a cluster, each on its own clock, so that one slow answer delays no other.
-    fn start_writers(&self, slot: &Slot, work: Vec<Write>) {
-        const WRITERS: usize = 16;
-        let mut shares: Vec<Vec<(Instant, Write)>> = (0..WRITERS).map(|_| Vec::new()).collect();
-        for (at, write) in (0_u32..).zip(work) {
-            shares[at as usize % WRITERS].push((self.began + PACE * at, write));
-        }
-        for share in shares {
-            let (slot, probes, issued) = (slot.clone(), self.probes.clone(), self.issued.clone());
-            let stop = self.tasks.stop_token();
-            self.tasks.spawn("write", async move {
-                for (due, write) in share {
-                    sleep_until(due).await;
-                    while !issue(&slot, &probes, &write).await {
-                        if stop.is_cancelled() {
-                            return;
-                        }
-                        tokio::time::sleep(Duration::from_millis(20)).await;
-                    }
-                    issued.fetch_add(1, Ordering::Relaxed);
-                }
-            });
-        }
-    }
-
-    fn report(&mut self, total: u64, fingerprint: u64) -> Result<bool, CommandFailure> {
-        let took = self.began.elapsed();
-        self.board.show(took, self.issued.load(Ordering::Relaxed), &self.sites)?;
-        let conflicts = self.before.0 + counted(&self.sites, "tidewire_conflicts_total");
-        let applied = self.before.1 + counted(&self.sites, "tidewire_applied_records_total");
-        let mut visible = self.probes.commit_to_visible();
-        let (p50, p99) = (millis(visible.quantile(0.5)), millis(visible.quantile(0.99)));
-        self.board.say(&format!("workload {fingerprint:016x}"))?;
-        self.board.say(&format!("writes {total}  conflicts {conflicts}  in {:.1} s", took.as_secs_f64()))?;
-        self.board.say(&format!("replicated {applied} entries, {:.0} a second", rate(applied, took)))?;
-        self.board.say(&format!(
-            "commit to visible: p50 {p50:.1} ms  p99 {p99:.1} ms over {} probes, the cut and the stop included",
-            visible.len()
-        ))?;
-        for (site, (digest, entries)) in self.sites.iter().zip(digests(&self.sites)) {
-            self.board.say(&format!("digest {digest:032x}  {entries} entries  {}", site.name()))?;
-        }
-        let equal = settled(&self.sites) && self.issued.load(Ordering::Relaxed) == total;
-        let said = match (equal, first_difference(&self.sites)) {
-            (true, _) => "all three hold the same state".to_owned(),
-            (false, Some(key)) => format!("NOT converged: {key}"),
-            (false, None) => {
-                "NOT converged: not every write was taken, or a link still has entries to send".to_owned()
+    fn progress(&self) -> Progress {
+        let statuses: Vec<Option<Status>> =
+            self.sites.iter().map(|site| site.cluster().map(|cluster| cluster.status())).collect();
+        let running = || statuses.iter().flatten();
+        let row = |site: usize| {
+            // The senders know how far a site is behind, even while it is down or cut off.
+            let links = running().flat_map(|status| &status.peers);
+            let incoming = links.filter(|link| link.direction == Direction::Send && link.id == NAMES[site]);
+            SiteRow {
+                name: NAMES[site],
+                state: self.states[site],
+                writes: self.writers[site].accepted(),
+                behind: incoming.map(|link| link.lag.entries).sum(),
+                keys: statuses[site]
+                    .as_ref()
+                    .map(|status| status.trees.iter().map(|tree| tree.entries).sum()),
             }
         };
-        self.board.say(&said)?;
-        Ok(equal)
+        let sink = running().flat_map(|status| &status.sinks).next();
+        Progress {
+            sites: (0..NAMES.len()).map(row).collect(),
+            sink_behind: sink.map(|sink| sink.lag.entries),
+        }
     }
-}
 
-/// Issues one write; false if the cluster is down or did not take it.
-async fn issue(slot: &Slot, probes: &Probes, write: &Write) -> bool {
-    let Some(tree) = slot.lock().clone() else { return false };
-    let done = match write {
-        Write::Set(key, value) => tree.put(key.clone(), value.clone()).await.map(|_| ()),
-        Write::Delete(key) => tree.delete(key.clone()).await.map(|_| ()),
-        Write::Probe(key, value) => probes.write(&tree, key, value.clone()).await,
-    };
-    done.is_ok()
-}
+    fn measure(&self, seed: u64, fingerprint: u64, took: Duration) -> Measurements {
+        let mut delays = self.probes.commit_to_visible();
+        Measurements {
+            seed,
+            fingerprint,
+            took,
+            replicated: self.replicated_before_kill + counted(&self.sites, REPLICATED),
+            conflicts: self.conflicts_before_kill + counted(&self.sites, CONFLICTS),
+            median_delay: delays.quantile(0.5),
+            p99_delay: delays.quantile(0.99),
+            delay_samples: delays.len() as u64,
+        }
+    }
 
-fn no_directory(error: std::io::Error) -> Error {
-    Error::new(ErrorKind::Unavailable, "no temporary directory can be made; set TMPDIR").with_source(error)
+    fn tell(&mut self, event: &StoryEvent<'_>) -> io::Result<()> {
+        self.last_entry = Instant::now();
+        self.board.print(&[story::entry(self.started.elapsed(), event)])
+    }
 }

@@ -13,6 +13,7 @@ use tidewire_connectors::kafka::{KafkaConfig, KafkaSink};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
 
+use super::verdict::TopicCheck;
 use crate::local::LocalSite;
 
 /// The name of the sink.
@@ -61,23 +62,25 @@ impl Topic {
         cluster.add_sink(tree.identity().tree.as_str(), SINK, sink).await
     }
 
-    /// Reads all of it and compares it with the tree of a site. The line says what was found; false: they differ.
-    pub(super) async fn compare(&self, site: &LocalSite) -> Result<(bool, String), Error> {
+    /// Reads the whole topic and compares it with the data of a site.
+    pub(super) async fn compare(&self, site: &LocalSite) -> Result<TopicCheck, Error> {
         let (Some(cluster), Some(tree)) = (site.cluster(), site.tree()) else {
-            return Ok((false, format!("{} is down", site.name())));
+            return Err(Error::new(ErrorKind::Unavailable, format!("the site {} is down", site.name())));
         };
         let topic = self.clone();
         let read = cluster.tasks().blocking(move || topic.read()).await?;
         let found = read.map_err(|error| {
-            let said = format!("topic {} of {} cannot be read back", self.name, self.brokers);
-            Error::new(ErrorKind::Unavailable, said).with_source(error)
+            let message =
+                format!("cannot read the topic {} from the Kafka brokers {}", self.name, self.brokers);
+            Error::new(ErrorKind::Unavailable, message).with_source(error)
         })?;
         let rows = tree.scan(b"", None, usize::MAX);
         let rows: BTreeMap<Bytes, Bytes> = rows.into_iter().map(|row| (row.key, row.value)).collect();
-        let equal = rows == found.values;
-        let (name, keys, messages) = (&self.name, found.values.len(), found.messages);
-        let verdict = if equal { "the same as the tree" } else { "NOT what the tree holds" };
-        Ok((equal, format!("topic {name} holds {keys} keys in {messages} messages: {verdict}")))
+        Ok(TopicCheck {
+            matches: rows == found.values,
+            keys: found.values.len() as u64,
+            messages: found.messages,
+        })
     }
 
     fn read(&self) -> Result<Contents, KafkaError> {

@@ -1,31 +1,84 @@
-//! The end of the demo: are the three equal, and what are the figures.
+//! The checks at the end of the demo, and the counters that its summary shows.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire_core::id::Version;
 
 use crate::local::LocalSite;
+use crate::status::Direction;
 
-/// Whether all sites hold the same state and nothing is left to send.
-pub(super) fn settled(sites: &[LocalSite]) -> bool {
-    let quiet = sites.iter().filter_map(LocalSite::cluster).all(|cluster| {
-        let status = cluster.status();
-        status.peers.iter().all(|peer| peer.lag.entries == 0)
-            && status.sinks.iter().all(|sink| sink.lag.entries == 0)
-    });
-    quiet && digests(sites).windows(2).all(|pair| pair[0] == pair[1])
+/// The data of one site, reduced to a checksum.
+#[derive(Debug)]
+pub(super) struct SiteDigest {
+    pub(super) name: &'static str,
+    pub(super) digest: u128,
+    pub(super) keys: u64,
 }
 
-/// The digest of every site.
-pub(super) fn digests(sites: &[LocalSite]) -> Vec<(u128, u64)> {
-    let digests = sites.iter().filter_map(LocalSite::tree).map(crate::Tree::digest);
-    digests.map(|digest| (digest.digest, digest.entries)).collect()
+/// The facts that decide whether the sites pass. The summary and the exit code both come from one value of this type.
+#[derive(Debug)]
+pub(super) struct Checks {
+    /// Writes that the sites accepted, out of `total`.
+    pub(super) accepted: u64,
+    pub(super) total: u64,
+    /// Writes that the links still have to deliver.
+    pub(super) undelivered: u64,
+    /// Changes that the Kafka sink still has to deliver.
+    pub(super) sink_behind: u64,
+    pub(super) digests: Vec<SiteDigest>,
+    /// The first key that differs, if the digests do.
+    pub(super) difference: Option<String>,
+}
+
+/// The result of comparing the Kafka topic with the site that feeds it.
+#[derive(Debug)]
+pub(super) struct TopicCheck {
+    pub(super) matches: bool,
+    pub(super) keys: u64,
+    pub(super) messages: u64,
+}
+
+impl Checks {
+    /// Examines the running sites.
+    pub(super) fn of(sites: &[LocalSite], accepted: u64, total: u64) -> Self {
+        let (mut sending, mut receiving, mut sink_behind) = (0, 0, 0);
+        for status in sites.iter().filter_map(LocalSite::cluster).map(|cluster| cluster.status()) {
+            for link in &status.peers {
+                match link.direction {
+                    Direction::Send => sending += link.lag.entries,
+                    Direction::Receive => receiving += link.lag.entries,
+                }
+            }
+            sink_behind += status.sinks.iter().map(|sink| sink.lag.entries).sum::<u64>();
+        }
+        // Both ends of a link report the same writes, and both have to reach zero.
+        let undelivered = u64::max(sending, receiving);
+        let digests = sites.iter().filter_map(|site| {
+            let digest = site.tree()?.digest();
+            Some(SiteDigest { name: site.name(), digest: digest.digest, keys: digest.entries })
+        });
+        let mut checks =
+            Self { accepted, total, undelivered, sink_behind, digests: digests.collect(), difference: None };
+        if !checks.same_data() {
+            checks.difference = first_difference(sites);
+        }
+        checks
+    }
+
+    /// Whether all sites hold the same keys, values and versions.
+    pub(super) fn same_data(&self) -> bool {
+        self.digests.windows(2).all(|pair| (pair[0].digest, pair[0].keys) == (pair[1].digest, pair[1].keys))
+    }
+
+    /// Whether every write was accepted and delivered, and the sites agree.
+    pub(super) fn passed(&self) -> bool {
+        self.accepted == self.total && self.undelivered == 0 && self.sink_behind == 0 && self.same_data()
+    }
 }
 
 /// The first key, in key order, on which two sites differ.
-pub(super) fn first_difference(sites: &[LocalSite]) -> Option<String> {
+fn first_difference(sites: &[LocalSite]) -> Option<String> {
     let rows = |site: &LocalSite| -> BTreeMap<Bytes, (Bytes, Version)> {
         let rows = site.tree().map(|tree| tree.scan(b"", None, usize::MAX)).unwrap_or_default();
         rows.into_iter().map(|row| (row.key, (row.value, row.version))).collect()
@@ -38,7 +91,7 @@ pub(super) fn first_difference(sites: &[LocalSite]) -> Option<String> {
         let differs = keys.into_iter().find(|key| here.get(*key) != there.get(*key));
         if let Some(key) = differs {
             let key = String::from_utf8_lossy(key);
-            return Some(format!("{key:?} differs between {} and {}", first.name(), other.name()));
+            return Some(format!("the key {key:?} differs between {} and {}", first.name(), other.name()));
         }
     }
     None
@@ -54,11 +107,6 @@ fn sum(text: &str, name: &str) -> u64 {
     let series =
         text.lines().filter(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' '])));
     series.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum()
-}
-
-/// Entries per second.
-pub(super) fn rate(entries: u64, took: Duration) -> f64 {
-    entries as f64 / took.as_secs_f64().max(0.001)
 }
 
 #[cfg(test)]

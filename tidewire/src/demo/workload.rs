@@ -1,4 +1,4 @@
-//! The writes of the demo: fixed by the seed, whatever happens to the clusters meanwhile.
+//! The writes of the demo: fixed by the seed, whatever happens to the sites meanwhile.
 
 use std::time::Duration;
 
@@ -6,13 +6,13 @@ use bytes::Bytes;
 use tidewire_core::random::Random;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Writes of each cluster.
+/// Writes of each site.
 pub(super) const WRITES: u64 = 18_000;
-/// Between two writes of a cluster.
+/// Between two writes of a site.
 pub(super) const PACE: Duration = Duration::from_micros(500);
-/// Keys that all clusters write to: few enough that they meet.
-const SHARED_KEYS: u64 = 3_000;
-/// Each so many writes one is a probe.
+/// Keys that all sites write to: few enough to cause conflicts.
+pub(super) const SHARED_KEYS: u64 = 3_000;
+/// One in this many writes is a latency probe.
 const PROBE_EVERY: u64 = 40;
 
 /// One write.
@@ -21,20 +21,20 @@ pub(super) enum Write {
     Set(String, Bytes),
     /// Deletes a shared key.
     Delete(String),
-    /// Sets a key of its own, whose way to the others is timed.
+    /// Sets a unique key, to time how long it takes to reach the other sites.
     Probe(String, Bytes),
 }
 
-/// The writes of one cluster, in order.
-pub(super) fn writes(seed: u64, cluster: &str) -> Vec<Write> {
-    let salt = cluster.bytes().fold(seed, |salt, byte| salt.wrapping_mul(31).wrapping_add(u64::from(byte)));
+/// The writes of one site, in order.
+pub(super) fn writes(seed: u64, site: &str) -> Vec<Write> {
+    let salt = site.bytes().fold(seed, |salt, byte| salt.wrapping_mul(31).wrapping_add(u64::from(byte)));
     let random = Random::from_seed(salt);
     (0..WRITES)
         .map(|at| {
             let mut value = vec![0; 40 + usize::try_from(random.below(200)).unwrap_or(0)];
             value.fill_with(|| b'a' + u8::try_from(random.below(26)).unwrap_or(0));
             if at % PROBE_EVERY == 0 {
-                Write::Probe(format!("{}{cluster}-{at}", crate::local::PROBE_PREFIX), value.into())
+                Write::Probe(format!("{}{site}-{at}", crate::local::PROBE_PREFIX), value.into())
             } else if random.below(20) == 0 {
                 Write::Delete(format!("key-{}", random.below(SHARED_KEYS)))
             } else {
@@ -44,7 +44,7 @@ pub(super) fn writes(seed: u64, cluster: &str) -> Vec<Write> {
         .collect()
 }
 
-/// A fingerprint of the writes of all clusters.
+/// A fingerprint of the writes of all sites.
 pub(super) fn fingerprint<'w>(all: impl Iterator<Item = &'w Write>) -> u64 {
     let mut hash = Xxh3::new();
     for write in all {

@@ -13,6 +13,7 @@ mod conditions;
 mod connections;
 mod consumers;
 mod copies;
+mod demo;
 mod dumps;
 mod full_disk;
 mod garbage;

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use topic::{Message, Topic, second_opinion};
 
 use super::api::Api;
+use super::demo::{directory_with_long_path, plain_text, tidewire_demo};
 use super::server::Server;
 use super::{eventually, now, pause, random, sized};
 
@@ -219,8 +220,27 @@ fn check_partitions(broker: &Broker, name: &str, messages: &[Message]) {
 #[ignore = "needs Kafka: scripts/test"]
 fn needs_kafka_the_demo_feeds_a_topic_that_ends_as_the_tree_of_its_cluster() {
     let broker = Broker::given();
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_tidewire"));
-    let output = command.args(["demo", "--kafka", &broker.address]).output().expect("the binary starts");
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && said.contains("the same as the tree"), "{said}");
+    let dir = directory_with_long_path();
+    let mut command = tidewire_demo(dir.path());
+    let output = command.args(["--kafka", &broker.address]).output().expect("the binary starts");
+    let (text, errors) = (plain_text(&output.stdout), plain_text(&output.stderr));
+    assert!(output.status.success() && errors.is_empty(), "{text}{errors}");
+    let mut rest = text.as_str();
+    for step in [
+        "Started the sites",
+        "Writing to all three",
+        "Cut the link",
+        "Restored the link",
+        "Killed ap-south",
+        "Restarted ap-south",
+        "ap-south caught up",
+        "The sink caught up",
+        "All three sites hold the same keys and values",
+        "The Kafka topic holds the same data as ap-south",
+        "The demo passed",
+    ] {
+        assert!(rest.contains(step), "{step:?} is missing or out of order:\n{text}");
+        rest = rest.split_once(step).map_or("", |(_, after)| after);
+    }
+    assert!(text.lines().filter(|line| !line.contains("Still running")).count() <= 50, "{text}");
 }
