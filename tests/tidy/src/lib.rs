@@ -58,6 +58,9 @@ fn project() -> Vec<(String, String)> {
                 folders.push(path);
             } else if let Ok(text) = std::fs::read_to_string(&path) {
                 files.push((name, text));
+            } else if path.extension().is_some_and(|extension| extension == "png") {
+                // An image has no text to check, but pages may link to it.
+                files.push((name, String::new()));
             }
         }
     }
