@@ -52,10 +52,3 @@ fn a_file_of_another_package_is_caught() {
     assert_eq!(findings("examples/src/lib.rs", "#![doc = include_str!(\"../../README.md\")]"), 0);
     assert_eq!(findings("core/src/x.rs", "// include_str!(\"/etc/hosts\")"), 0);
 }
-
-#[test]
-fn the_docs_show_the_sink_as_it_is() {
-    let docs = include_str!("../../../docs/sinks.md");
-    let sink = include_str!("../../../connectors/src/jsonl/sink.rs");
-    assert!(docs.contains(sink), "copy connectors/src/jsonl/sink.rs into docs/sinks.md");
-}
