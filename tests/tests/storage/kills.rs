@@ -169,7 +169,7 @@ fn live_and_die(dir: &Path, seed: u64, done: &[u64; WRITERS], life: Duration) ->
         told += &format!("\n{done}");
     }
     let mut child = Command::new(std::env::current_exe().expect("this binary"))
-        .args(["--exact", &format!("kills::{CLAIM}"), "--nocapture"])
+        .args(["--exact", &format!("storage::kills::{CLAIM}"), "--nocapture"])
         .env(CHILD, told)
         .stdin(Stdio::null())
         .stdout(File::create(&said).expect("a file"))

@@ -6,7 +6,7 @@ use tidewire::{Appended, Bytes, ErrorDetail, Fork, Stream, StreamPosition, Strea
 use tidewire_tests::{Items, World, after_faults, stream_items};
 use tokio::time::{sleep, timeout};
 
-use crate::appending::produced;
+use super::appending::produced;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// An item of this size is a dead letter on `c`.

@@ -1,0 +1,13 @@
+//! Claims about one site's log, clock and state, through crashes and restores.
+
+mod acknowledged;
+mod clock;
+mod collecting;
+mod conditions;
+mod kills;
+mod ranges;
+mod reaping;
+mod restored;
+mod retention;
+mod snapshots;
+mod trees;

@@ -1,0 +1,8 @@
+//! Claims about streams and their consumers.
+
+mod appending;
+mod consumers;
+mod epochs;
+mod forwarded_appends;
+mod gaps;
+mod reading;
