@@ -3,7 +3,7 @@ FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \
-    cargo build --release --locked -p tidewire && install -D target/release/tidewire /built/tidewire && \
+    cargo build --profile dist --locked -p tidewire && install -D target/dist/tidewire /built/tidewire && \
     /built/tidewire config example > /built/tidewire.toml
 
 FROM debian:bookworm-slim

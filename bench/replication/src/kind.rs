@@ -48,7 +48,7 @@ impl Kind {
     pub fn missing(self, kit: &Kit) -> Option<String> {
         match self {
             Self::Tidewire if !kit.tidewire.exists() => Some(format!(
-                "{} is not there: cargo build --release at the root of the repository, or --tidewire PATH",
+                "{} is not there: cargo build --profile dist at the root of the repository, or --tidewire PATH",
                 kit.tidewire.display()
             )),
             Self::Jetstream if kit.nats_server().is_none() => Some(

@@ -84,7 +84,7 @@ impl System {
             Self::Puts | Self::Gets | Self::Streams => {
                 let path = kit.tidewire.display();
                 format!(
-                    "{path} is not there: cargo build --release at the root of the repository, or --binary PATH"
+                    "{path} is not there: cargo build --profile dist at the root of the repository, or --binary PATH"
                 )
             }
             Self::Redis | Self::RedisSet | Self::RedisGet => {
