@@ -32,8 +32,6 @@ const GENERATED: &[&str] = &[
 ];
 /// Files whose wording is not ours to choose: released programs, the generated protocol, the samples of the rule itself.
 const QUOTED: &[&str] = &["tests/released/", "core/feed/proto/replication.rs", "tests/tidy/src/wording.rs"];
-/// Pages that quote the past.
-const HISTORY: &[&str] = &["CHANGELOG.md", "scripts/mutations/README.md"];
 /// Folders of the root that hold no source of the project.
 const SKIPPED: &[&str] = &["target", ".git", "bench"];
 
@@ -91,7 +89,7 @@ fn findings_of(path: &str, text: &str) -> Vec<String> {
             findings.extend(wording::dialect(&source));
         }
     }
-    if path.ends_with(".md") && !HISTORY.contains(&path) {
+    if path.ends_with(".md") {
         findings.extend(wording::dialect_of_page(path, text));
     }
     findings
