@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::order::CORE_SOURCES;
 use super::source::Source;
 
 /// Types of the standard library, and what a program gets from the crate that it uses them with.
@@ -19,12 +20,23 @@ type Names = BTreeMap<String, Vec<String>>;
 
 pub(super) fn findings(project: &[(String, String)]) -> Vec<String> {
     let code = project.iter().filter(|(path, _)| path.contains("/src/") && path.ends_with(".rs"));
-    let files: Files =
-        code.map(|(path, text)| (path.clone(), Source::new(path, &expand_settings(text)))).collect();
+    let source =
+        |(path, text): &(String, String)| (public_path(path), Source::new(path, &expand_settings(text)));
+    let files: Files = code.map(source).collect();
     let mut names = Names::new();
     exports(&files, FACADE, &mut names);
     let shipped = files.values().filter(|source| !source.path.ends_with("tests.rs"));
     shipped.flat_map(|source| unnamed(source, &names)).collect()
+}
+
+/// The path that a file would have if it were in the module through which `tidewire-core` exports it.
+fn public_path(path: &str) -> String {
+    let inside = CORE_SOURCES.iter().find_map(|folder| path.strip_prefix(folder));
+    match inside.filter(|inside| *inside != "lib.rs") {
+        Some(inside) if inside.starts_with("contract/") => format!("core/src/tree/{inside}"),
+        Some(inside) => format!("core/src/{inside}"),
+        None => path.to_owned(),
+    }
 }
 
 /// Turns each struct inside `settings! {` into a plain one, unindented and without defaults. Line numbers are kept.
@@ -140,8 +152,9 @@ fn is_hidden(code: &str, at: usize) -> bool {
 /// Types in the signatures of one file that no path of the library leads to.
 fn unnamed(source: &Source, names: &Names) -> Vec<String> {
     let code = source.shipped_code();
+    let path = public_path(&source.path);
     let reached = |name: &str| {
-        names.get(name).is_some_and(|homes| homes.iter().any(|home| source.path.starts_with(home.as_str())))
+        names.get(name).is_some_and(|homes| homes.iter().any(|home| path.starts_with(home.as_str())))
     };
     let mut findings = Vec::new();
     // An associated type of a trait in the same file is named through its trait.
@@ -231,6 +244,18 @@ mod tests {
         ];
         let found = findings(&files.map(|(path, text)| (path.to_owned(), text.to_owned())));
         assert!(found.len() == 1 && found[0].contains("names Value"), "{found:?}");
+    }
+
+    #[test]
+    fn a_type_of_a_lower_layer_of_core_is_checked_too() {
+        for (export, path) in
+            [("id::Dot", "core/log/src/id.rs"), ("tree::Dot", "core/feed/src/contract/dot.rs")]
+        {
+            let facade = format!("//! It.\npub use tidewire_core::{export};\n");
+            let dot = "\npub struct Dot(pub Value);\n".to_owned();
+            let found = findings(&[(FACADE.to_owned(), facade), (path.to_owned(), dot)]);
+            assert!(found.len() == 1 && found[0].starts_with(path), "{found:?}");
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod packages;
 mod proto;
 mod rules;
 mod source;
+mod walls;
 mod wording;
 
 use std::path::{Path, PathBuf};
@@ -84,6 +85,8 @@ fn findings_of(path: &str, text: &str) -> Vec<String> {
         findings.extend(order::rooms_of_core(&source));
         findings.extend(order::provider_of_a_tree(&source));
         findings.extend(frontend::http_names(&source));
+        findings.extend(walls::tree_in_the_store(&source));
+        findings.extend(walls::reads_that_cannot_fail(&source));
         findings.extend(packages::includes(&source));
         if !QUOTED.iter().any(|folder| path.starts_with(folder)) {
             findings.extend(wording::dialect(&source));
@@ -101,6 +104,7 @@ fn the_house_is_tidy() {
     let mut findings: Vec<String> = files.iter().flat_map(|(path, text)| findings_of(path, text)).collect();
     findings.extend(docs::findings(&files));
     findings.extend(facade::findings(&files));
+    findings.extend(walls::crowded_folders(&files));
     findings.extend(grafana::findings(&files));
     assert!(findings.is_empty(), "{} findings:\n{}", findings.len(), findings.join("\n"));
 }
@@ -108,7 +112,9 @@ fn the_house_is_tidy() {
 #[test]
 fn the_walk_sees_every_crate() {
     let files = project();
-    for package in ["core", "shipper", "applier", "connectors", "tidewire", "examples", "tests"] {
+    for package in
+        ["core", "core/log", "core/feed", "shipper", "applier", "connectors", "tidewire", "examples", "tests"]
+    {
         let lib = format!("{package}/src/lib.rs");
         assert!(files.iter().any(|(path, _)| *path == lib), "{lib} is not seen");
     }

@@ -2,6 +2,8 @@
 
 use super::source::Source;
 
+/// The source folders of the three crates that make up core.
+pub(super) const CORE_SOURCES: [&str; 3] = ["core/src/", "core/log/src/", "core/feed/src/"];
 /// The rooms of core, tier by tier. A room uses its own tier and those above it.
 const ROOMS: &[&[&str]] = &[
     &["limits", "id", "error", "random", "latest", "clock", "metrics", "tasks", "budget", "units", "testing"],
@@ -16,8 +18,9 @@ const ROOMS: &[&[&str]] = &[
     &["feed"],
     // A consumer's position is the feed's cursor.
     &["cursors"],
-    &["tree"],
+    &["contract"],
     &["sink"],
+    &["tree"],
     &["gc"],
 ];
 /// The words that a far side shares with this one; the transport uses nothing else.
@@ -25,7 +28,10 @@ const TRANSPORT_USES: &[&str] = &["transport", "record", "causal"];
 
 /// What each crate of the workspace may depend on.
 const CRATES: &[(&str, &[&str])] = &[
-    ("core", &[]),
+    ("core/log", &[]),
+    ("core/feed", &["tidewire-core-log"]),
+    ("core", &["tidewire-core-log", "tidewire-core-feed"]),
+    ("tests/tidy", &[]),
     ("shipper", &["tidewire-core"]),
     ("applier", &["tidewire-core"]),
     ("connectors", &["tidewire-core"]),
@@ -42,7 +48,8 @@ const CRATES: &[(&str, &[&str])] = &[
 
 /// Imports of core against the order of its rooms. Tests may use what they need.
 pub(super) fn rooms_of_core(source: &Source) -> Vec<String> {
-    let Some(inside) = source.path.strip_prefix("core/src/") else { return Vec::new() };
+    let inside = CORE_SOURCES.iter().find_map(|folder| source.path.strip_prefix(folder));
+    let Some(inside) = inside else { return Vec::new() };
     if inside == "lib.rs" || inside.ends_with("tests.rs") || inside.ends_with("/conformance.rs") {
         return Vec::new();
     }
@@ -156,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_room_that_uses_what_stands_below_it_is_caught() {
-        assert_eq!(caught("core/src/disk/real.rs", "use crate::wal::Writer;"), 1);
+        assert_eq!(caught("core/log/src/disk/real.rs", "use crate::wal::Writer;"), 1);
         assert_eq!(caught("core/src/id.rs", "fn f() { crate::record::g() }"), 1);
         assert_eq!(caught("core/src/wal/x.rs", "use crate::{tree, id::{Lsn, tree}, feed::Cursor};"), 2);
         assert_eq!(caught("core/src/wal/x.rs", "use crate::transport::Frame;"), 1);
@@ -169,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_transport_that_uses_more_than_words_is_caught() {
-        assert_eq!(caught("core/src/transport/x.rs", "use crate::wal::X; use crate::feed::Y;"), 2);
+        assert_eq!(caught("core/feed/src/transport/x.rs", "use crate::wal::X; use crate::feed::Y;"), 2);
         assert_eq!(
             caught("core/src/transport/x.rs", "use crate::{id::X, record::Y, causal::Z, transport::W};"),
             0

@@ -9,7 +9,7 @@ const UNPUBLISHED: &[&str] = &["examples", "tests"];
 
 /// A file that `include_str!` and its like read lies in the same package.
 pub(super) fn includes(source: &Source) -> Vec<String> {
-    let package = source.path.split('/').next().unwrap_or_default();
+    let package = package_of(&source.path);
     if UNPUBLISHED.contains(&package) {
         return Vec::new();
     }
@@ -28,9 +28,16 @@ pub(super) fn includes(source: &Source) -> Vec<String> {
     findings
 }
 
+/// The folder of the package that holds a file. Two packages are nested in core.
+fn package_of(path: &str) -> &str {
+    let is_inside = |folder: &&str| Path::new(path).starts_with(folder);
+    let nested = ["core/log", "core/feed"].into_iter().find(is_inside);
+    nested.or(path.split('/').next()).unwrap_or_default()
+}
+
 /// Whether a path, seen from the folder of a source file, ends in the package of that file.
 fn stays_inside(from: &str, file: &str) -> bool {
-    let mut depth = from.split('/').count().saturating_sub(2);
+    let mut depth = from[package_of(from).len()..].matches('/').count().saturating_sub(1);
     for part in Path::new(file).components() {
         match part {
             Component::Normal(_) => depth += 1,
@@ -48,6 +55,8 @@ fn a_file_of_another_package_is_caught() {
     let inside = "f(include_str!(\"../../golden/x.hex\"), include_bytes!(\"y\"))";
     assert_eq!(findings("core/src/wal/x.rs", inside), 0);
     assert_eq!(findings("core/src/x.rs", inside), 1);
+    assert_eq!(findings("core/log/src/wal/x.rs", inside), 0);
+    assert_eq!(findings("core/log/src/x.rs", inside), 1);
     assert_eq!(findings("core/tests/x.rs", "include!(\n    \"../../README.md\"\n)"), 1);
     assert_eq!(findings("examples/src/lib.rs", "#![doc = include_str!(\"../../README.md\")]"), 0);
     assert_eq!(findings("core/src/x.rs", "// include_str!(\"/etc/hosts\")"), 0);
