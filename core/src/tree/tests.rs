@@ -1,6 +1,7 @@
 //! Claims about the tree over a disk in memory: crashes, failures, cancelled callers, reading back.
 
 mod conditions;
+mod digests;
 mod history;
 mod images;
 mod in_doubt;

@@ -26,6 +26,8 @@ pub(crate) use key_table::{KeyTable, KeyTablePart, KeyTag};
 pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
 pub(crate) use range_tombstones::{Cut, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
+#[cfg(test)]
+pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::image::{EntryImage, RangeImage};
 pub(crate) use state::{GroupOutcome, State};
 pub(crate) use superseded::Superseded;

@@ -4,7 +4,7 @@
 //! ones, nor half of a batch, whatever partitions they are in.
 
 mod bookkeeping;
-mod digest;
+pub(super) mod digest;
 mod group_apply;
 pub(super) mod image;
 mod reaping;
