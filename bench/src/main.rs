@@ -14,6 +14,9 @@ mod load;
 mod machine;
 mod perform;
 mod plan;
+#[path = "../../tidewire/src/local/quantile.rs"]
+#[allow(dead_code, reason = "the benchmarks use one of its definitions")]
+mod quantile;
 mod reading;
 mod report;
 mod rounds;

@@ -14,6 +14,9 @@ mod machine;
 mod measure;
 mod memory;
 mod ports;
+#[path = "../../../tidewire/src/local/quantile.rs"]
+#[allow(dead_code, reason = "the benchmarks use one of its definitions")]
+mod quantile;
 mod report;
 mod rounds;
 mod service;

@@ -16,6 +16,9 @@ mod latencies;
 mod machine;
 #[path = "../../replication/src/ports.rs"]
 mod ports;
+#[path = "../../../tidewire/src/local/quantile.rs"]
+#[allow(dead_code, reason = "the benchmarks use one of its definitions")]
+mod quantile;
 mod report;
 mod rounds;
 #[path = "../../replication/src/service.rs"]
