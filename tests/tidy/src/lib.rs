@@ -1,6 +1,6 @@
 //! The house stays tidy: walks the tree and checks what neither the compiler nor clippy does.
 //!
-//! A rule is a function from a [`Source`] (or a path, or a manifest) to findings; each shows in its own test that it
+//! A rule is a function from a `Source` (or a path, or a manifest) to findings; each shows in its own test that it
 //! catches a bad sample. The walk at the end applies all of them to the project.
 #![cfg(test)]
 
