@@ -180,9 +180,6 @@ impl Limits {
             pending_records: 64,
             recent_bytes: 4 * 1024,
             read_bytes: 2 * 1024,
-            read_piece_bytes: 700,
-            parallel_read_bytes: 1_000,
-            index_interval_bytes: 300,
             segment_bytes_min: 4 * 1024,
             segment_bytes_max: 16 * 1024,
             fill_slice_bytes: 1024,
@@ -198,6 +195,14 @@ impl Limits {
             linger: Duration::ZERO,
             ..Self::default()
         }
+    }
+
+    /// [`tiny`](Self::tiny), with an index and reads that are small enough to divide a tiny segment into several pieces.
+    /// For the unit tests of the log and the tree.
+    #[cfg(any(test, feature = "test-util"))]
+    #[doc(hidden)]
+    pub fn tiny_with_small_reads() -> Self {
+        Self { read_piece_bytes: 700, parallel_read_bytes: 1_000, index_interval_bytes: 300, ..Self::tiny() }
     }
 }
 

@@ -19,7 +19,7 @@ pub struct DialTarget {
 /// A way to reach other clusters. One per cluster, used by every shipper at once.
 ///
 /// An implementation bounds by constants the memory that an unknown client can make it reserve, notices a dead far side
-/// within 30 seconds, and passes [`conformance`](super::conformance).
+/// within 30 seconds, and passes `conformance` (feature `test-util`).
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
     /// Opens a link. Bounded in time by the transport (about 5 seconds); dropping the future leaves nothing behind.

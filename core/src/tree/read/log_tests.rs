@@ -194,7 +194,11 @@ async fn one_partition_reads_page_by_page_from_any_offset() {
 async fn a_replay_on_two_threads_and_a_reading_ahead_show_what_one_thread_does() {
     let (mut site, disk) = (Site::new("a", 4), MemDisk::new());
     // No snapshot takes the work away, and more is read than memory keeps.
-    site.limits = Limits { snapshot_log_bytes: u64::MAX, snapshot_stop_bytes: u64::MAX, ..Limits::tiny() };
+    site.limits = Limits {
+        snapshot_log_bytes: u64::MAX,
+        snapshot_stop_bytes: u64::MAX,
+        ..Limits::tiny_with_small_reads()
+    };
     let tree = filled(&mut site, &disk, 400).await;
     let (digest, changes) = (tree.digest(), essence(&all_changes(&tree).await));
     for _ in 0..10 {

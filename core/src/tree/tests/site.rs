@@ -66,7 +66,7 @@ impl Site {
             ceiling: Ceiling::default(),
             letters: MemMeta::new(),
             random: Random::from_seed(seed),
-            limits: Limits::tiny(),
+            limits: Limits::tiny_with_small_reads(),
             interest: Interest::all(),
             memory: None,
             tasks: Tasks::new(Threads::Inline),

@@ -49,7 +49,7 @@ async fn the_log_with_faults_conforms_while_none_is_ordered_however_long_a_write
 
 #[tokio::test(start_paused = true)]
 async fn the_log_in_files_conforms() {
-    for limits in [Limits::tiny(), Limits::default()] {
+    for limits in [Limits::tiny_with_small_reads(), Limits::default()] {
         conformance(async || {
             let manifest = Manifest {
                 incarnation: INCARNATION,

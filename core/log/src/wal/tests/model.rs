@@ -72,7 +72,7 @@ fn check(rig: &Rig, told: &Told, seed: u64) -> (usize, usize) {
 async fn run(seed: u64) -> (usize, usize) {
     let random = Random::from_seed(seed);
     let in_flight = [1, 1, 2, 5, 16][usize::try_from(random.below(5)).expect("small")];
-    let limits = Limits { commit_deadline: Duration::from_millis(200), ..Limits::tiny() };
+    let limits = Limits { commit_deadline: Duration::from_millis(200), ..Limits::tiny_with_small_reads() };
     let rig = Arc::new(Rig::new(limits, in_flight, Duration::from_millis(random.below(3)), seed).await);
     rig.faults.latency(Duration::ZERO, Duration::from_millis(random.below(120)));
     rig.faults.by_chance(WalCall::Append, 0.08);
@@ -112,7 +112,7 @@ async fn what_was_acknowledged_is_there_and_what_failed_is_not_whatever_the_prov
 #[tokio::test(start_paused = true)]
 async fn f54_a_thousand_callers_that_go_away_at_random_leave_state_and_log_in_agreement() {
     for in_flight in [1, 8] {
-        let rig = Rig::new(Limits::tiny(), in_flight, Duration::from_millis(2), 5).await;
+        let rig = Rig::new(Limits::tiny_with_small_reads(), in_flight, Duration::from_millis(2), 5).await;
         rig.faults.latency(Duration::ZERO, Duration::from_millis(8));
         let (random, mut kept) = (Random::from_seed(11), BTreeSet::new());
         let callers = (0..1_000_u64).map(|at| {

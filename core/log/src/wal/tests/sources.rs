@@ -36,7 +36,8 @@ async fn logs_in_memory_conform() {
 async fn logs_in_files_conform() {
     log_source_conformance(async || {
         let (disk, tasks) = (Arc::new(MemDisk::new()), Tasks::new(Threads::Inline));
-        let source = FileSource::new(disk, Path::new("/data/trees/orders"), Limits::tiny(), tasks);
+        let source =
+            FileSource::new(disk, Path::new("/data/trees/orders"), Limits::tiny_with_small_reads(), tasks);
         LogSourceSubject { source: Arc::new(source), shared: false }
     })
     .await;

@@ -35,7 +35,7 @@ pub(super) fn limits() -> Limits {
         segment_bytes_max: 2048,
         fill_slice_bytes: 256,
         fill_below_bytes: 700,
-        ..Limits::tiny()
+        ..Limits::tiny_with_small_reads()
     }
 }
 
