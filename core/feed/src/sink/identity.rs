@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::contract::{Sink, SinkContext};
 use super::fault::RunFault;
-use super::pump::worker::Worker;
+use super::pump::worker::PumpWorker;
 use super::resnapshot::OnPositionLost;
 use super::runner::restored_log::RestoredLog;
 use super::runner::state::RunnerState;
@@ -48,7 +48,7 @@ pub(super) struct PositionLost {
     pub(super) emptied: bool,
 }
 
-impl Worker {
+impl PumpWorker {
     /// The context of a run from a position on.
     pub(super) fn context(&self, checkpoint: Cursor) -> SinkContext {
         let (name, log) = (&self.pump.name, &self.pump.log);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::contract::Sink;
 use super::fault::RunFault;
-use super::pump::worker::Worker;
+use super::pump::worker::PumpWorker;
 use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
@@ -23,7 +23,7 @@ pub enum OnPositionLost {
     Resnapshot,
 }
 
-impl Worker {
+impl PumpWorker {
     /// Deletes at the destination what the tree does not know; false when the pump is stopped meanwhile.
     pub(super) async fn remove_stale(&mut self, sink: &mut dyn Sink, at: Cursor) -> Result<bool, RunFault> {
         let (mut after, mut removed) = (None, 0);

@@ -24,7 +24,7 @@ pub(crate) use entry::{Entry, NewEntry};
 pub use entry::{Row, Value};
 pub(crate) use key_table::{KeyTable, KeyTablePart, KeyTag};
 pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
-pub(crate) use range_tombstones::{Cut, RangeTombstones};
+pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
 #[cfg(test)]
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;

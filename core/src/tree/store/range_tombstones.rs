@@ -10,7 +10,7 @@ use crate::id::{Hlc, Lsn, Version};
 
 /// The delete that made a fragment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct RangeDeletion {
     /// The version of the range delete: every lower one of its keys is dead.
     pub(crate) version: Version,
     /// Where in this log it lies.
@@ -20,7 +20,7 @@ pub(crate) struct Cut {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Fragment {
     to: Box<[u8]>,
-    cut: Cut,
+    cut: RangeDeletion,
 }
 
 /// The deleted ranges of a tree.
@@ -37,14 +37,14 @@ impl RangeTombstones {
     }
 
     /// The range delete of a key with the greatest version.
-    pub(crate) fn covering(&self, key: &[u8]) -> Option<Cut> {
+    pub(crate) fn covering(&self, key: &[u8]) -> Option<RangeDeletion> {
         let below = (Bound::Unbounded, Bound::Included(key));
         let (_, fragment) = self.fragments.range::<[u8], _>(below).next_back()?;
         (key < &fragment.to[..]).then_some(fragment.cut)
     }
 
     /// Adds a deleted range. Says whether any part of it was not deleted by a greater version before.
-    pub(crate) fn insert(&mut self, from: &[u8], to: &[u8], cut: Cut) -> bool {
+    pub(crate) fn insert(&mut self, from: &[u8], to: &[u8], cut: RangeDeletion) -> bool {
         if from >= to {
             return false;
         }
@@ -103,17 +103,17 @@ impl RangeTombstones {
     }
 
     /// Its fragments in key order: first key, end, what deleted it.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8], Cut)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8], RangeDeletion)> {
         self.fragments.iter().map(|(start, fragment)| (&start[..], &fragment.to[..], fragment.cut))
     }
 }
 
 /// Fragments in the making, in key order; neighbours of one delete are one.
 #[derive(Default)]
-struct Pieces<'a>(Vec<(&'a [u8], &'a [u8], Cut)>);
+struct Pieces<'a>(Vec<(&'a [u8], &'a [u8], RangeDeletion)>);
 
 impl<'a> Pieces<'a> {
-    fn push(&mut self, from: &'a [u8], to: &'a [u8], cut: Cut) {
+    fn push(&mut self, from: &'a [u8], to: &'a [u8], cut: RangeDeletion) {
         if from >= to {
             return;
         }
@@ -131,8 +131,11 @@ mod tests {
     use super::*;
     use crate::id::OriginTag;
 
-    fn cut(hlc: u64) -> Cut {
-        Cut { version: Version { hlc: Hlc::new(hlc), origin: OriginTag::new(1) }, lsn: Lsn::new(hlc) }
+    fn cut(hlc: u64) -> RangeDeletion {
+        RangeDeletion {
+            version: Version { hlc: Hlc::new(hlc), origin: OriginTag::new(1) },
+            lsn: Lsn::new(hlc),
+        }
     }
 
     proptest! {

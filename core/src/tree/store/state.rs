@@ -16,10 +16,10 @@ use std::ops::Range;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use self::digest::Digesting;
+use self::digest::PartialDigest;
 pub(crate) use self::group_apply::GroupOutcome;
-use self::reaping::Leavings;
-use self::totals::Totals;
+use self::reaping::ReapedSlots;
+use self::totals::EntryTotals;
 use super::entries::Entries;
 use super::entry::{Entry, NewEntry, Row, Value};
 use super::key_index::KeyIndex;
@@ -35,7 +35,7 @@ use crate::record::Interest;
 
 /// How much an interest keeps out of a state.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Unheld {
+pub(crate) struct UnheldCounts {
     /// Keys of the snapshot that it was loaded from.
     pub(crate) keys: u64,
     /// Records of the log.
@@ -50,17 +50,17 @@ pub(crate) struct State {
     table: KeyTable,
     entries: Entries,
     index: Mutex<KeyIndex>,
-    totals: Totals,
+    totals: EntryTotals,
     ranges: RangeTombstones,
     superseded: Superseded,
     /// The slots of reaped entries that are not free yet.
-    leavings: Leavings,
+    leavings: ReapedSlots,
     /// A digest in the making.
-    digesting: Mutex<Option<Digesting>>,
+    digesting: Mutex<Option<PartialDigest>>,
     /// Which keys are held here: whatever the log holds of others has no effect.
     interest: Interest,
     /// Records without effect for that reason, since the tree was opened.
-    unheld: Unheld,
+    unheld: UnheldCounts,
     /// Records that are left out when blocks are applied, and that no frontier may claim.
     parked: Parked,
     /// There is, or was, a key of a stream.
@@ -78,13 +78,13 @@ impl State {
             table: KeyTable::default(),
             entries: Entries::default(),
             index: Mutex::default(),
-            totals: Totals::default(),
+            totals: EntryTotals::default(),
             ranges: RangeTombstones::default(),
             superseded: Superseded::default(),
-            leavings: Leavings::default(),
+            leavings: ReapedSlots::default(),
             digesting: Mutex::default(),
             interest: Interest::all(),
-            unheld: Unheld::default(),
+            unheld: UnheldCounts::default(),
             parked: Parked::default(),
             has_streams: false,
             next_lsn: Lsn::ZERO,

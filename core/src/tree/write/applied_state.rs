@@ -2,7 +2,7 @@
 //!
 //! Applying a large group takes milliseconds and locks the state; readers of keys wait for that. Every link and every
 //! feed asks far more often how far the log is applied, on threads that must not block. So the progress is a value of
-//! its own, [`Shown`]: written before the lock of the state is released, and read without that lock.
+//! its own, [`PublishedProgress`]: written before the lock of the state is released, and read without that lock.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::causal::VersionVector;
 use crate::contract::Progress;
 use crate::id::Lsn;
 use crate::latest::Latest;
-use crate::tree::replication::verify::{FindReplica, Pace};
+use crate::tree::replication::verify::{ComparisonPace, FindReplica};
 use crate::tree::store::State;
 use crate::wal::Log;
 
@@ -25,7 +25,7 @@ const SETTLING_STEPS: usize = 1 << 17;
 
 /// How far everything was applied when the state was last changed, all of one moment.
 #[derive(Debug)]
-pub(crate) struct Shown {
+pub(crate) struct PublishedProgress {
     /// The end of the applied log.
     pub(crate) next_lsn: Lsn,
     /// The progress that other clusters may rely on: it ends before the first dead letter.
@@ -38,7 +38,7 @@ pub(crate) struct Shown {
 
 pub(crate) struct AppliedState {
     state: RwLock<State>,
-    shown: Mutex<Arc<Shown>>,
+    shown: Mutex<Arc<PublishedProgress>>,
     pub(crate) log: Log,
     pub(super) write_times: WriteTimes,
     /// The end of the applied log, and how often the frontier moved: wakes feeds and waiting reads.
@@ -47,20 +47,20 @@ pub(crate) struct AppliedState {
     /// One digest at a time.
     pub(crate) digesting: Mutex<()>,
     /// One comparison at a time.
-    pub(crate) comparing: Pace,
+    pub(crate) comparing: ComparisonPace,
     /// The trees that it is compared with.
     pub(crate) replicas: Mutex<Option<FindReplica>>,
 }
 
 /// A write lock on the state. Dropping it publishes the new progress before it releases the state.
-pub(crate) struct Changing<'a> {
+pub(crate) struct StateWriteGuard<'a> {
     state: RwLockWriteGuard<'a, State>,
-    shown: &'a Mutex<Arc<Shown>>,
+    shown: &'a Mutex<Arc<PublishedProgress>>,
     /// Held by [`AppliedState::decide`]: readers of the progress block until this is dropped.
-    unseen: Option<MutexGuard<'a, Arc<Shown>>>,
+    unseen: Option<MutexGuard<'a, Arc<PublishedProgress>>>,
 }
 
-impl Deref for Changing<'_> {
+impl Deref for StateWriteGuard<'_> {
     type Target = State;
 
     fn deref(&self) -> &State {
@@ -68,13 +68,13 @@ impl Deref for Changing<'_> {
     }
 }
 
-impl DerefMut for Changing<'_> {
+impl DerefMut for StateWriteGuard<'_> {
     fn deref_mut(&mut self) -> &mut State {
         &mut self.state
     }
 }
 
-impl Drop for Changing<'_> {
+impl Drop for StateWriteGuard<'_> {
     fn drop(&mut self) {
         let now = Arc::new(self.state.shown());
         *self.unseen.take().unwrap_or_else(|| self.shown.lock()) = now;
@@ -82,8 +82,8 @@ impl Drop for Changing<'_> {
 }
 
 impl State {
-    fn shown(&self) -> Shown {
-        Shown {
+    fn shown(&self) -> PublishedProgress {
+        PublishedProgress {
             next_lsn: self.next_lsn(),
             claimed: self.claimed(),
             frontier: self.progress().frontier.clone(),
@@ -103,13 +103,13 @@ impl AppliedState {
             write_times: WriteTimes::default(),
             observers: Arc::default(),
             digesting: Mutex::default(),
-            comparing: Pace::default(),
+            comparing: ComparisonPace::default(),
             replicas: Mutex::default(),
         }
     }
 
     /// How far everything is applied. Never waits for a group that is being applied.
-    pub(crate) fn shown(&self) -> Arc<Shown> {
+    pub(crate) fn shown(&self) -> Arc<PublishedProgress> {
         self.shown.lock().clone()
     }
 
@@ -119,14 +119,14 @@ impl AppliedState {
     }
 
     /// The state, to be changed.
-    pub(crate) fn write(&self) -> Changing<'_> {
-        Changing { state: self.state.write(), shown: &self.shown, unseen: None }
+    pub(crate) fn write(&self) -> StateWriteGuard<'_> {
+        StateWriteGuard { state: self.state.write(), shown: &self.shown, unseen: None }
     }
 
     /// Changes the state; concurrent readers of the progress block until the change is visible.
-    pub(crate) fn decide(&self) -> Changing<'_> {
+    pub(crate) fn decide(&self) -> StateWriteGuard<'_> {
         let state = self.state.write();
-        Changing { state, shown: &self.shown, unseen: Some(self.shown.lock()) }
+        StateWriteGuard { state, shown: &self.shown, unseen: Some(self.shown.lock()) }
     }
 
     /// Sorts new keys in small steps, and releases the state between them. A walk through the keys afterwards has

@@ -8,7 +8,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::worker::Worker;
+use super::worker::PumpWorker;
 use crate::feed::{Batch, Cursor, FeedError, SnapshotPosition};
 use crate::id::{Lsn, SeedNumber};
 use crate::sink::contract::Sink;
@@ -53,7 +53,7 @@ struct DueRows {
     snapshot: SnapshotPosition,
 }
 
-impl Worker {
+impl PumpWorker {
     /// Whether the sink lacks something that the log does not hold.
     pub(crate) fn owes_rows(&self) -> bool {
         self.pump.fill.as_ref().is_some_and(|fill| fill.is_due(self.pump.log.seeded()))

@@ -1,4 +1,4 @@
-//! [`Isolation`]: finds the record that a destination refuses, by sending ever smaller pieces. Pure.
+//! [`PoisonSearch`]: finds the record that a destination refuses, by sending ever smaller pieces. Pure.
 
 use crate::feed::Batch;
 use crate::id::Lsn;
@@ -6,7 +6,7 @@ use crate::id::Lsn;
 /// A stretch of the log with a record in it that is not taken. Pieces of it are handed over one at a time, each made
 /// durable before the next; one that is refused is halved, so a stretch of n records takes about log2(n) runs.
 #[derive(Debug)]
-pub(super) struct Isolation {
+pub(super) struct PoisonSearch {
     until: Lsn,
     size: u64,
     offered: Option<(Lsn, u64)>,
@@ -25,7 +25,7 @@ pub(super) enum Refused {
     Nothing,
 }
 
-impl Isolation {
+impl PoisonSearch {
     /// A stretch that ends before `until`, of `records` at most.
     pub(super) fn new(until: Lsn, records: u64) -> Self {
         Self { until, size: (records / 2).max(1), offered: None, found: None }
@@ -91,7 +91,7 @@ mod tests {
             let log = MemFeed::sample();
             (0..records).for_each(|n| log.put(&format!("k{n}"), 1));
             let batch = log.whole();
-            let mut isolation = Isolation::new(batch.end().lsn, records);
+            let mut isolation = PoisonSearch::new(batch.end().lsn, records);
             let (mut at, mut found, mut runs) = (Lsn::ZERO, BTreeSet::new(), 0);
             while at < isolation.until() {
                 if found.contains(&at.get()) {

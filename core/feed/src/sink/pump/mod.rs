@@ -3,7 +3,7 @@
 //! A run asks the sink for its position and reads the feed from there. It hands batches over while the bytes that are
 //! not durable yet stay below a bound, and reports each position that the sink makes durable. An error or a panic ends
 //! the run; the pump closes the sink and, after a wait, starts a new run. If the destination refuses a record, the pump
-//! finds it by sending ever smaller pieces. The decisions are pure code (`InFlightBatches`, `Isolation`,
+//! finds it by sending ever smaller pieces. The decisions are pure code (`InFlightBatches`, `PoisonSearch`,
 //! [`Backoff`](super::Backoff)); `worker` acts on them.
 
 pub(super) mod fill;
@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::fill::Fill;
 use self::handle::{PumpHandle, PumpStatus};
-use self::worker::Worker;
+use self::worker::PumpWorker;
 use super::backoff::{Backoff, BackoffSettings};
 use super::contract::Sink;
 use super::dead_letters::DeadLetters;
@@ -124,7 +124,7 @@ impl Pump {
     }
 
     /// The pump without a task of its own, and its handle.
-    pub(super) fn prepare(self, tasks: &Tasks) -> (Worker, PumpHandle) {
+    pub(super) fn prepare(self, tasks: &Tasks) -> (PumpWorker, PumpHandle) {
         #[expect(
             clippy::disallowed_methods,
             reason = "no follower of a pump's status depends on the order of waking"
@@ -135,7 +135,7 @@ impl Pump {
         let handle =
             PumpHandle { stop: stop.clone(), wake: wake.clone(), status: seen, log: self.log.clone() };
         let backoff = Backoff::new(self.settings.backoff.clone());
-        (Worker::new(self, tasks.clone(), backoff, stop, wake, status), handle)
+        (PumpWorker::new(self, tasks.clone(), backoff, stop, wake, status), handle)
     }
 }
 

@@ -1,8 +1,8 @@
 //! What the worker does about a record that the destination refuses: finds it, and parks it if that is the policy.
 
 use super::OnPoison;
-use super::isolation::{Isolation, Refused};
-use super::worker::Worker;
+use super::isolation::{PoisonSearch, Refused};
+use super::worker::PumpWorker;
 use crate::error::SinkError;
 use crate::feed::Cursor;
 use crate::sink::dead_letter::DeadLetter;
@@ -16,7 +16,7 @@ pub(super) enum Next {
     Wait(RunFault),
 }
 
-impl Worker {
+impl PumpWorker {
     /// A record is to blame: looks for it in smaller pieces, and parks it when it is found, if that is the policy.
     pub(super) async fn isolate(&mut self, fault: RunFault) -> Next {
         let Some(error) = fault.record().cloned() else { return Next::Wait(fault) };
@@ -27,7 +27,7 @@ impl Worker {
                 return Next::Wait(fault);
             }
             tracing::info!(consumer = self.pump.name, records, %error, "looking for a record that is not taken");
-            self.isolation = Some(Isolation::new(self.written, records));
+            self.isolation = Some(PoisonSearch::new(self.written, records));
             return Next::Again;
         };
         match isolation.refused() {

@@ -5,14 +5,14 @@
 
 use super::in_flight::InFlightBatches;
 use super::requests::Resent;
-use super::worker::Worker;
+use super::worker::PumpWorker;
 use crate::error::{Error, ErrorKind, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError};
 use crate::id::Lsn;
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 
-impl Worker {
+impl PumpWorker {
     /// Ready when keys are to be sent once more. Cancel-safe.
     pub(super) async fn asked(&self) {
         match &self.identity {

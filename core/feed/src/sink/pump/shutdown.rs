@@ -8,7 +8,7 @@ use futures::FutureExt;
 use tokio::time::{Instant, timeout};
 
 use super::in_flight::InFlightBatches;
-use super::worker::Worker;
+use super::worker::PumpWorker;
 use crate::feed::Batch;
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
@@ -32,7 +32,7 @@ impl StopBudget {
     }
 }
 
-impl Worker {
+impl PumpWorker {
     pub(super) async fn close(&self, sink: &mut dyn Sink) {
         let consumer = &self.pump.name;
         let patience = if self.is_stopped() { self.ending.left() } else { self.pump.settings.stop_budget };

@@ -1,4 +1,4 @@
-//! [`Worker`]: the task of a pump. It reads the feed, hands batches to the sink, takes its answers, and waits between
+//! [`PumpWorker`]: the task of a pump. It reads the feed, hands batches to the sink, takes its answers, and waits between
 //! runs.
 
 use std::panic::AssertUnwindSafe;
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::handle::{PumpState, PumpStatus};
 use super::in_flight::InFlightBatches;
-use super::isolation::Isolation;
+use super::isolation::PoisonSearch;
 use super::poison::Next;
 use super::shutdown::StopBudget;
 use super::{Pump, PumpSettings};
@@ -41,7 +41,7 @@ enum PumpEvent {
 }
 
 /// A pump at work.
-pub(crate) struct Worker {
+pub(crate) struct PumpWorker {
     pub(crate) pump: Pump,
     pub(crate) tasks: Tasks,
     /// Of the sink that a runner has it drive.
@@ -51,7 +51,7 @@ pub(crate) struct Worker {
     /// Which rows of the state the destination had when the run began.
     pub(super) snapshot: Option<SnapshotPosition>,
     backoff: Backoff,
-    pub(super) isolation: Option<Isolation>,
+    pub(super) isolation: Option<PoisonSearch>,
     /// The last run ended to look at the destination again.
     looks_again: bool,
     /// Retry signals since the run began, or since the destination was reached.
@@ -64,7 +64,7 @@ pub(crate) struct Worker {
     status: watch::Sender<PumpStatus>,
 }
 
-impl Worker {
+impl PumpWorker {
     pub(super) fn new(
         pump: Pump,
         tasks: Tasks,
@@ -354,7 +354,7 @@ impl Worker {
                 let cursor = sink.sync().await?;
                 self.remember(sink)?;
                 self.advance(taken, cursor)?;
-                self.isolation.as_mut().into_iter().for_each(Isolation::taken);
+                self.isolation.as_mut().into_iter().for_each(PoisonSearch::taken);
             }
             self.isolation.take_if(|isolation| at >= isolation.until());
             let rest = part.slice(at, part.end().lsn);

@@ -1,7 +1,7 @@
 //! What a seed changes in the list of dropped writes: the giver's entries come with it, and those of which the giver knows
 //! what became of them go.
 
-use super::rules::Rules;
+use super::rules::MergeRules;
 use crate::dead_letters::Dropped;
 use crate::error::Error;
 use crate::tree::Tree;
@@ -9,7 +9,7 @@ use crate::tree::Tree;
 impl Tree {
     /// Lists what will be covered here with the seed, and does not come with it. Before the seed is taken over: after a
     /// crash in between the list has too much, never too little.
-    pub(super) async fn take_dropped(&self, rules: &Rules) -> Result<(), Error> {
+    pub(super) async fn take_dropped(&self, rules: &MergeRules) -> Result<(), Error> {
         let Some(letters) = &self.0.letters else { return Ok(()) };
         let before = letters.dropped().get().len();
         let lacking = |dropped: Dropped<'_>| {
@@ -24,7 +24,7 @@ impl Tree {
     }
 
     /// Takes off the list what the giver had, or knows to be deleted.
-    pub(super) async fn settle_dropped(&self, rules: &Rules) {
+    pub(super) async fn settle_dropped(&self, rules: &MergeRules) {
         let Some(letters) = &self.0.letters else { return };
         let settled = letters.dropped().change(|list| {
             list.retain(|dropped| {

@@ -12,8 +12,8 @@ use std::time::Duration;
 use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
 use super::record::SeedRecord;
-use super::rules::{Choice, Rules, Stand, joined};
-use super::survey::Theirs;
+use super::rules::{KeyStatus, MergeChoice, MergeRules, joined};
+use super::survey::SeedSummary;
 use crate::clock::HybridClock;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
@@ -82,7 +82,7 @@ impl Tree {
         )
     }
 
-    async fn rules(&self, theirs: &Theirs, dropped_there: DroppedWrites) -> Result<Rules, Error> {
+    async fn rules(&self, theirs: &SeedSummary, dropped_there: DroppedWrites) -> Result<MergeRules, Error> {
         let own = self.0.identity.origin();
         let mine = self.0.applied.read().claimed();
         let held = theirs.progress.watermarks.origin(own);
@@ -94,7 +94,7 @@ impl Tree {
         for range in self.0.applied.read().ranges() {
             range.add_to(&mut ranges);
         }
-        Ok(Rules {
+        Ok(MergeRules {
             own,
             partitions: self.0.identity.partitions,
             mine,
@@ -110,7 +110,7 @@ impl Tree {
     /// From here on local writes stand above everything that the seed holds: by their clock, by what they may have seen,
     /// and where the giver holds more of this cluster's writes than are here, by their offsets. Answers an HLC between
     /// the local writes before and those after.
-    async fn step_above(&self, theirs: &Theirs, rules: &Rules) -> Result<Hlc, Error> {
+    async fn step_above(&self, theirs: &SeedSummary, rules: &MergeRules) -> Result<Hlc, Error> {
         let own = rules.own;
         let held = theirs.progress.watermarks.origin(own);
         let mut floors = Floors::default();
@@ -154,8 +154,8 @@ impl Tree {
     async fn keep_joined(
         &self,
         file: &Arc<SnapshotFile>,
-        theirs: &Theirs,
-        rules: &Arc<Rules>,
+        theirs: &SeedSummary,
+        rules: &Arc<MergeRules>,
     ) -> Result<(), Error> {
         let (snapshots, seeds, tasks) = (self.0.snapshots.clone(), self.0.seeds.clone(), &self.0.tasks);
         let number = snapshots.next_number();
@@ -211,7 +211,7 @@ impl Tree {
         }
     }
 
-    fn joined_header(&self, number: u64, theirs: &Theirs, rules: &Rules) -> SnapshotHeader {
+    fn joined_header(&self, number: u64, theirs: &SeedSummary, rules: &MergeRules) -> SnapshotHeader {
         let (header, _reading) = self.snapshot_header(number);
         let mut ranges = rules.ranges.clone();
         for range in &header.ranges {
@@ -227,7 +227,7 @@ impl Tree {
     async fn write_joined(
         &self,
         file: &Arc<SnapshotFile>,
-        rules: &Arc<Rules>,
+        rules: &Arc<MergeRules>,
         header: SnapshotHeader,
     ) -> Result<SnapshotInfo, Error> {
         let tasks = &self.0.tasks;
@@ -283,8 +283,8 @@ impl Tree {
     async fn join_in_memory(
         &self,
         file: &Arc<SnapshotFile>,
-        theirs: &Arc<Theirs>,
-        rules: &Arc<Rules>,
+        theirs: &Arc<SeedSummary>,
+        rules: &Arc<MergeRules>,
     ) -> Result<u64, Error> {
         self.0.seeds.set_joining(true);
         let mut joining = Joining { join: Join::new(file, &self.interest()), changed: 0 };
@@ -320,7 +320,7 @@ impl Tree {
         Ok(joining.changed)
     }
 
-    fn finish_joining(&self, theirs: &Theirs, partitions: u16) {
+    fn finish_joining(&self, theirs: &SeedSummary, partitions: u16) {
         {
             let mut state = self.0.applied.decide();
             theirs.ranges.iter().for_each(|range| state.install_range(range));
@@ -338,13 +338,14 @@ impl Tree {
 impl State {
     /// Makes of a key what the rules say, given what a seed says of it and what is here now. Says whether that changed
     /// it.
-    fn take_pair(&mut self, rules: &Rules, pair: &JoinedKey) -> bool {
-        let here = self.find(&pair.key).map(|entry| Stand { version: entry.version, live: entry.is_live() });
+    fn take_pair(&mut self, rules: &MergeRules, pair: &JoinedKey) -> bool {
+        let here =
+            self.find(&pair.key).map(|entry| KeyStatus { version: entry.version, live: entry.is_live() });
         let fresh = match (rules.resolve(&pair.key, here, pair.row.as_ref().map(stand)), &pair.row) {
-            (Choice::Row, Some(row)) => {
+            (MergeChoice::Row, Some(row)) => {
                 NewEntry::new(&row.key, row.value.as_deref(), row.deadline_ms, row.version, row.lsn)
             }
-            (Choice::Grave(version, lsn), _) => NewEntry::new(&pair.key, None, None, version, lsn),
+            (MergeChoice::Grave(version, lsn), _) => NewEntry::new(&pair.key, None, None, version, lsn),
             _ => return false,
         };
         self.overwrite(&fresh);
@@ -352,15 +353,15 @@ impl State {
     }
 }
 
-fn add(writer: &mut SnapshotWriter, rules: &Rules, pair: &JoinedKey) {
+fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
     let grave;
     let (value, deadline_ms, version, lsn) =
         match (rules.resolve(&pair.key, here.map(stand), row.map(stand)), here, row) {
-            (Choice::Here, Some(image), _) | (Choice::Row, _, Some(image)) => {
+            (MergeChoice::Here, Some(image), _) | (MergeChoice::Row, _, Some(image)) => {
                 (image.value.as_deref(), image.deadline_ms, image.version, image.lsn)
             }
-            (Choice::Grave(version, lsn), ..) => {
+            (MergeChoice::Grave(version, lsn), ..) => {
                 grave = None;
                 (grave, None, version, lsn)
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::rules::Stand;
+use super::rules::KeyStatus;
 use crate::id::Lsn;
 use crate::record::Interest;
 use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
@@ -130,6 +130,6 @@ impl Join {
 }
 
 /// How an image stands.
-pub(super) fn stand(image: &EntryImage) -> Stand {
-    Stand { version: image.version, live: image.value.is_some() }
+pub(super) fn stand(image: &EntryImage) -> KeyStatus {
+    KeyStatus { version: image.version, live: image.value.is_some() }
 }

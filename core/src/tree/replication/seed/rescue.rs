@@ -7,7 +7,7 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 
 use super::join::{Join, JoinedKey};
-use super::rules::Rules;
+use super::rules::MergeRules;
 use crate::causal::Watermark;
 use crate::error::Error;
 use crate::id::{Hlc, PartitionId};
@@ -25,7 +25,7 @@ impl Tree {
     pub(super) async fn rescue(
         &self,
         file: &Arc<SnapshotFile>,
-        rules: &Rules,
+        rules: &MergeRules,
         theirs: &RangeTombstones,
         line: Hlc,
     ) -> Result<u64, Error> {
@@ -54,7 +54,7 @@ impl Tree {
     }
 
     /// Deleted ranges, as far as they are newer than everything that the giver has of this cluster.
-    fn lost_ranges(&self, rules: &Rules, theirs: &RangeTombstones, line: Hlc) -> Vec<Mutation> {
+    fn lost_ranges(&self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> Vec<Mutation> {
         let known = rules.theirs.watermarks.origin(rules.own);
         let newest = known.and_then(|marks| marks.iter().map(|(_, mark): (_, Watermark)| mark.hlc).max());
         let newest = newest.unwrap_or_default();
@@ -71,7 +71,7 @@ impl Tree {
     }
 }
 
-fn lost(pair: &JoinedKey, rules: &Rules, theirs: &RangeTombstones, line: Hlc) -> Option<Mutation> {
+fn lost(pair: &JoinedKey, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> Option<Mutation> {
     let here = pair.here.as_ref()?;
     let partition = PartitionId::of(&pair.key, rules.partitions);
     let version = here.version;

@@ -1,4 +1,4 @@
-//! [`Rules`]: how a key of a seed and the same key here are merged. Pure.
+//! [`MergeRules`]: how a key of a seed and the same key here are merged. Pure.
 //!
 //! The higher version wins, as everywhere. Beyond that, a side that covers a write and does not have it has deleted it:
 //! a row that the giver covers and lacks is deleted here, and a row that this side covers and lacks is not taken. Writes
@@ -17,7 +17,7 @@ use crate::tree::store::RangeTombstones;
 
 /// How a key stands on one side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Stand {
+pub(super) struct KeyStatus {
     pub(super) version: Version,
     /// Whether it holds a value, expired or not.
     pub(super) live: bool,
@@ -25,7 +25,7 @@ pub(super) struct Stand {
 
 /// The result for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Choice {
+pub(super) enum MergeChoice {
     /// It is not there.
     Nothing,
     /// It stays what it is here.
@@ -37,7 +37,7 @@ pub(super) enum Choice {
 }
 
 /// The progress and the deletes of both sides.
-pub(super) struct Rules {
+pub(super) struct MergeRules {
     pub(super) own: OriginTag,
     pub(super) partitions: u16,
     /// The progress here before the import.
@@ -57,9 +57,9 @@ pub(super) struct Rules {
     pub(super) dropped_there: DroppedWrites,
 }
 
-impl Rules {
+impl MergeRules {
     /// Decides the result for a key, from its entry here and its row in the seed.
-    pub(super) fn resolve(&self, key: &[u8], here: Option<Stand>, row: Option<Stand>) -> Choice {
+    pub(super) fn resolve(&self, key: &[u8], here: Option<KeyStatus>, row: Option<KeyStatus>) -> MergeChoice {
         let dead = here.is_some_and(|here| {
             // What was found dead at the giver in the same way has the version of what it was.
             let lacks =
@@ -67,21 +67,23 @@ impl Rules {
             let covered = here.live && lacks && self.covers(&self.theirs, key, here.version);
             covered && !self.dropped_there.contains(here.version, key)
         });
-        let unknown = |row: &Stand| {
+        let unknown = |row: &KeyStatus| {
             !SeedRecord::is_whole(self.widening.as_ref(), key)
                 || !self.covers(&self.mine, key, row.version)
                 || self.dropped_here.contains(row.version, key)
         };
         let row = row.filter(|row| here.is_some() || unknown(row));
         let (choice, stand) = match (here, row) {
-            (None, None) => return Choice::Nothing,
-            (Some(here), None) if dead => return Choice::Grave(here.version, Lsn::ZERO),
-            (Some(here), Some(row)) if !dead && here.version >= row.version => (Choice::Here, here),
-            (Some(here), None) => (Choice::Here, here),
-            (_, Some(row)) => (Choice::Row, row),
+            (None, None) => return MergeChoice::Nothing,
+            (Some(here), None) if dead => return MergeChoice::Grave(here.version, Lsn::ZERO),
+            (Some(here), Some(row)) if !dead && here.version >= row.version => (MergeChoice::Here, here),
+            (Some(here), None) => (MergeChoice::Here, here),
+            (_, Some(row)) => (MergeChoice::Row, row),
         };
         match self.ranges.covering(key) {
-            Some(cut) if stand.live && cut.version > stand.version => Choice::Grave(cut.version, cut.lsn),
+            Some(cut) if stand.live && cut.version > stand.version => {
+                MergeChoice::Grave(cut.version, cut.lsn)
+            }
             _ => choice,
         }
     }

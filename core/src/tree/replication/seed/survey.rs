@@ -1,4 +1,4 @@
-//! [`Theirs`]: the parts of a staged seed besides its rows, once every row of it has been checked.
+//! [`SeedSummary`]: the parts of a staged seed besides its rows, once every row of it has been checked.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::tree::store::{RangeImage, RangeTombstones};
 const MOST_ORIGINS: usize = 16 * MAX_KNOWN_CLUSTERS;
 
 /// The parts of a seed besides its rows.
-pub(super) struct Theirs {
+pub(super) struct SeedSummary {
     pub(super) progress: Progress,
     pub(super) observed: VersionVector,
     pub(super) ranges: Vec<RangeImage>,
@@ -35,7 +35,7 @@ pub(super) struct Theirs {
 
 impl Tree {
     /// Reads the staged seed through: everything in it is checked before anything is taken over.
-    pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, Theirs), Error> {
+    pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
         let (disk, dir) = (self.0.seeds.disk.clone(), self.seed_dir());
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let applied = self.0.applied.clone();
@@ -48,7 +48,7 @@ impl Tree {
                     && applied.read().find(row.key).is_none()
             };
             let file = SnapshotFile::open(disk.as_ref(), &dir, SnapshotName::new(0))?;
-            let mut theirs = Theirs::of(&file.header, own, known);
+            let mut theirs = SeedSummary::of(&file.header, own, known);
             theirs.read_through(&file, own, late)?;
             Ok::<_, SnapshotFault>((Arc::new(file), theirs))
         });
@@ -79,7 +79,7 @@ impl Tree {
         self.check_clock(header.clock)
     }
 
-    fn check(&self, header: &SnapshotHeader, theirs: &Theirs) -> Result<(), Error> {
+    fn check(&self, header: &SnapshotHeader, theirs: &SeedSummary) -> Result<(), Error> {
         self.check_header(header)?;
         if let Some((first, rows)) = theirs.late {
             let reaped = self.0.applied.read().progress().reaped;
@@ -104,7 +104,7 @@ impl Tree {
     }
 }
 
-impl Theirs {
+impl SeedSummary {
     /// What the header says, without what it says of another log under this cluster's name.
     fn of(header: &SnapshotHeader, own: OriginTag, incarnation: Incarnation) -> Self {
         let watermarks = covered_by(header, own, incarnation);

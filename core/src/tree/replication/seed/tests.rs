@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::rules::{Choice, Rules, Stand, comes_too_late, joined};
+use super::rules::{KeyStatus, MergeChoice, MergeRules, comes_too_late, joined};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::contract::Progress;
 use crate::dead_letters::DroppedWrites;
@@ -12,7 +12,7 @@ use crate::disk::MemDisk;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::record::{Coverage, Interest};
-use crate::tree::store::{Cut, NewEntry, RangeTombstones};
+use crate::tree::store::{NewEntry, RangeDeletion, RangeTombstones};
 use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Imported, LateRows, Members, ReapTerms, SeedReader, Tree};
 
@@ -25,12 +25,12 @@ fn version(origin: OriginTag, hlc: u64) -> Version {
     Version { hlc: Hlc::new(hlc), origin }
 }
 
-fn live(origin: OriginTag, hlc: u64) -> Option<Stand> {
-    Some(Stand { version: version(origin, hlc), live: true })
+fn live(origin: OriginTag, hlc: u64) -> Option<KeyStatus> {
+    Some(KeyStatus { version: version(origin, hlc), live: true })
 }
 
-fn grave(origin: OriginTag, hlc: u64) -> Option<Stand> {
-    Some(Stand { version: version(origin, hlc), live: false })
+fn grave(origin: OriginTag, hlc: u64) -> Option<KeyStatus> {
+    Some(KeyStatus { version: version(origin, hlc), live: false })
 }
 
 fn marks(next: u64, hlc: u64) -> OriginMarks {
@@ -48,8 +48,8 @@ fn progress(frontier: &[(OriginTag, u64)], mine: (u64, u64)) -> Progress {
 
 /// Here the third cluster is complete up to 10, at the giver up to 50; of this cluster the giver has what it wrote up to
 /// 20, of 40.
-fn rules() -> Rules {
-    Rules {
+fn rules() -> MergeRules {
+    MergeRules {
         own: ME,
         partitions: 1,
         mine: progress(&[(THIRD, 10), (ME, 45)], (8, 40)),
@@ -62,77 +62,85 @@ fn rules() -> Rules {
     }
 }
 
-fn buried(origin: OriginTag, hlc: u64) -> Choice {
-    Choice::Grave(version(origin, hlc), Lsn::ZERO)
+fn buried(origin: OriginTag, hlc: u64) -> MergeChoice {
+    MergeChoice::Grave(version(origin, hlc), Lsn::ZERO)
 }
 
 #[test]
 fn f44_the_newer_of_both_stays() {
     let rules = rules();
-    assert_eq!(rules.resolve(KEY, live(THIRD, 60), live(GIVER, 59)), Choice::Here);
-    assert_eq!(rules.resolve(KEY, live(THIRD, 9), live(GIVER, 59)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, None, live(GIVER, 59)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, live(THIRD, 9), grave(GIVER, 59)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, live(THIRD, 55), None), Choice::Here, "the giver has not seen it yet");
-    assert_eq!(rules.resolve(KEY, live(THIRD, 40), live(THIRD, 40)), Choice::Here, "the same");
+    assert_eq!(rules.resolve(KEY, live(THIRD, 60), live(GIVER, 59)), MergeChoice::Here);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 9), live(GIVER, 59)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, None, live(GIVER, 59)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 9), grave(GIVER, 59)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 55), None), MergeChoice::Here, "the giver has not seen it yet");
+    assert_eq!(rules.resolve(KEY, live(THIRD, 40), live(THIRD, 40)), MergeChoice::Here, "the same");
 }
 
 #[test]
 fn f45_what_the_giver_covers_and_lacks_or_holds_lower_is_dead() {
     let rules = rules();
     assert_eq!(rules.resolve(KEY, live(THIRD, 50), None), buried(THIRD, 50));
-    assert_eq!(rules.resolve(KEY, live(THIRD, 50), live(THIRD, 49)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(THIRD, 49)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, grave(THIRD, 50), None), Choice::Here, "graves leave by reaping alone");
+    assert_eq!(rules.resolve(KEY, live(THIRD, 50), live(THIRD, 49)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(THIRD, 49)), MergeChoice::Row);
+    assert_eq!(
+        rules.resolve(KEY, grave(THIRD, 50), None),
+        MergeChoice::Here,
+        "graves leave by reaping alone"
+    );
     // The giver was seeded itself, by a cluster that had removed the tombstone.
-    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(THIRD, 50)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, grave(THIRD, 50), live(THIRD, 50)), Choice::Here);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(THIRD, 50)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, grave(THIRD, 50), live(THIRD, 50)), MergeChoice::Here);
 }
 
 #[test]
 fn what_was_deleted_here_does_not_come_back() {
     let rules = rules();
-    assert_eq!(rules.resolve(KEY, None, live(THIRD, 10)), Choice::Nothing, "covered here, and not here");
-    assert_eq!(rules.resolve(KEY, None, live(THIRD, 11)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, None, live(ME, 40)), Choice::Nothing);
+    assert_eq!(rules.resolve(KEY, None, live(THIRD, 10)), MergeChoice::Nothing, "covered here, and not here");
+    assert_eq!(rules.resolve(KEY, None, live(THIRD, 11)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, None, live(ME, 40)), MergeChoice::Nothing);
 }
 
 #[test]
 fn what_one_side_has_dropped_the_other_one_keeps_and_gives_back() {
     let mut rules = rules();
     rules.dropped_there.insert(version(THIRD, 50), KEY);
-    assert_eq!(rules.resolve(KEY, live(THIRD, 50), None), Choice::Here);
+    assert_eq!(rules.resolve(KEY, live(THIRD, 50), None), MergeChoice::Here);
     assert_eq!(
         rules.resolve(KEY, live(THIRD, 50), live(THIRD, 9)),
-        Choice::Here,
+        MergeChoice::Here,
         "the giver has what was before it"
     );
-    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(GIVER, 59)), Choice::Row, "deleted since");
+    assert_eq!(rules.resolve(KEY, live(THIRD, 50), grave(GIVER, 59)), MergeChoice::Row, "deleted since");
     assert_eq!(rules.resolve(KEY, live(THIRD, 49), None), buried(THIRD, 49), "another write");
     rules.dropped_here.insert(version(THIRD, 9), KEY);
-    assert_eq!(rules.resolve(KEY, None, live(THIRD, 9)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, None, live(THIRD, 8)), Choice::Nothing);
+    assert_eq!(rules.resolve(KEY, None, live(THIRD, 9)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, None, live(THIRD, 8)), MergeChoice::Nothing);
 }
 
 #[test]
 fn a_write_of_this_cluster_above_the_givers_watermark_is_never_dead() {
     let mut rules = rules();
-    assert_eq!(rules.resolve(KEY, live(ME, 21), None), Choice::Here, "though the giver's frontier covers it");
+    assert_eq!(
+        rules.resolve(KEY, live(ME, 21), None),
+        MergeChoice::Here,
+        "though the giver's frontier covers it"
+    );
     assert_eq!(rules.resolve(KEY, live(ME, 20), None), buried(ME, 20));
     // A log that went back: the marks of the two sides do not mean the same writes.
     rules.gone_back.insert(PartitionId::ZERO);
-    assert_eq!(rules.resolve(KEY, live(ME, 20), None), Choice::Here);
-    assert_eq!(rules.resolve(KEY, None, live(ME, 30)), Choice::Row, "it was lost here");
+    assert_eq!(rules.resolve(KEY, live(ME, 20), None), MergeChoice::Here);
+    assert_eq!(rules.resolve(KEY, None, live(ME, 30)), MergeChoice::Row, "it was lost here");
     // A side that removed a tombstone knew the delete: the other side, which still has the key, missed it.
     (rules.theirs.reaped, rules.mine.reaped) = (Hlc::new(20), Hlc::new(10));
     assert_eq!(rules.resolve(KEY, live(ME, 20), None), buried(ME, 20));
-    assert_eq!(rules.resolve(KEY, live(ME, 21), None), Choice::Here);
-    assert_eq!(rules.resolve(KEY, None, live(ME, 10)), Choice::Nothing, "it died here");
-    assert_eq!(rules.resolve(KEY, None, live(ME, 11)), Choice::Row);
+    assert_eq!(rules.resolve(KEY, live(ME, 21), None), MergeChoice::Here);
+    assert_eq!(rules.resolve(KEY, None, live(ME, 10)), MergeChoice::Nothing, "it died here");
+    assert_eq!(rules.resolve(KEY, None, live(ME, 11)), MergeChoice::Row);
     // It is complete beyond what it knows of the old log: what is written here since, by a slow clock, it never had.
     rules.theirs.reaped = Hlc::new(35);
     assert_eq!(rules.resolve(KEY, live(ME, 20), None), buried(ME, 20));
-    assert_eq!(rules.resolve(KEY, live(ME, 21), None), Choice::Here);
+    assert_eq!(rules.resolve(KEY, live(ME, 21), None), MergeChoice::Here);
 }
 
 #[test]
@@ -275,12 +283,12 @@ async fn a_giver_that_lacks_what_was_passed_over_is_found_out_by_its_first_bytes
 #[test]
 fn a_range_deletes_what_either_side_has_below_it() {
     let mut rules = rules();
-    rules.ranges.insert(b"a", b"z", Cut { version: version(GIVER, 58), lsn: Lsn::ZERO });
+    rules.ranges.insert(b"a", b"z", RangeDeletion { version: version(GIVER, 58), lsn: Lsn::ZERO });
     assert_eq!(rules.resolve(KEY, live(THIRD, 55), None), buried(GIVER, 58));
     assert_eq!(rules.resolve(KEY, None, live(THIRD, 55)), buried(GIVER, 58));
-    assert_eq!(rules.resolve(KEY, None, live(THIRD, 59)), Choice::Row);
-    assert_eq!(rules.resolve(KEY, grave(THIRD, 55), None), Choice::Here);
-    assert_eq!(rules.resolve(b"zz", live(THIRD, 55), None), Choice::Here);
+    assert_eq!(rules.resolve(KEY, None, live(THIRD, 59)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, grave(THIRD, 55), None), MergeChoice::Here);
+    assert_eq!(rules.resolve(b"zz", live(THIRD, 55), None), MergeChoice::Here);
 }
 
 #[test]

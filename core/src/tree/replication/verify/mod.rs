@@ -22,7 +22,7 @@ mod tests;
 pub use difference::Difference;
 pub(in crate::tree) use listing::Collected;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};
-pub(in crate::tree) use pace::Pace;
+pub(in crate::tree) use pace::ComparisonPace;
 pub use ranges::{KeyRanges, RangeSum};
 pub(in crate::tree) use run::FindReplica;
 pub use run::{KeyDifference, Replica, Verified};

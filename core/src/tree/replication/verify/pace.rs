@@ -1,4 +1,4 @@
-//! [`Pace`]: bounds what comparing costs a site, by construction: 2 % of one core, 64 KiB of lists a second.
+//! [`ComparisonPace`]: bounds what comparing costs a site, by construction: 2 % of one core, 64 KiB of lists a second.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One scan at a time, and a rest between two of them.
 #[derive(Debug, Default)]
-pub(in crate::tree) struct Pace(Arc<Mutex<Turn>>);
+pub(in crate::tree) struct ComparisonPace(Arc<Mutex<Turn>>);
 
 /// The right to scan now. What was scanned counts even if its caller is gone: keep it until the scan has ended.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub(super) struct Turn {
     follows: bool,
 }
 
-impl Pace {
+impl ComparisonPace {
     /// Waits for the turn. `follows`: it is for a list, which may follow sums at once.
     ///
     /// # Errors
@@ -80,7 +80,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn comparing_costs_at_most_2_percent() {
-        let (pace, random, began) = (Pace::default(), Random::from_seed(7), Instant::now());
+        let (pace, random, began) = (ComparisonPace::default(), Random::from_seed(7), Instant::now());
         let (mut worked, mut sent, mut refused) = (Duration::ZERO, 0, 0);
         for _ in 0..200 {
             let work = Duration::from_millis(random.below(300));

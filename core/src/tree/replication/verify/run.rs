@@ -17,7 +17,7 @@ use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Lsn, Version};
 use crate::tree::Tree;
-use crate::tree::store::{Cut, RangeTombstones};
+use crate::tree::store::{RangeDeletion, RangeTombstones};
 use crate::tree::streams::{Append, Appended};
 
 /// Ranges that are asked for at once: a request is the first frame of a link, and those are small.
@@ -196,7 +196,7 @@ impl<'l> Shows<'l> {
     fn of(listing: &'l Listing) -> Result<Self, Error> {
         let mut deleted = RangeTombstones::default();
         for range in &listing.deleted {
-            deleted.insert(&range.from, &range.to, Cut { version: range.version, lsn: Lsn::ZERO });
+            deleted.insert(&range.from, &range.to, RangeDeletion { version: range.version, lsn: Lsn::ZERO });
         }
         let dropped = DroppedWrites::decode(&listing.reach.dropped);
         let unread = || Error::new(ErrorKind::Invalid, "a list of dropped writes that cannot be read");

@@ -1,7 +1,7 @@
 //! Access to the data that a [`State`] keeps in addition to its entries: its position in the log, the progress of each
 //! origin, and the records that had no effect.
 
-use super::{State, Unheld};
+use super::{State, UnheldCounts};
 use crate::contract::Progress;
 use crate::dead_letters::Parked;
 use crate::id::{Hlc, Lsn, OriginTag};
@@ -45,7 +45,7 @@ impl State {
     }
 
     /// How many keys and records were ignored because they are outside the interest.
-    pub(crate) fn unheld(&self) -> Unheld {
+    pub(crate) fn unheld(&self) -> UnheldCounts {
         self.unheld
     }
 

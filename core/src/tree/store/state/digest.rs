@@ -1,4 +1,4 @@
-//! [`Digesting`]: sums the entries of a [`State`] by ranges of keys, a few entries under one lock. All sums together are the
+//! [`PartialDigest`]: sums the entries of a [`State`] by ranges of keys, a few entries under one lock. All sums together are the
 //! digest.
 //!
 //! When an entry changes that was already counted, its old part is subtracted and the new one added. So after the last
@@ -15,7 +15,7 @@ pub(crate) const STEP_BYTES: usize = 1024 * 1024;
 
 /// How far the sums have come.
 #[derive(Debug)]
-pub(super) struct Digesting {
+pub(super) struct PartialDigest {
     /// Which entries count, and in which sum.
     terms: SumTerms,
     /// The entries below this slot are in the sums.
@@ -23,7 +23,7 @@ pub(super) struct Digesting {
     sums: Vec<RangeSum>,
 }
 
-impl Digesting {
+impl PartialDigest {
     /// An entry is about to change, or to go.
     pub(super) fn leaves(&mut self, slot: u32, entry: Entry<'_>) {
         if (slot as usize) < self.next
@@ -74,7 +74,7 @@ impl State {
     /// The same, with a sum for each range.
     pub(in crate::tree) fn begin_sums(&self, terms: SumTerms) {
         let sums = vec![RangeSum::default(); terms.ranges.count()];
-        *self.digesting.lock() = Some(Digesting { terms, next: 0, sums });
+        *self.digesting.lock() = Some(PartialDigest { terms, next: 0, sums });
     }
 
     /// Goes on with the digest, by no more than `most` entries. The digest of this moment, if those were the last.

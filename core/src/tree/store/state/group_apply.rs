@@ -6,7 +6,7 @@ use crate::limits::MAX_PARTITIONS;
 use crate::record::{FormatError, FramedBlock, Group, Kind, RecordView};
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::key_table::KeyTag;
-use crate::tree::store::range_tombstones::Cut;
+use crate::tree::store::range_tombstones::RangeDeletion;
 
 /// Records whose entries are looked up together: at least as many memory reads as a core has in flight.
 const SOUGHT: usize = 32;
@@ -23,7 +23,7 @@ pub(crate) struct GroupOutcome {
 }
 
 /// A record that is being applied to the state.
-struct Sought<'b> {
+struct RecordLookup<'b> {
     record: RecordView<'b>,
     tag: KeyTag,
     /// Where its entry lies, if that is known.
@@ -82,7 +82,7 @@ impl State {
         let (mut records, mut next) = (framed.block.records(), Vec::new());
         loop {
             let readable = self.look_up(&mut records, &mut next);
-            for Sought { record, tag, found } in &next {
+            for RecordLookup { record, tag, found } in &next {
                 let parked = left_out.as_mut().is_some_and(|left_out| left_out.passes(record));
                 if skip > 0 {
                     skip -= 1;
@@ -114,7 +114,7 @@ impl State {
     fn look_up<'b>(
         &self,
         records: &mut impl Iterator<Item = Result<RecordView<'b>, FormatError>>,
-        next: &mut Vec<Sought<'b>>,
+        next: &mut Vec<RecordLookup<'b>>,
     ) -> bool {
         next.clear();
         let mut readable = true;
@@ -123,15 +123,15 @@ impl State {
                 readable = false;
                 break;
             };
-            next.push(Sought { tag: KeyTag::of(record.key), record, found: None });
+            next.push(RecordLookup { tag: KeyTag::of(record.key), record, found: None });
         }
         for sought in next.iter_mut() {
             sought.found = self.table.find(sought.tag, |_| true);
         }
-        for Sought { record, found, .. } in next.iter_mut() {
+        for RecordLookup { record, found, .. } in next.iter_mut() {
             *found = found.filter(|slot| self.entries.key_bytes(*slot as usize) == record.key.len());
         }
-        for Sought { record, found, .. } in next.iter_mut() {
+        for RecordLookup { record, found, .. } in next.iter_mut() {
             *found = found.filter(|slot| self.entries.key(*slot as usize) == record.key);
         }
         readable
@@ -165,7 +165,9 @@ impl State {
         let value = match record.kind {
             Kind::Set => Some(record.value),
             Kind::Delete => None,
-            Kind::DeleteRange => return self.apply_range(record, Cut { version, lsn }, seen, outcome),
+            Kind::DeleteRange => {
+                return self.apply_range(record, RangeDeletion { version, lsn }, seen, outcome);
+            }
             Kind::Mark => return true,
         };
         // A record just before it may have made the entry.
@@ -194,7 +196,7 @@ impl State {
     fn apply_range(
         &mut self,
         record: &RecordView<'_>,
-        cut: Cut,
+        cut: RangeDeletion,
         seen: impl Fn(Version) -> bool,
         outcome: &mut GroupOutcome,
     ) -> bool {

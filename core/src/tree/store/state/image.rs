@@ -16,7 +16,7 @@ use crate::id::{Lsn, Version};
 use crate::limits::MAX_KEY_BYTES;
 #[cfg(test)]
 use crate::tree::store::entry::NewEntry;
-use crate::tree::store::range_tombstones::{Cut, RangeTombstones};
+use crate::tree::store::range_tombstones::{RangeDeletion, RangeTombstones};
 use crate::tree::store::superseded::Superseded;
 
 /// One key with what set or deleted it last. Snapshots read and make entries in place.
@@ -44,14 +44,14 @@ pub(crate) struct RangeImage {
 
 impl RangeImage {
     /// The image of a fragment.
-    pub(crate) fn of((from, to, cut): (&[u8], &[u8], Cut)) -> Self {
+    pub(crate) fn of((from, to, cut): (&[u8], &[u8], RangeDeletion)) -> Self {
         let (from, to) = (Bytes::copy_from_slice(from), Bytes::copy_from_slice(to));
         Self { from, to, version: cut.version, lsn: cut.lsn }
     }
 
     /// Adds it to others.
     pub(crate) fn add_to(&self, ranges: &mut RangeTombstones) {
-        ranges.insert(&self.from, &self.to, Cut { version: self.version, lsn: self.lsn });
+        ranges.insert(&self.from, &self.to, RangeDeletion { version: self.version, lsn: self.lsn });
     }
 }
 

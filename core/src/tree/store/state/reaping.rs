@@ -17,7 +17,7 @@ const SWEPT_SHARE: usize = 16;
 
 /// Slots of reaped entries that are not free yet, and the readers that reaping must not overtake.
 #[derive(Debug, Default)]
-pub(super) struct Leavings {
+pub(super) struct ReapedSlots {
     /// Slots that the order of keys still knows.
     gone: Vec<u32>,
     /// Slots that nothing knows any more.
@@ -31,7 +31,7 @@ pub(super) struct Leavings {
     forgotten: Lsn,
 }
 
-impl Leavings {
+impl ReapedSlots {
     pub(super) fn len(&self) -> usize {
         self.gone.len() + self.vacant.len()
     }
@@ -168,7 +168,7 @@ impl State {
     /// Says whether there is more to do.
     pub(in crate::tree) fn end_sweep(&mut self, most: usize) -> bool {
         let Self { entries, table, leavings, .. } = self;
-        let Leavings { gone, vacant, swept, shrinking, .. } = leavings;
+        let ReapedSlots { gone, vacant, swept, shrinking, .. } = leavings;
         if *swept > 0 {
             let from = swept.saturating_sub(most);
             for at in (from..*swept).rev() {

@@ -1,4 +1,4 @@
-//! [`Totals`]: counts and bytes over the entries of a state.
+//! [`EntryTotals`]: counts and bytes over the entries of a state.
 
 use crate::contract::stream_keys::is_stream_key;
 use crate::tree::store::deadlines::Deadlines;
@@ -6,7 +6,7 @@ use crate::tree::store::entry::Entry;
 
 /// Counts of all entries.
 #[derive(Debug, Default)]
-pub(super) struct Totals {
+pub(super) struct EntryTotals {
     live: u64,
     bytes: u64,
     /// Of live entries of streams.
@@ -14,7 +14,7 @@ pub(super) struct Totals {
     deadlines: Deadlines,
 }
 
-impl Totals {
+impl EntryTotals {
     pub(super) fn add(&mut self, entry: Entry<'_>) {
         self.bytes += entry.bytes() as u64;
         self.live += u64::from(entry.is_live());
