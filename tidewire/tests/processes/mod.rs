@@ -17,6 +17,7 @@ mod demo;
 mod dumps;
 mod full_disk;
 mod garbage;
+mod guides;
 mod https;
 mod idle_trees;
 mod interest;

@@ -15,7 +15,7 @@ use super::{TREE, eventually};
 
 /// A port that nobody listens on, below those that the system gives to outgoing connections: it can be bound again after
 /// every restart.
-fn free_port() -> u16 {
+pub(super) fn free_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 150).expect("small") * 100;
     (0..2_000)

@@ -1,0 +1,160 @@
+//! Follows the guides in `docs/guides` as a reader would, in one shell.
+//!
+//! Every command of an `sh` block must succeed. If a `text` block follows, its lines must appear in the output in that
+//! order, with `...` for any text. Such a step only reads, so it is repeated until the servers have caught up. The ports and
+//! the path of the checkout are replaced, and nothing else.
+#![expect(clippy::disallowed_methods, reason = "runs a real shell in a real directory")]
+
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process_group};
+use tempfile::TempDir;
+
+use super::server::free_port;
+use super::{eventually, now, pause};
+
+/// The commands of one block, and the output that the guide shows for them.
+struct Step {
+    commands: String,
+    output: Option<String>,
+}
+
+fn checkout() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the workspace").to_owned()
+}
+
+fn steps(guide: &str) -> Vec<Step> {
+    let mut page = std::fs::read_to_string(checkout().join("docs/guides").join(guide)).expect("the guide");
+    for port in [7400, 7401, 7410, 7411, 9092] {
+        let free = free_port();
+        page = page.replace(&format!(":{port}"), &format!(":{free}"));
+        page = page.replace(&format!("--port {port}"), &format!("--port {free}"));
+    }
+    let page = page.replace("~/tidewire", &checkout().to_string_lossy());
+    let mut steps: Vec<Step> = Vec::new();
+    for block in page.split("```").skip(1).step_by(2) {
+        let (language, text) = block.split_once('\n').expect("a block has lines");
+        if language == "text" {
+            steps.last_mut().expect("output follows a command").output = Some(text.to_owned());
+        } else {
+            assert_eq!(language, "sh", "{guide} has a block that is neither commands nor output");
+            steps.push(Step { commands: text.to_owned(), output: None });
+        }
+    }
+    steps
+}
+
+/// Whether `output` has the lines of `sample` in order. The width of the gaps between words does not matter.
+fn shows(output: &str, sample: &str) -> bool {
+    let words = |line: &str| format!(" {} ", line.split_whitespace().collect::<Vec<_>>().join(" "));
+    let mut lines = output.lines().map(words);
+    sample.lines().map(words).all(|wanted| {
+        lines.any(|line| {
+            if !wanted.contains("...") {
+                return line == wanted;
+            }
+            let mut parts = wanted.split("...").map(str::trim);
+            parts.try_fold(line.as_str(), |rest, part| Some(rest.split_once(part)?.1)).is_some()
+        })
+    })
+}
+
+/// A shell in an empty directory. Dropping it ends everything that it started.
+struct Terminal {
+    shell: Child,
+    dir: TempDir,
+}
+
+impl Terminal {
+    fn open() -> Self {
+        let dir = tempfile::tempdir().expect("a directory");
+        let work = dir.path().join("work");
+        std::fs::create_dir(&work).expect("a directory");
+        let binaries = Path::new(env!("CARGO_BIN_EXE_tidewire")).parent().expect("a directory");
+        let path = format!("{}:{}", binaries.display(), std::env::var("PATH").expect("a PATH"));
+        let mut shell = Command::new("bash");
+        shell.current_dir(work).env("PATH", path).env("STEP", dir.path()).env_remove("CARGO_TARGET_DIR");
+        Self { shell: shell.process_group(0).stdin(Stdio::piped()).spawn().expect("bash starts"), dir }
+    }
+
+    /// Returns whether all commands succeeded, and their output.
+    fn run(&mut self, commands: &str, seconds: u64) -> (bool, String) {
+        let file = |name: &str| self.dir.path().join(name);
+        let script = format!("trap 'failed=1' ERR\n{commands}\ntrap - ERR\n");
+        std::fs::write(file("commands"), script).expect("written");
+        std::fs::write(file("failed"), "").expect("written");
+        let line =
+            r#"failed=0; . "$STEP/commands" </dev/null >"$STEP/output" 2>&1; echo $failed >"$STEP/failed""#;
+        writeln!(self.shell.stdin.as_mut().expect("piped"), "{line}").expect("the shell reads");
+        let read = |name: &str| std::fs::read_to_string(file(name)).expect("readable");
+        let failed = eventually(commands, seconds, || read("failed").chars().next());
+        (failed == '0', read("output"))
+    }
+}
+
+impl Drop for Terminal {
+    fn drop(&mut self) {
+        let _gone = kill_process_group(Pid::from_child(&self.shell), Signal::KILL);
+        let _gone = self.shell.wait();
+        // A broker has its own process group, and is still running if its guide failed.
+        let broker = self.dir.path().join("work/broker");
+        if broker.join("pid").exists() {
+            let _gone =
+                Command::new(checkout().join("scripts/kafka")).arg("stop").arg(broker).arg("-9").status();
+        }
+    }
+}
+
+/// Follows a guide, allowing each step `seconds`.
+fn follow(guide: &str, seconds: u64) {
+    let steps = steps(guide);
+    assert!(steps.iter().any(|step| step.output.is_some()), "{guide} shows no output to compare");
+    let mut terminal = Terminal::open();
+    for Step { commands, output: sample } in steps {
+        let deadline = now() + Duration::from_secs(60);
+        loop {
+            let (succeeded, output) = terminal.run(&commands, seconds);
+            if succeeded && sample.as_ref().is_none_or(|sample| shows(&output, sample)) {
+                break;
+            }
+            assert!(
+                sample.is_some() && now() < deadline,
+                "{guide}:\n{commands}printed:\n{output}\nthe guide shows:\n{}",
+                sample.unwrap_or_default()
+            );
+            pause(200);
+        }
+    }
+}
+
+#[test]
+fn the_guide_to_two_sites_works() {
+    follow("two-sites.md", 60);
+}
+
+#[test]
+#[cfg(feature = "kafka")]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_the_guide_to_kafka_works() {
+    follow("kafka.md", 200);
+}
+
+#[test]
+#[ignore = "builds a server from scratch: scripts/nightly guides"]
+fn the_guide_to_plugins_works() {
+    follow("plugin.md", 1200);
+}
+
+#[test]
+fn a_guide_fails_on_a_failed_command_or_other_output() {
+    let mut terminal = Terminal::open();
+    assert_eq!(terminal.run("false\nword=kept\necho done", 60), (false, "done\n".to_owned()));
+    assert_eq!(terminal.run("echo $word", 60), (true, "kept\n".to_owned()));
+    assert!(shows("a  1\nb\t2 x\nc 3\n", "a 1\nb ... x\n"));
+    assert!(!shows("a 1\nb 2\n", "b 2\na 1\n"));
+    assert!(!shows("a 12\n", "a 1\n"));
+}
