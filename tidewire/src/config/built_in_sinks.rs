@@ -12,35 +12,38 @@ use super::{Delivery, SinkConfig};
 
 /// A type of sink.
 pub(crate) struct BuiltInSink {
-    /// Its name in a configuration.
+    /// The value of `type` that selects this sink.
     pub(crate) name: &'static str,
-    /// Reads and checks its settings, and makes a sink of them that has touched nothing yet: no file, no connection, no
+    /// Parses and validates the settings and creates the sink. This must not open a file or a connection, or start a
     /// thread.
     build: fn(toml::Table) -> Result<Box<dyn Sink>, InvalidSettings>,
-    /// Whether it can deliver exactly once. Then `delivery` is among its settings.
+    /// Whether the sink supports exactly-once delivery. If so, `delivery` is one of its settings.
     pub(crate) exactly_once: bool,
-    /// The file under `path` that no second sink may write, if it has one; `-` is standard output. None for wrong settings.
+    /// Returns the file that the sink writes (its `path`), which no other sink may write. `-` is standard output.
+    /// Returns `None` if the sink writes no file or the settings are invalid.
     pub(crate) file: fn(&toml::Table) -> Option<PathBuf>,
 }
 
 impl BuiltInSink {
-    /// The sink of a section, which has touched nothing yet. Also called only to check.
+    /// Creates the sink for a `[[sinks]]` section. This has no side effects, so validation also calls it.
     pub(crate) fn make(&self, sink: &SinkConfig) -> Result<Box<dyn Sink>, InvalidSettings> {
         (self.build)(settings_of(sink, self.exactly_once)?)
     }
 }
 
-/// The settings of a sink's own type. One that can deliver exactly once finds `delivery` among them if it is to.
+/// Returns the settings that are specific to the sink's type, plus `delivery` if exactly-once delivery is requested.
 ///
 /// # Errors
-/// It is to, and cannot.
+/// Fails if exactly-once delivery is requested and the type does not support it.
 pub(super) fn settings_of(sink: &SinkConfig, exactly_once: bool) -> Result<toml::Table, InvalidSettings> {
     let mut settings = sink.settings.clone();
     if sink.delivery == Delivery::ExactlyOnce {
         if !exactly_once {
             let kind = &sink.kind;
-            let message =
-                format!("a sink of type {kind:?} delivers at least once; write delivery = \"at_least_once\"");
+            let message = format!(
+                "a sink of type {kind:?} delivers at least once and does not support exactly_once; set delivery \
+                 = \"at_least_once\""
+            );
             InvalidSettings::unless_empty(vec![("delivery".to_owned(), message)])?;
         }
         settings.insert("delivery".to_owned(), "exactly_once".into());
@@ -76,7 +79,7 @@ pub(crate) const BUILT_IN: &[BuiltInSink] = &[
     },
 ];
 
-/// What to do about a type that Tidewire has and this program was built without; None: there is no such type.
+/// Returns an error message if `name` is a built-in type whose Cargo feature is disabled in this build.
 pub(super) fn left_out(name: &str) -> Option<String> {
     let is_left_out =
         ["jsonl", "http", "kafka"].contains(&name) && BUILT_IN.iter().all(|built| built.name != name);
@@ -85,10 +88,10 @@ pub(super) fn left_out(name: &str) -> Option<String> {
     })
 }
 
-/// The type of a name.
+/// Looks up a built-in type by name.
 ///
 /// # Errors
-/// A sentence that names those there are.
+/// Returns a message that lists the available types.
 pub(crate) fn named(name: &str) -> Result<&'static BuiltInSink, String> {
     if let Some(message) = left_out(name) {
         return Err(message);
@@ -100,7 +103,7 @@ pub(crate) fn named(name: &str) -> Result<&'static BuiltInSink, String> {
     })
 }
 
-/// From a table to the connector's own struct, and from there to its sink.
+/// Deserializes a table into the connector's settings struct, and creates the sink from it.
 #[cfg_attr(
     not(any(feature = "jsonl", feature = "http", feature = "kafka")),
     expect(dead_code, reason = "no connector is built in")

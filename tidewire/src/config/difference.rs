@@ -4,16 +4,17 @@ use toml::{Table, Value};
 
 use super::ClusterConfig;
 
-/// The keys that differ and that a running cluster cannot take over, in order: everything but the peers, trees
-/// that are new, sinks that are new or have other settings, transports that are new, which keys of a tree are held, the
-/// bounds of logs, and how often ways are measured.
+/// Returns the keys that have changed and take effect only after a restart, in order.
+///
+/// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, new transports,
+/// `interest`, `canary`, `wal_retention` and `wal_max_bytes`.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
     let (running, wanted) = (table(running), table(wanted));
     compare("", &running, &wanted, &mut keys);
     compare_named("trees", &["name"], &running, &wanted, &mut keys);
-    // A sink that stays is taken over with its settings.
+    // A reload applies the settings of a sink that is still listed, so only removed sinks are reported.
     let gone = |key: &String| key.ends_with(']');
     let mut sinks = Vec::new();
     compare_named("sinks", &["tree", "name"], &running, &wanted, &mut sinks);
@@ -21,7 +22,7 @@ pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> 
     keys
 }
 
-/// Plain settings always have a form as a table; if not, everything counts as the same and nothing is named.
+/// Serializes a configuration. This should never fail; if it does, the table is empty.
 fn table(config: &ClusterConfig) -> Table {
     Table::try_from(config).unwrap_or_default()
 }
@@ -51,7 +52,8 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
     }
 }
 
-/// Names changed settings of transports that run, and those that nothing names any more: they listen until the next start.
+/// Adds the changed settings of running transports to `keys`, and the transports that are not used any more. Those keep
+/// listening until the next restart.
 fn compare_transports(running: &ClusterConfig, wanted: &ClusterConfig, keys: &mut Vec<String>) {
     let wanted = wanted.named_transports();
     for (name, running) in running.named_transports() {
@@ -63,7 +65,7 @@ fn compare_transports(running: &ClusterConfig, wanted: &ClusterConfig, keys: &mu
     }
 }
 
-/// Compares the entries of a repeated section that both have, and names those that are gone.
+/// Compares the entries of a repeated section that both configurations have, and reports the removed entries.
 fn compare_named(section: &str, by: &[&str], running: &Table, wanted: &Table, keys: &mut Vec<String>) {
     let entries = |config: &Table| -> Vec<(String, Table)> {
         let all = config.get(section).and_then(Value::as_array).cloned().unwrap_or_default();

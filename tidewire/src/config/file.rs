@@ -1,7 +1,7 @@
-//! Reads a configuration file and the environment over it, and reports each error with its line.
+//! Reads a configuration file, applies overrides from the environment, and reports each error with its line.
 //!
-//! The text is checked against the schema first, key by key, so that a typing error is answered with the nearest key.
-//! What passes becomes a [`ClusterConfig`], which then goes through its own rules.
+//! The text is first checked against the schema, key by key, so that the error for a typo can suggest the closest key.
+//! The keys that pass become a [`ClusterConfig`], which is then validated.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,22 +22,22 @@ pub(super) enum ValueSource {
     Environment,
 }
 
-/// A checked configuration, and where each of its keys came from; keys that are not listed have their default.
+/// A validated configuration and the source of each key. Keys that are not in `sources` have their default.
 #[derive(Debug)]
 pub(super) struct LoadedConfig {
     pub(super) config: ClusterConfig,
     pub(super) sources: BTreeMap<String, ValueSource>,
 }
 
-/// Reads, overrides and validates the configuration of a file.
+/// Reads a configuration file, applies the `TIDEWIRE__SECTION__KEY` environment variables, and validates the result.
 ///
 /// # Errors
-/// Everything that is wrong, each with its line.
+/// Fails if the file cannot be read or is invalid. The error lists every problem, each with its line.
 pub fn load(path: &Path) -> Result<ClusterConfig, ConfigError> {
     load_with(path, &Types::default())
 }
 
-/// The same with types of one's own.
+/// Like [`load`], but also accepts the plugins in `types`.
 pub(crate) fn load_with(path: &Path, types: &Types) -> Result<ClusterConfig, ConfigError> {
     load_with_sources(path, types).map(|loaded| loaded.config)
 }
@@ -54,7 +54,7 @@ pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConf
     parse_with(&text, environment, types).map_err(|error| error.in_file(file))
 }
 
-/// The same without types of one's own.
+/// Like [`parse_with`], without plugins.
 #[cfg(test)]
 pub(super) fn parse(
     text: &str,
@@ -63,7 +63,7 @@ pub(super) fn parse(
     parse_with(text, environment, &Types::default())
 }
 
-/// The whole way from text to a configuration; `environment` may hold anything.
+/// Parses and validates the text of a file. Unrelated variables in `environment` are ignored.
 pub(super) fn parse_with(
     text: &str,
     environment: impl Iterator<Item = (String, String)>,
@@ -77,7 +77,7 @@ pub(super) fn parse_with(
     Ok(LoadedConfig { config: config?, sources: reader.sources })
 }
 
-/// The configuration before its rules are looked at, without the keys that are named as problems.
+/// Parses the text without validating the result. Keys that the schema rejects are reported and left out.
 pub(super) fn read<'a>(
     text: &'a str,
     environment: impl Iterator<Item = (String, String)>,
@@ -105,7 +105,7 @@ pub(super) fn read<'a>(
     }
 }
 
-/// Takes a key out of a section, which is named as `limits` or `trees[0]`.
+/// Removes a key from the section at `path`, such as `limits` or `trees[0]`.
 fn leave_out(values: &mut toml::Table, path: &str, key: &str) {
     let (section, index) = path.split_once('[').unwrap_or((path, ""));
     let table = match values.get_mut(section) {
@@ -120,12 +120,12 @@ fn leave_out(values: &mut toml::Table, path: &str, key: &str) {
     }
 }
 
-/// Reads a text, and collects what is wrong with it.
+/// Checks the text of a file against the schema and collects the problems.
 pub(super) struct ConfigReader<'a> {
     text: &'a str,
     types: &'a Types,
     problems: Vec<Problem>,
-    /// Sections with a key that is unknown or has a wrong value.
+    /// The section path and name of each key that is unknown or has an invalid value.
     invalid_keys: Vec<(String, String)>,
     unreadable: UnreadableSections,
     sources: BTreeMap<String, ValueSource>,
@@ -200,7 +200,7 @@ impl ConfigReader<'_> {
     }
 
     fn check_keys(&mut self, section: &SectionSchema, path: &str, table: &DeTable<'_>, plain: &toml::Table) {
-        // Which keys a table of an unknown type may have, nobody can say; the type is what is reported.
+        // If the type is unknown, so are its keys. Only the type is reported in that case.
         let known = section.keys_of(plain, self.types);
         let takes_any = known.is_none();
         let keys = known.unwrap_or_else(|| section.keys.clone());
@@ -230,7 +230,7 @@ impl ConfigReader<'_> {
         }
     }
 
-    /// Puts the variables `TIDEWIRE__SECTION__KEY` over what the file says.
+    /// Overrides the values of the file with the `TIDEWIRE__SECTION__KEY` variables.
     fn overlay(&mut self, environment: impl Iterator<Item = (String, String)>, values: &mut toml::Table) {
         let mut variables: Vec<_> = environment.filter(|(name, _)| name.starts_with("TIDEWIRE__")).collect();
         variables.sort();
@@ -244,7 +244,7 @@ impl ConfigReader<'_> {
                 self.problems.push(Problem::new(
                     &variable,
                     format!(
-                        "environment variable that names no setting{hint}; allowed: {}",
+                        "this environment variable does not match any setting{hint}; allowed: {}",
                         names.join(", ")
                     ),
                 ));
@@ -301,7 +301,8 @@ impl ConfigReader<'_> {
         }
     }
 
-    /// A broken rule with the line of its key, or of the entry that holds it; None if it follows from another mistake.
+    /// Adds the line of the problem's key, or of the entry that contains it. Returns `None` if the problem is only a
+    /// consequence of another mistake.
     fn located(&self, problem: &Problem) -> Option<Problem> {
         let problem = self.unreadable.in_file(problem)?;
         let parent = problem.key.rsplit_once('.').map_or("", |(parent, _)| parent);
@@ -321,7 +322,7 @@ fn variable_name(section: &SectionSchema, key: &schema::SettingSchema) -> String
     format!("TIDEWIRE__{}__{}", section.name, key.name).to_uppercase()
 }
 
-/// The sections that have a key of this name, or a name like it.
+/// Returns the sections that the user may have meant: those with a similar name, or with a key of this name.
 fn sections_meant(name: &str, is_section: bool) -> impl Iterator<Item = &'static SectionSchema> {
     SECTIONS.iter().filter(move |section| {
         let is_like = !schema::did_you_mean(name, std::iter::once(section.name)).is_empty();
@@ -333,13 +334,13 @@ fn unknown_section(name: &str, is_section: bool) -> String {
     let heads = SECTIONS.iter().map(SectionSchema::head).collect::<Vec<_>>().join(", ");
     let holds = |section: &&SectionSchema| !is_section && section.key(name).is_some();
     if let Some(section) = SECTIONS.iter().find(holds) {
-        return format!("stands outside a section; write it under {}", section.head());
+        return format!("is outside any section; move it under {}", section.head());
     }
     let hint = schema::did_you_mean(name, SECTIONS.iter().map(|section| section.name));
     format!("unknown section{hint}; allowed: {heads}")
 }
 
-/// What the text of an environment variable stands for. A list is written with commas.
+/// Converts the text of an environment variable to a TOML value. List elements are separated by commas.
 pub(super) fn value_of_variable(kind: schema::ValueKind, given: String) -> toml::Value {
     match kind {
         schema::ValueKind::Bool => given.parse().map_or(toml::Value::String(given), toml::Value::Boolean),
@@ -356,7 +357,7 @@ pub(super) fn value_of_variable(kind: schema::ValueKind, given: String) -> toml:
 
 fn unknown_key(name: &str, section: &SectionSchema, keys: &[schema::SettingSchema]) -> String {
     if keys.is_empty() {
-        return "is not known: this program has no transport of its own; take the section out".to_owned();
+        return "is not known: this program has no custom transports; remove the section".to_owned();
     }
     let hint = schema::did_you_mean(name, keys.iter().map(|key| key.name));
     let allowed = keys.iter().map(|key| key.name).collect::<Vec<_>>().join(", ");

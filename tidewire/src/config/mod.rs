@@ -1,8 +1,9 @@
-//! The configuration of a cluster: plain settings, their rules, and the file that holds them.
+//! The configuration of a site: the settings, their validation, and the TOML file that holds them.
 //!
-//! [`ClusterConfig`] is for embedding and for the server alike. The server reads one from a TOML file with the
-//! environment over it ([`load`]); an embedder builds one and the facade calls [`ClusterConfig::validate`]. Components
-//! (disk, clock, transport) are never settings: they come through builders.
+//! The server and programs that embed Tidewire both use [`ClusterConfig`]. The server reads it with [`load`], from a
+//! TOML file and the environment. An embedding program builds it in code, and [`ClusterConfig::validate`] is called
+//! when the cluster opens. Components such as the disk, the clock and the transport are not settings; pass them to a
+//! builder instead.
 
 #[cfg(feature = "server")]
 mod admin;

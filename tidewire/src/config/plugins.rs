@@ -21,10 +21,10 @@ use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
 type BuildResult<T> = Result<T, InvalidSettings>;
 
-/// A type from outside, of which `T` is made.
+/// A registered plugin, which creates a `T` from a table of settings.
 struct PluginType<T> {
     name: &'static str,
-    /// The names of its settings; None: any.
+    /// The names of the plugin's settings, or `None` if it accepts any keys.
     keys: Option<&'static [&'static str]>,
     make: Arc<dyn Fn(toml::Table) -> BuildResult<T> + Send + Sync>,
 }
@@ -44,18 +44,18 @@ impl<T> PluginType<T> {
     }
 }
 
-/// The types of one program.
+/// The plugins that one program has registered.
 #[derive(Clone, Default)]
 pub(crate) struct Types {
     sinks: Vec<PluginType<Box<dyn Sink>>>,
     logs: Vec<PluginType<Arc<dyn LogSource>>>,
     transports: Vec<PluginType<Arc<dyn Transport>>>,
-    /// A log provider that a program handed over: it counts unless the configuration names another one.
+    /// A log provider that the program passed in directly. It is used unless the configuration names another one.
     log: Option<Arc<dyn LogSource>>,
 }
 
 impl Types {
-    /// Adds a type of sink, in the place of a built-in one of that name.
+    /// Registers a type of sink. It replaces a built-in type with the same name.
     #[cfg_attr(not(all(feature = "server", feature = "grpc")), expect(dead_code, reason = "for `Server`"))]
     pub(crate) fn add_sink<C: DeserializeOwned>(
         &mut self,
@@ -85,15 +85,15 @@ impl Types {
         self.transports.push(PluginType::new(name, make));
     }
 
-    /// Takes a log provider that is there already.
+    /// Sets a log provider that the program has already created.
     pub(crate) fn add_log(&mut self, log: Arc<dyn LogSource>) {
         self.log = Some(log);
     }
 
-    /// Makes the sink that a part of the configuration describes. It has touched nothing yet. Also called only to check.
+    /// Creates the sink for a `[[sinks]]` section. This has no side effects, so validation also calls it.
     ///
     /// # Errors
-    /// Its type is not known, with key `type`; or what is wrong with its settings.
+    /// Fails if the type is unknown or its settings are invalid.
     pub(crate) fn sink(&self, sink: &SinkConfig) -> BuildResult<Box<dyn Sink>> {
         if let Some(own) = self.sinks.iter().find(|own| own.name == sink.kind) {
             let exactly_once = own.keys.is_some_and(|keys| keys.contains(&"delivery"));
@@ -104,17 +104,19 @@ impl Types {
         built_in.make(sink)
     }
 
-    /// Refuses an order for a type from outside: nobody here knows whether it writes files, or which of its settings name some.
+    /// Refuses an admin command for a plugin sink. The server cannot tell whether a plugin writes files, or which of
+    /// its settings name files.
     ///
     /// # Errors
-    /// `Invalid`, with the way out.
+    /// Returns `Invalid`, with advice to use the configuration file.
     #[cfg(feature = "server")]
     pub(crate) fn check_order(&self, sink: &SinkConfig) -> Result<(), Error> {
         if !self.sinks.iter().any(|own| own.name == sink.kind) {
             return Ok(());
         }
         let message = format!(
-            "sink {}: type: {:?} comes with this program, and may use files of this machine: list this sink under [[sinks]] in the configuration file, and send SIGHUP",
+            "sink {}: type: {:?} is a plugin and may use files on this machine, so a command cannot add it: list this \
+             sink under [[sinks]] in the configuration file, and send SIGHUP",
             sink.name, sink.kind
         );
         Err(Error::new(ErrorKind::Invalid, message))
@@ -129,7 +131,7 @@ impl Types {
         InvalidSettings::form(format!("{kind:?} is not known; allowed: {}", quoted(names)))
     }
 
-    /// The file that no second sink may write, if a sink has one.
+    /// Returns the file that a built-in sink writes, if any. No other sink may write it.
     pub(crate) fn file_of(&self, sink: &SinkConfig) -> Option<PathBuf> {
         if self.sinks.iter().any(|own| own.name == sink.kind) {
             return None;
@@ -137,17 +139,18 @@ impl Types {
         (built_in_sinks::named(&sink.kind).ok()?.file)(&sink.settings)
     }
 
-    /// The log provider that the configuration names; None: files.
+    /// Returns the log provider that the configuration selects, or `None` for the built-in file log.
     ///
     /// # Errors
-    /// There is none of that name, with key `provider`; or what is wrong with its settings, with keys as `table.url`.
+    /// Fails with the key `provider` if the name is unknown, or with keys such as `table.url` if the provider's
+    /// settings are invalid.
     pub(crate) fn log_source(&self, log: &LogSettings) -> BuildResult<Option<Arc<dyn LogSource>>> {
         let (name, given) = (log.provider.as_str(), self.log.as_ref());
         if let Some(given) = given.filter(|given| name == FileSource::NAME || name == given.name()) {
             return Ok(Some(given.clone()));
         }
         if let Some(stray) = log.providers.keys().find(|key| *key != name) {
-            let message = format!("settings of a log provider that is not used: log.provider is {name:?}");
+            let message = format!("configures a log provider that is not in use: log.provider is {name:?}");
             return Err(problem(stray, &message));
         }
         if name == FileSource::NAME {
@@ -165,17 +168,19 @@ impl Types {
             InvalidSettings::unless_empty(located.collect()).err().unwrap_or(invalid)
         })?;
         if made.name() != name {
-            let message =
-                format!("the provider calls itself {:?}: both names have to be the same", made.name());
+            let message = format!(
+                "the provider calls itself {:?}, but it must be registered under the same name",
+                made.name()
+            );
             return Err(problem("provider", &message));
         }
         Ok(Some(made))
     }
 
-    /// Makes the transport of a name, which has touched nothing yet. Also called only to check.
+    /// Creates the transport with this name. This has no side effects, so validation also calls it.
     ///
     /// # Errors
-    /// There is none of that name, without a key; or what is wrong with its settings.
+    /// Fails with an empty key if the name is unknown, or if the transport's settings are invalid.
     pub(crate) fn transport(
         &self,
         name: &str,
@@ -186,13 +191,14 @@ impl Types {
         }
         let names = || self.transports.iter().map(|own| own.name);
         if names().next().is_none() {
-            let message =
-                "is not known: this program has no transport of its own; leave it out for the built-in one";
+            let message = "is not known: this program has no custom transports; remove the setting to use the \
+                built-in one";
             return Err(InvalidSettings::form(format!("{name:?} {message}")));
         }
         let (hint, names) = (hint(name, names()), quoted(names()));
-        let message =
-            format!("{name:?} is not known{hint}; allowed: {names}; without a name it is the built-in one");
+        let message = format!(
+            "{name:?} is not known{hint}; allowed: {names}; remove the setting to use the built-in one"
+        );
         Err(InvalidSettings::form(message))
     }
 
@@ -201,12 +207,12 @@ impl Types {
         self.transports.iter().any(|own| own.name == name)
     }
 
-    /// Whether a configuration can name transports.
+    /// Whether any custom transport is registered.
     pub(crate) fn has_transports(&self) -> bool {
         !self.transports.is_empty()
     }
 
-    /// The names and keys of the types of sinks from outside; None: any keys.
+    /// Returns the name and keys of each plugin sink. The keys are `None` if it accepts any.
     #[cfg(feature = "server")]
     pub(super) fn plugin_sinks(
         &self,
@@ -214,7 +220,7 @@ impl Types {
         self.sinks.iter().map(|own| (own.name, own.keys))
     }
 
-    /// The same of log providers.
+    /// Returns the name and keys of each plugin log provider.
     #[cfg(feature = "server")]
     pub(super) fn plugin_logs(
         &self,
@@ -222,7 +228,7 @@ impl Types {
         self.logs.iter().map(|own| (own.name, own.keys))
     }
 
-    /// The same of transports.
+    /// Returns the name and keys of each plugin transport.
     #[cfg(feature = "server")]
     pub(super) fn plugin_transports(
         &self,
@@ -231,7 +237,7 @@ impl Types {
     }
 }
 
-/// `; did you mean "x"?`, in a program that reads files.
+/// Returns a suggestion such as `; did you mean "x"?`. It is empty without the `server` feature.
 fn hint<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> String {
     #[cfg(feature = "server")]
     return did_you_mean(given, names);
@@ -251,7 +257,7 @@ pub(super) fn problem(key: &str, message: &str) -> InvalidSettings {
     InvalidSettings::unless_empty(problems).err().unwrap_or_else(|| InvalidSettings::form(message))
 }
 
-/// Reads the settings of a type into its own struct. A key that the struct does not have is a mistake.
+/// Deserializes a plugin's settings into its struct. A key that the struct does not have is an error.
 fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
     if let Some(known) = field_names::<C>() {
         let strange = table.keys().filter(|key| !known.contains(&key.as_str()));
@@ -262,7 +268,7 @@ fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
     }
     table.try_into().map_err(|error: toml::de::Error| {
         let message = error.message().lines().collect::<Vec<_>>().join(", ");
-        // Only the whole text names the key, in its last line.
+        // The key appears only in the last line of the full error text.
         let whole = error.to_string();
         let key = whole.trim_end().rsplit_once("\nin `").and_then(|(_, key)| key.strip_suffix('`'));
         problem(key.unwrap_or_default(), &message)
@@ -336,7 +342,7 @@ mod tests {
             ("[log]\nprovider = \"memory\"\n", ["log.memory", "missing field `url`"]),
             ("[log]\nprovider = \"memory\"\n[log.memory]\nurl = \"x\"\nurk = 1\n", ["log.memory.urk", "url"]),
             ("[log]\nprovider = \"memry\"\n", ["log.provider", "\"memory\""]),
-            ("[log.memory]\nurl = \"x\"\n", ["log.memory", "not used"]),
+            ("[log.memory]\nurl = \"x\"\n", ["log.memory", "not in use"]),
             ("[log.other]\nurl = \"x\"\n", ["log.other", "unknown key"]),
         ] {
             let message = problems(more).join("\n");
@@ -350,7 +356,7 @@ mod tests {
     fn the_example_names_the_keys_of_types_from_outside() {
         let text = example_with(&types());
         assert!(
-            text.contains("# Of type = \"shelf\": url") && text.contains("provider = \"memory\": url"),
+            text.contains("# Keys for type = \"shelf\": url") && text.contains("provider = \"memory\": url"),
             "{text}"
         );
     }

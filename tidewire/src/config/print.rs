@@ -15,16 +15,18 @@ fn example_config() -> ClusterConfig {
     config
 }
 
-/// A complete file: every key with its default, unit and meaning. A peer is shown as comments.
+/// Returns a complete configuration file that lists every key with its default and a description.
+///
+/// Optional sections, such as a peer, are commented out. This is the output of `tidewire config example`.
 pub fn example() -> String {
     example_with(&Types::default())
 }
 
-/// The same with the keys of types of one's own.
+/// Like [`example`], but also lists the keys of the plugins in `types`.
 pub(crate) fn example_with(types: &Types) -> String {
     let mut text = String::from(
-        "# A Tidewire cluster. Every key is here with its default; ids and names have none.\n\
-         # A key of a section that stands once ([cluster], [listen], ...) can be overridden by the environment:\n\
+        "# The configuration of one Tidewire site. Values are the defaults, except for IDs, names and URLs.\n\
+         # In sections that appear once ([cluster], [listen], ...), an environment variable can override a key:\n\
          # TIDEWIRE__SECTION__KEY, for example TIDEWIRE__LISTEN__HTTP=127.0.0.1:8401\n",
     );
     let mut config = example_config();
@@ -50,7 +52,7 @@ pub(crate) fn example_with(types: &Types) -> String {
                     let assignment = format!("{mark}{} = {value}", key.name);
                     line(&mut text, format_args!("{assignment:<42} # {}", key.description()));
                 }
-                // A comment also for those who take in the section.
+                // The second `#` keeps the key commented out when the user uncomments the section.
                 None => {
                     let mark = if table.is_some() { mark } else { "" };
                     line(&mut text, format_args!("{mark}# {:<40} # {}", key.name, key.description()));
@@ -59,10 +61,10 @@ pub(crate) fn example_with(types: &Types) -> String {
         }
         if section.open {
             sink_types(&mut text);
-            plugin_keys(&mut text, "Of type = ", types.plugin_sinks());
+            plugin_keys(&mut text, "Keys for type = ", types.plugin_sinks());
         }
         if section.name == "log" {
-            plugin_keys(&mut text, "In a section of its own, for provider = ", types.plugin_logs());
+            plugin_keys(&mut text, "Keys in [log.NAME] for provider = ", types.plugin_logs());
         }
     }
     text
@@ -71,14 +73,14 @@ pub(crate) fn example_with(types: &Types) -> String {
 /// The keys of each type of sink, as comments.
 fn sink_types(text: &mut String) {
     for (kind, keys) in SINK_TYPES.iter() {
-        line(text, format_args!("# Of type = {kind:?}:"));
+        line(text, format_args!("# Keys for type = {kind:?}:"));
         for key in keys {
             line(text, format_args!("# {:<40} # {}", key.name, key.description()));
         }
     }
 }
 
-/// The section of each transport from outside, as comments.
+/// Appends the section of each plugin transport, as comments.
 fn plugin_transports(text: &mut String, section: &SectionSchema, types: &Types) {
     for (index, (name, keys)) in types.plugin_transports().enumerate() {
         if index == 0 {
@@ -92,7 +94,7 @@ fn names_of(keys: Option<&[&str]>) -> String {
     keys.map_or_else(|| "any keys".to_owned(), |keys| keys.join(", "))
 }
 
-/// The keys of types from outside, as comments: their own documentation says what they mean.
+/// Appends the keys of plugins, as comments. Their descriptions are in each plugin's documentation.
 fn plugin_keys(
     text: &mut String,
     what: &str,
@@ -103,15 +105,17 @@ fn plugin_keys(
     }
 }
 
-/// The effective settings of a file, each with where it came from.
+/// Returns the effective settings of a file, each with its source: a line, the environment or the default.
+///
+/// This is the output of `tidewire config show`.
 ///
 /// # Errors
-/// The file cannot be used.
+/// Fails if the file cannot be read or is invalid.
 pub fn show(path: &Path) -> Result<String, ConfigError> {
     show_with(path, &Types::default())
 }
 
-/// The same with types of one's own.
+/// Like [`show`], but also accepts the plugins in `types`.
 pub(crate) fn show_with(path: &Path, types: &Types) -> Result<String, ConfigError> {
     Ok(render(&file::load_with_sources(path, types)?, types))
 }
@@ -197,7 +201,7 @@ mod tests {
             }
         }
         let peers = text.find("# [[peers]]").expect("peers are shown");
-        let sinks = text.find("# A destination").expect("sinks are named");
+        let sinks = text.find("# A sink, which").expect("sinks are named");
         let taken_in = text[peers..sinks].replace("\n# ", "\n").replacen("# ", "", 1);
         let config = read(&format!("{}{taken_in}", &text[..peers]));
         assert_eq!(config.peers, [Peer::new("us-east", "http://127.0.0.1:7410")]);

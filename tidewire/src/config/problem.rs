@@ -2,19 +2,19 @@
 
 use std::fmt;
 
-/// One thing that is wrong, and what to write instead.
+/// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The line of the file, where there is a file and the key is in it.
+    /// The line number, if the configuration came from a file that contains the key.
     pub line: Option<usize>,
     /// The path of the key, such as `peers[0].url`, or the name of an environment variable.
     pub key: String,
-    /// The given value, the allowed ones, and what to do.
+    /// A description of the error: the given value, the allowed values, and how to fix it.
     pub message: String,
 }
 
 impl Problem {
-    /// A problem whose line is not known.
+    /// Creates a problem without a line number.
     pub fn new(key: impl Into<String>, message: impl Into<String>) -> Self {
         Self { line: None, key: key.into(), message: message.into() }
     }
@@ -32,7 +32,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// A configuration that cannot be used. Holds at least one problem; prints one line for each.
+/// The error for an invalid configuration. It contains at least one [`Problem`] and displays one line for each.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     source: Option<String>,
@@ -45,19 +45,19 @@ impl ConfigError {
         if problems.is_empty() { Ok(()) } else { Err(Self { source: None, problems }) }
     }
 
-    /// Names the file in every line.
+    /// Sets the file name that each displayed line starts with.
     #[must_use]
     pub fn in_file(mut self, file: impl Into<String>) -> Self {
         self.source = Some(file.into());
         self
     }
 
-    /// The problems, in the order of the rules.
+    /// Returns the problems in the order in which they were found.
     pub fn problems(&self) -> &[Problem] {
         &self.problems
     }
 
-    /// A text for each problem.
+    /// Returns one line of text for each problem.
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
         let source = self.source.as_ref().map_or_else(String::new, |source| format!("{source}: "));
         self.problems.iter().map(move |problem| format!("{source}{problem}"))

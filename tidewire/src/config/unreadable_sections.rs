@@ -11,9 +11,9 @@ use super::schema::SectionSchema;
 /// Sections, and entries of repeated ones, that are misspelt or lack a required key.
 #[derive(Debug, Default)]
 pub(super) struct UnreadableSections {
-    /// As `tls` or `trees[0]`.
+    /// The paths of the sections, such as `tls` or `trees[0]`.
     paths: BTreeSet<String>,
-    /// The names of the sections that they are, or may have been meant to be.
+    /// The names of these sections, or of the sections that the user may have meant.
     sections: BTreeSet<&'static str>,
 }
 
@@ -31,11 +31,12 @@ impl UnreadableSections {
                 entries.retain(|_| paths.next().is_some_and(|path| !self.paths.contains(&path)));
             }
         }
-        // The only section without which there is no configuration.
+        // `[cluster]` is the only required section.
         values.entry("cluster").or_insert_with(|| toml::toml! { id = "unnamed" }.into());
     }
 
-    /// A problem of the rest, with the key that it has in the file; None if it names a section that is not whole.
+    /// Translates the key of a validation problem to its index in the original file. Returns `None` if the message
+    /// refers to a section that was removed.
     pub(super) fn in_file(&self, problem: &Problem) -> Option<Problem> {
         let names = |section| {
             [format!("[{section}]"), format!(" {section}.")].iter().any(|name| problem.message.contains(name))

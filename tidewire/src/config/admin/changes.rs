@@ -10,10 +10,11 @@ use crate::config::file::value_of_variable;
 use crate::config::schema::{SettingSchema, did_you_mean};
 use crate::config::{ConfigError, Problem};
 
-/// The same settings with some changed. A value may be a text as in the environment; null or an empty text is the default.
+/// Returns a copy of `settings` with the `given` changes applied. A value may be a string in the form that environment
+/// variables use. Null or an empty string restores the default.
 ///
 /// # Errors
-/// One problem for each key that is unknown or has a wrong value.
+/// Returns one problem for each key that is unknown or has an invalid value.
 pub(super) fn with_settings<T: Serialize + DeserializeOwned>(
     settings: &T,
     keys: &[&SettingSchema],

@@ -15,15 +15,15 @@ use crate::config::schema::connectors::sink_keys;
 use crate::config::schema::{SectionSchema, SettingSchema};
 use crate::config::{ConfigError, Problem, SinkConfig, built_in_sinks};
 
-/// Names the sink, and is never changed.
+/// The keys that identify a sink. A command cannot change them.
 const IDENTITY: [&str; 3] = ["name", "tree", "type"];
-/// Settings that the client of a destination reads by itself: they can name files and programs.
+/// The table that is passed unchecked to the Kafka client. Its properties can name files and programs.
 const UNCHECKED: &str = "librdkafka";
 
-/// A new sink of an order: `name`, `tree` and `type` are needed, other keys have their defaults.
+/// Builds a new sink from an admin command. `name`, `tree` and `type` are required, and other keys have defaults.
 ///
 /// # Errors
-/// As [`sink_with`]; without one of these.
+/// Fails if a required key is missing, and in the same cases as [`sink_with`].
 pub(crate) fn sink_of(mut given: BTreeMap<String, Value>) -> Result<SinkConfig, ConfigError> {
     let mut names = IDENTITY.map(|key| match given.remove(key) {
         Some(Value::String(text)) => Ok(text),
@@ -32,16 +32,17 @@ pub(crate) fn sink_of(mut given: BTreeMap<String, Value>) -> Result<SinkConfig, 
     let [name, tree, kind] = names.each_mut().map(|name| std::mem::replace(name, Ok(String::new())));
     let sink = SinkConfig::new(name?, tree?, kind?);
     if built_in_sinks::named(&sink.kind).is_err() {
-        // An order cannot have this type, whatever its keys are: the next check says why.
+        // A command cannot add a sink of this type, whatever its keys are. The next check reports why.
         return Ok(sink);
     }
     sink_with(&sink, given)
 }
 
-/// A sink with some settings changed. A value may be a text as in the environment; null or an empty text is the default.
+/// Returns a copy of `sink` with the `given` changes applied. A value may be a string in the form that environment
+/// variables use. Null or an empty string restores the default.
 ///
 /// # Errors
-/// One problem for each key that is unknown or has a wrong value.
+/// Returns one problem for each key that is unknown or has an invalid value.
 pub(crate) fn sink_with(
     sink: &SinkConfig,
     given: BTreeMap<String, Value>,
@@ -52,22 +53,23 @@ pub(crate) fn sink_with(
     with_settings(sink, &keys, given)
 }
 
-/// The sink of an order with the paths of its files, which the order names below a directory.
+/// Resolves the file names in a sink from an admin command to paths in the `secrets` directory.
 ///
 /// # Errors
-/// One problem for each setting that only the configuration file may have.
+/// Returns one problem for each setting that is allowed only in the configuration file.
 pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<SinkConfig, ConfigError> {
     let mut problems = Vec::new();
     if built_in_sinks::named(&sink.kind).is_ok_and(|built_in| (built_in.file)(&sink.settings).is_some()) {
         let message = format!(
-            "{:?} writes files of this machine: list this sink under [[sinks]] in the configuration file, and send SIGHUP",
+            "{:?} writes files on this machine, so a command cannot add it: list this sink under [[sinks]] in the \
+             configuration file, and send SIGHUP",
             sink.kind
         );
         problems.push(Problem::new("type", message));
     }
     if sink.settings.contains_key(UNCHECKED) {
         let message =
-            "can name any file and program of this machine, so only the configuration file may have it";
+            "can name any file or program on this machine, so it is allowed only in the configuration file";
         problems.push(Problem::new(UNCHECKED, message));
     }
     let mut sink = sink.clone();
@@ -75,7 +77,7 @@ pub(crate) fn with_secrets(sink: &SinkConfig, secrets: Option<&Path>) -> Result<
     ConfigError::unless_empty(problems).map(|()| sink)
 }
 
-/// Puts the directory before each name of a file. The keys of such settings end in `_file`.
+/// Prepends the secrets directory to the value of each setting whose key ends in `_file`.
 fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, problems: &mut Vec<Problem>) {
     for (key, value) in settings {
         let place = format!("{at}{key}");
@@ -89,11 +91,11 @@ fn resolve(at: &str, settings: &mut Table, secrets: Option<&Path>, problems: &mu
                     Some(path) => *name = path.to_string_lossy().into_owned(),
                     None if is_name => {
                         let message =
-                            "names a file of cluster.secrets_dir, which is not set in the configuration file";
+                            "names a file in cluster.secrets_dir, which is not set in the configuration file";
                         problems.push(Problem::new(place, message));
                     }
                     None => {
-                        let message = "is the name of a file in cluster.secrets_dir, without a path";
+                        let message = "must be the name of a file in cluster.secrets_dir, without a path";
                         problems.push(Problem::new(place, message));
                     }
                 }

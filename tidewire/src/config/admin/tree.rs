@@ -8,10 +8,10 @@ use super::changes::with_settings;
 use crate::config::schema::{SectionSchema, SettingSchema};
 use crate::config::{ConfigError, Problem, TreeConfig};
 
-/// A new tree of an order: `name` is needed, other keys have their defaults.
+/// Builds a new tree from an admin command. `name` is required, and other keys have defaults.
 ///
 /// # Errors
-/// As [`tree_with`]; without a name.
+/// Fails if the name is missing, and in the same cases as [`tree_with`].
 pub(crate) fn tree_of(mut given: BTreeMap<String, Value>) -> Result<TreeConfig, ConfigError> {
     let Some(Value::String(name)) = given.remove("name") else {
         return Err(Problem::new("name", "is missing; name the tree").into());
@@ -19,10 +19,11 @@ pub(crate) fn tree_of(mut given: BTreeMap<String, Value>) -> Result<TreeConfig, 
     tree_with(&TreeConfig::new(name), given)
 }
 
-/// A tree with some settings changed. A value may be a text as in the environment; null or an empty text is the default.
+/// Returns a copy of `tree` with the `given` changes applied. A value may be a string in the form that environment
+/// variables use. Null or an empty string restores the default.
 ///
 /// # Errors
-/// One problem for each key that is unknown or has a wrong value.
+/// Returns one problem for each key that is unknown or has an invalid value.
 pub(crate) fn tree_with(
     tree: &TreeConfig,
     given: BTreeMap<String, Value>,

@@ -50,19 +50,26 @@ fn of_field<C, T: super::setting_type::SettingType>(
 #[cfg(any(feature = "jsonl", feature = "http"))]
 const ROW_FORMATS: ValueKind = ValueKind::Choice(&["json", "flat", "debezium"]);
 #[cfg(any(feature = "jsonl", feature = "http"))]
-const ROW_FORMAT: &str = "What a change looks like; default \"json\". See docs/formats.md.";
+const ROW_FORMAT: &str =
+    "The format of a change: \"json\" (default), \"flat\" or \"debezium\". See docs/formats.md.";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-const SCHEMAS_ENABLE: &str = "Of flat and debezium: each message has its schema. Default: only debezium.";
+const SCHEMAS_ENABLE: &str =
+    "Whether each message includes its schema. Default: true for debezium, false for flat.";
 #[cfg(any(feature = "jsonl", feature = "http", feature = "kafka"))]
-const COLUMNS: &str = "Of flat and debezium: { total = \"double\" } makes columns of fields of the value.";
+const COLUMNS: &str =
+    "For flat and debezium: the fields of JSON values to turn into columns, such as { total = \"double\" }.";
 
 #[cfg(feature = "jsonl")]
 fn jsonl() -> Vec<SettingSchema> {
     use tidewire_connectors::jsonl::JsonlConfig;
 
     vec![
-        field!(JsonlConfig, path, "Required: the file that lines are appended to; \"-\": standard output.")
-            .required(),
+        field!(
+            JsonlConfig,
+            path,
+            "Required: the file that lines are appended to, or \"-\" for standard output."
+        )
+        .required(),
         SettingSchema { kind: ROW_FORMATS, ..field!(JsonlConfig, format, ROW_FORMAT) },
         field!(JsonlConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(JsonlConfig, columns, COLUMNS),
@@ -74,11 +81,21 @@ fn http() -> Vec<SettingSchema> {
     use tidewire_connectors::http::HttpConfig;
 
     vec![
-        field!(HttpConfig, url, "Required: where changes are sent to, http:// or https://.").required(),
-        field!(HttpConfig, batch, "Changes in one request. Default 100.").bounded(&between(1_u32, 1_000)),
-        field!(HttpConfig, secret_file, "The file with the secret that signs requests; whsec_ and base64."),
-        field!(HttpConfig, ca_file, "Who signs the receiver's certificate; default: whom browsers trust."),
-        field!(HttpConfig, timeout, "How long a request may take. Default \"30s\"."),
+        field!(HttpConfig, url, "Required: the http:// or https:// URL that changes are posted to.")
+            .required(),
+        field!(HttpConfig, batch, "The maximum number of changes per request. Default: 100.")
+            .bounded(&between(1_u32, 1_000)),
+        field!(
+            HttpConfig,
+            secret_file,
+            "A file with the signing secret: whsec_ followed by base64. Without it, requests are not signed."
+        ),
+        field!(
+            HttpConfig,
+            ca_file,
+            "A PEM file with the CA certificates for verifying the receiver. Default: the CAs that browsers trust."
+        ),
+        field!(HttpConfig, timeout, "The time limit for a request. Default: \"30s\"."),
         SettingSchema { kind: ROW_FORMATS, ..field!(HttpConfig, format, ROW_FORMAT) },
         field!(HttpConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(HttpConfig, columns, COLUMNS),
@@ -90,47 +107,74 @@ fn kafka() -> Vec<SettingSchema> {
     use tidewire_connectors::kafka::KafkaConfig;
 
     vec![
-        field!(KafkaConfig, brokers, "Required: host:port, several with commas.").required(),
-        field!(KafkaConfig, topic, "The topic; {tree} stands for the name of the tree. Default \"{tree}\"."),
-        field!(KafkaConfig, value, "\"value\": the bytes as written; \"json\": the change."),
+        field!(KafkaConfig, brokers, "Required: a comma-separated list of host:port addresses.").required(),
+        field!(
+            KafkaConfig,
+            topic,
+            "The topic to write to. {tree} is replaced by the name of the tree. Default: \"{tree}\"."
+        ),
+        field!(KafkaConfig, value, "Selects the format \"value\" or \"json\" if format is not set."),
         field!(
             KafkaConfig,
             format,
-            "The same with more choices; default: as value says. See docs/formats.md."
+            "The message format: \"value\" (the bytes as written, default), \"json\", \"flat\" or \"debezium\". See \
+             docs/formats.md."
         ),
         field!(KafkaConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(KafkaConfig, columns, COLUMNS),
-        field!(KafkaConfig, message_headers, "The headers that messages have, as [\"dot\"]; default: all."),
-        field!(KafkaConfig, create_topic, "Whether a missing topic is created. Default true."),
-        field!(KafkaConfig, partitions, "Of a topic that is created; default: as the brokers are set.")
-            .bounded(&between(1_u32, 10_000)),
-        field!(KafkaConfig, replication, "Of a topic that is created; default: as the brokers are set.")
-            .bounded(&between(1_u16, 100)),
-        field!(KafkaConfig, compression, "Of batches; zstd needs a full build."),
-        field!(KafkaConfig, queue_bytes, "Keys and values that may wait in the client. Default \"32MiB\"."),
+        field!(KafkaConfig, message_headers, "The headers to send, such as [\"dot\"]. Default: all."),
+        field!(KafkaConfig, create_topic, "Whether to create the topic if it is missing. Default: true."),
+        field!(
+            KafkaConfig,
+            partitions,
+            "The partition count of a topic that the sink creates. Default: the brokers' setting."
+        )
+        .bounded(&between(1_u32, 10_000)),
+        field!(
+            KafkaConfig,
+            replication,
+            "The replication factor of a topic that the sink creates. Default: the brokers' setting."
+        )
+        .bounded(&between(1_u16, 100)),
+        field!(
+            KafkaConfig,
+            compression,
+            "The compression of batches: \"none\" (default), \"lz4\", \"snappy\", or \"zstd\" in a full build."
+        ),
+        field!(
+            KafkaConfig,
+            queue_bytes,
+            "The size of the client's buffer for keys and values. Default: \"32MiB\"."
+        ),
         field!(
             KafkaConfig,
             stall_after,
-            "Nothing arrived for so long though something waits. Default \"1m\"."
+            "The sink reports an error and retries if no pending message is acknowledged for this long. \
+             Default: \"1m\"."
         ),
         field!(
             KafkaConfig,
             connect_timeout,
-            "How long a start waits for brokers and topic. Default \"30s\"."
+            "How long the sink waits for the brokers and the topic when it starts. Default: \"30s\"."
         ),
-        field!(KafkaConfig, partition_check, "How often the partitions are counted. Default \"30s\"."),
+        field!(
+            KafkaConfig,
+            partition_check,
+            "How often the sink checks the topic's partition count and identity. Default: \"30s\"."
+        ),
         field!(
             KafkaConfig,
             transaction_interval,
-            "How long a transaction lasts with exactly_once, 10ms to 10s. Default \"250ms\"."
+            "How long a transaction stays open with exactly_once, 10ms to 10s. Default: \"250ms\"."
         ),
         field!(
             KafkaConfig,
             progress_topic,
-            "Gets the position. Default with exactly_once \"tidewire.{cluster}.{tree}.{sink}\", else none."
+            "A topic that records the sink's position. Default: none, or \"tidewire.{cluster}.{tree}.{sink}\" with \
+             exactly_once."
         ),
-        field!(KafkaConfig, security, "TLS and login; needs a full build. See docs/kafka.md."),
-        field!(KafkaConfig, librdkafka, "Further settings of the client, by their names in librdkafka."),
+        field!(KafkaConfig, security, "TLS and authentication. Requires a full build. See docs/kafka.md."),
+        field!(KafkaConfig, librdkafka, "A table of additional librdkafka properties, such as linger.ms."),
     ]
 }
 

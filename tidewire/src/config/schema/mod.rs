@@ -44,44 +44,52 @@ fn repeated<T: DeclaredSection>(name: &'static str, description: &'static str) -
 /// All sections of the file.
 pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
     vec![
-        single::<Identity>("cluster", "The name of this cluster, and its data directory."),
-        single::<Listen>("listen", "Addresses, as IP:PORT. Port 0 picks a free one."),
+        single::<Identity>("cluster", "The name of this site, and its directories."),
+        single::<Listen>(
+            "listen",
+            "The addresses to listen on, as IP:PORT, and access to the HTTP API. Port 0 picks a free port.",
+        ),
         single::<TlsSettings>(
             "tls",
-            "Certificates for links, files in PEM: all three, or none. They are read again when they change.",
+            "TLS for replication links. Set all three PEM files or none. They are reloaded when they change.",
         ),
         repeated::<TokenConfig>(
             "tokens",
-            "A token for a part of the HTTP API, beside listen.token_file, which is for all of it. Repeat for each.",
+            "A token with limited access to the HTTP API (listen.token_file grants full access). Repeat for each \
+             token.",
         ),
         single::<LimitSettings>(
             "limits",
-            "Bounds. Sizes in B, KiB, MiB, GiB; durations in us, ms, s, m, h, d, also as in 1h30m.",
+            "Limits. Sizes use B, KiB, MiB or GiB. Durations use us, ms, s, m, h or d, and can be combined: 1h30m.",
         ),
         single::<LogSettings>("log", "The write-ahead log of each tree."),
         single::<StreamSettings>("streams", "Streams over HTTP."),
         repeated::<StreamRuleConfig>(
             "stream_rules",
-            "What streams keep whose paths begin so; the longest prefix counts. Repeat for each.",
+            "A rule that trims old stream items. Only the longest matching prefix applies. Repeat for each rule.",
         ),
-        single::<BackupSettings>("backup", "Backups of the running server."),
-        repeated::<TreeConfig>("trees", "A tree that is created at start. Repeat for each."),
+        single::<BackupSettings>("backup", "Backups of the running node."),
+        repeated::<TreeConfig>(
+            "trees",
+            "A tree, which is a named set of keys and values. It is created if it is missing. Repeat for each tree.",
+        ),
         SectionSchema {
             name: "transports",
             repeated: false,
             open: false,
-            description: "Transports of your own server, which peers can name. The settings of each stand in [transports.NAME].",
+            description: "Custom transports that peers can use. The settings of each go in [transports.NAME].",
             keys: Vec::new(),
         },
         repeated::<Peer>(
             "peers",
-            "A cluster to exchange writes with. Clusters that are not listed are refused. Repeat for each.",
+            "Another site to replicate with. Connections from unknown sites are refused. Repeat for each peer.",
         ),
         SectionSchema {
             open: true,
             ..repeated::<SinkConfig>(
                 "sinks",
-                "A destination that a tree feeds. The keys of its type stand beside these. Repeat for each.",
+                "A sink, which delivers a tree's changes to another system. Add the keys for its type. Repeat for \
+                 each sink.",
             )
         },
     ]
@@ -96,7 +104,8 @@ impl SectionSchema {
         self.keys.iter().find(|key| key.name == name)
     }
 
-    /// The keys that one table of this section may have: in an open one also those of the table's type. None: any.
+    /// Returns the keys that one table of this section may have, including those of its `type` in an open section.
+    /// Returns `None` if any key is accepted.
     pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<SettingSchema>> {
         let mut keys = self.keys.clone();
         let plugin_setting = SettingSchema::of_plugin;
@@ -118,7 +127,7 @@ impl SectionSchema {
         Some(keys)
     }
 
-    /// How the section's head is written.
+    /// Returns the section header as it is written in the file.
     pub(crate) fn head(&self) -> String {
         if self.repeated { format!("[[{}]]", self.name) } else { format!("[{}]", self.name) }
     }

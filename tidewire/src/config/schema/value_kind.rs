@@ -18,16 +18,16 @@ pub(crate) enum ValueKind {
     Address,
     Choice(&'static [&'static str]),
     TextList,
-    /// A list of tables: the key of a text that each has, and those of flags that it may have.
+    /// A list of tables. Each has one required string key (the first field) and optional boolean keys (the second).
     Flags(&'static str, &'static [&'static str]),
     /// Keys that the sink's type reads itself.
     Table,
-    /// What a type from outside reads and checks itself.
+    /// Any value. A plugin parses and checks it.
     Own,
 }
 
 impl ValueKind {
-    /// Checks a value's form; its bounds are a matter of [`validate`](crate::config::ClusterConfig::validate).
+    /// Checks the type and syntax of a value. [`validate`](crate::config::ClusterConfig::validate) checks its bounds.
     pub(crate) fn check(self, value: &toml::Value) -> Result<(), String> {
         let fits = match (self, value) {
             (Self::Text, toml::Value::String(_))
@@ -60,7 +60,7 @@ impl ValueKind {
 
     fn allowed(self) -> String {
         match self {
-            Self::Text => "a text in quotes".to_owned(),
+            Self::Text => "a string in quotes".to_owned(),
             Self::Bool => "true or false".to_owned(),
             Self::Own => "any value".to_owned(),
             Self::BoolOr(choices) => {
@@ -74,7 +74,7 @@ impl ValueKind {
             Self::Choice(choices) => {
                 choices.iter().map(|choice| format!("{choice:?}")).collect::<Vec<_>>().join(", ")
             }
-            Self::TextList => "a list of texts, such as [\"orders\"]".to_owned(),
+            Self::TextList => "a list of strings, such as [\"orders\"]".to_owned(),
             Self::Flags(name, flags) => {
                 format!(
                     "a list of tables, each with {name} in quotes, and {} = true or false",
@@ -101,7 +101,7 @@ fn shown(value: &toml::Value) -> String {
     }
 }
 
-/// `; did you mean "x"?` for the nearest candidate, if one is near.
+/// Returns `; did you mean "x"?` for the closest candidate, or an empty string if none is close.
 pub(crate) fn did_you_mean<'a>(given: &str, candidates: impl Iterator<Item = &'a str>) -> String {
     let given = given.to_lowercase();
     candidates

@@ -17,22 +17,38 @@ use crate::config::{
 };
 use crate::memory::used_bytes;
 
-/// All settings of one cluster.
+/// All settings of one site. Each field corresponds to a section of the configuration file.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire::config::{ClusterConfig, Peer, TreeConfig};
+///
+/// let mut config = ClusterConfig::new("eu-west", "./data");
+/// config.trees.push(TreeConfig::new("orders"));
+/// config.peers.push(Peer::new("us-east", "http://127.0.0.1:7410"));
+/// assert!(config.clone().validate().is_ok());
+///
+/// // Validation reports each invalid setting under its key.
+/// config.trees[0].partitions = 65;
+/// let error = config.validate().unwrap_err();
+/// assert_eq!(error.problems()[0].key, "trees[0].partitions");
+/// ```
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterConfig {
-    /// The name of this cluster, and its data directory.
+    /// The name of this site, and its directories.
     pub cluster: Identity,
-    /// Where it listens.
+    /// The addresses to listen on, and access to the HTTP API.
     #[serde(default)]
     pub listen: Listen,
-    /// How the ends of a link prove who they are.
+    /// The certificates for replication links.
     #[serde(default)]
     pub tls: TlsSettings,
-    /// Tokens that allow a part of the HTTP API.
+    /// Tokens with limited access to the HTTP API.
     #[serde(default)]
     pub tokens: Vec<TokenConfig>,
-    /// Bounds.
+    /// Limits on sizes, durations and memory.
     #[serde(default)]
     pub limits: LimitSettings,
     /// The write-ahead log.
@@ -41,28 +57,28 @@ pub struct ClusterConfig {
     /// Streams over HTTP.
     #[serde(default)]
     pub streams: StreamSettings,
-    /// Backups.
+    /// Where online backups are written.
     #[serde(default)]
     pub backup: BackupSettings,
-    /// What streams keep.
+    /// The rules that trim old items from streams.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stream_rules: Vec<StreamRuleConfig>,
-    /// The trees that are created at start.
+    /// The trees to serve. Missing ones are created at startup.
     #[serde(default)]
     pub trees: Vec<TreeConfig>,
-    /// The settings of transports of the program, by name. Each of them listens, and peers can name it.
+    /// The settings of custom transports, by name. Each of these transports listens, and peers can refer to it.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub transports: BTreeMap<String, ProviderSettings>,
-    /// The clusters that it exchanges writes with.
+    /// The other sites to replicate with.
     #[serde(default)]
     pub peers: Vec<Peer>,
-    /// Destinations that are fed from a tree.
+    /// The sinks, which deliver the changes of a tree to other systems.
     #[serde(default)]
     pub sinks: Vec<SinkConfig>,
 }
 
 impl ClusterConfig {
-    /// The defaults for a cluster of this name with its data in this directory; no trees, no peers.
+    /// Creates a configuration for the site `id` with default settings, no trees and no peers.
     pub fn new(id: impl Into<String>, data_dir: impl Into<PathBuf>) -> Self {
         Self {
             cluster: Identity { data_dir: data_dir.into(), ..Identity::with_defaults(id.into()) },
@@ -81,7 +97,7 @@ impl ClusterConfig {
         }
     }
 
-    /// The bounds that the library works within: the defaults with what is set here.
+    /// Returns the default [`Limits`], overridden by the settings of this configuration.
     pub fn limits(&self) -> Limits {
         Limits {
             max_record_bytes: self.limits.max_record_bytes.as_len(),
@@ -110,11 +126,11 @@ impl ClusterConfig {
 }
 
 settings! {
-    /// `[backup]`: backups of the running server.
+    /// The `[backup]` section: backups of a running node.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct BackupSettings {
-        /// The directory below which `tidewire backup` writes; default: none.
+        /// The directory under which `tidewire backup` writes backups. Default: none.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub dir: Option<PathBuf> = None,
     }
@@ -127,16 +143,16 @@ impl Default for BackupSettings {
 }
 
 settings! {
-    /// `[cluster]`: who this cluster is.
+    /// The `[cluster]` section: the name of this site, and its directories.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct Identity {
         #[required]
-        /// Required; never changes. [a-z0-9][a-z0-9_.-]{0,62}
+        /// Required: the name of this site, which cannot be changed later. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub id: String,
-        /// Everything that is kept; relative to where the server is started.
+        /// The directory for all stored data. A relative path is resolved against the working directory.
         pub data_dir: PathBuf = PathBuf::from("./data"),
-        /// The files that sinks added by command may name.
+        /// The directory of files, such as password files, that sinks added by command may refer to.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub secrets_dir: Option<PathBuf> = None,
     }

@@ -9,25 +9,25 @@ use crate::config::declaration::settings;
 use crate::config::{HumanDuration, Listen};
 
 settings! {
-    /// `[tls]`: the certificate of this cluster, and who issues those of its peers; files in PEM. All three, or none: then links
-    /// are not encrypted, and everybody who reaches the port is believed to be who it says.
+    /// The `[tls]` section: the certificate of this site, and the authorities that issue those of its peers.
+    ///
+    /// Set all three PEM files or none. Without them, links are not encrypted, and anyone who can reach the port can
+    /// claim to be any peer.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct TlsSettings {
-        /// Of this cluster, for server and client use.
+        /// The certificate of this site. It must be valid for both server and client authentication.
         ///
         /// The file also holds any intermediate certificates.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<PathBuf> = None,
-        /// Its private key.
+        /// The private key of the certificate.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub key: Option<PathBuf> = None,
-        /// The authorities that issue the certificates of peers.
+        /// The certificate authorities that issue the certificates of peers.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub ca: Option<PathBuf> = None,
-        /// How old a connection to a peer gets before a new one takes its place.
-        ///
-        /// Certificates are checked again on the new connection.
+        /// The maximum age of a connection to a peer. It is then replaced, and the certificates are verified again.
         #[bounds(between(seconds(10), hours(24)))]
         pub max_connection_age: HumanDuration = hours(1),
     }
@@ -40,14 +40,14 @@ impl Default for TlsSettings {
 }
 
 impl TlsSettings {
-    /// Whether links can use it.
+    /// Returns `true` if a certificate is configured, so that links can use TLS.
     pub fn is_set(&self) -> bool {
         self.certificate.is_some()
     }
 }
 
 impl Listen {
-    /// What is wrong with the certificate for HTTP clients: key and problem.
+    /// Checks the certificate settings of the HTTP API, and returns the key and message of a problem.
     pub(in crate::config) fn certificate_problem(
         &self,
         tls: &TlsSettings,
@@ -56,10 +56,10 @@ impl Listen {
             (false, None, None) | (true, Some(_), Some(_)) => return None,
             (true, None, None) if tls.is_set() => return None,
             (true, None, None) => {
-                "needs a certificate: set the files of [tls], or listen.certificate and listen.key"
+                "needs a certificate: set the files in [tls], or listen.certificate and listen.key"
             }
-            (false, ..) => "is of no use without http_tls = true",
-            (true, ..) => "belongs to a pair: set listen.certificate and listen.key",
+            (false, ..) => "has no effect without http_tls = true",
+            (true, ..) => "cannot be set alone: set both listen.certificate and listen.key",
         };
         let key = match (&self.certificate, &self.key) {
             (Some(_), _) => "listen.certificate",
@@ -70,16 +70,16 @@ impl Listen {
     }
 }
 
-/// What a token allows. Each includes those before it.
+/// The access that a token grants. Each role includes the roles before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Reading keys, changes and the status.
+    /// Allows reading keys, changes and the status.
     #[default]
     Read,
-    /// Writing as well.
+    /// Allows reads and writes.
     Write,
-    /// Everything: orders of operators too.
+    /// Allows every request, including admin commands.
     Admin,
 }
 
@@ -94,19 +94,19 @@ impl std::fmt::Display for Role {
 }
 
 settings! {
-    /// One of `[[tokens]]`: a token that allows a part of the HTTP API.
+    /// A `[[tokens]]` section: a token with limited access to the HTTP API.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct TokenConfig {
         #[required]
-        /// Required; for people.
+        /// Required: a label that identifies the token in error messages.
         pub name: String,
         #[required]
-        /// Required: the file that holds it; of several lines each is valid.
+        /// Required: the file that contains the token. If it has several lines, each is a valid token.
         pub file: PathBuf,
-        /// "read"; "write": that and writing; "admin": everything.
+        /// "read" allows reads, "write" also allows writes, and "admin" allows every request.
         pub role: Role = Role::default(),
-        /// The trees that it is good for; empty: all.
+        /// The trees that the token is valid for. An empty list means all trees.
         pub trees: Vec<String> = Vec::new(),
     }
 }

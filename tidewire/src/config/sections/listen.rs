@@ -6,36 +6,36 @@ use std::path::PathBuf;
 use crate::config::declaration::settings;
 
 settings! {
-    /// `[listen]`: addresses. Port 0 picks a free one.
+    /// The `[listen]` section: the addresses to listen on, and access to the HTTP API. Port 0 picks a free port.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct Listen {
-        /// The HTTP API.
+        /// The address of the HTTP API, including health checks and metrics.
         pub http: SocketAddr = (Ipv4Addr::LOCALHOST, 7401).into(),
-        /// Links from other clusters.
+        /// The address that peers connect to.
         pub replication: SocketAddr = (Ipv4Addr::LOCALHOST, 7400).into(),
-        /// true: the HTTP API takes https alone.
+        /// If true, the HTTP API accepts only HTTPS.
         pub http_tls: bool = false,
-        /// What its clients are shown; default: that of [tls].
-        ///
-        /// A PEM file with the certificate of the HTTP API.
+        /// A PEM file with the certificate that the HTTP API presents. Default: the certificate in [tls].
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<PathBuf> = None,
         /// The private key of that certificate.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub key: Option<PathBuf> = None,
-        /// true allows addresses that other machines can reach, and peers to come, without TLS.
+        /// If true, non-loopback addresses may be used without TLS, and peers may connect without it. For trusted
+        /// networks only.
         pub insecure_plaintext: bool = false,
-        /// File with the token that /v1 asks for (Authorization: Bearer); without it anybody may.
+        /// A file with the bearer token that requests under /v1 must present. If no token is configured, the API is
+        /// open.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub token_file: Option<PathBuf> = None,
-        /// true: /metrics asks for a token too.
+        /// If true, /metrics also requires a token.
         pub metrics_token: bool = false,
-        /// Names beside localhost by which HTTP clients call this server, without a port.
+        /// Host names, without a port, that HTTP clients may use in addition to localhost.
         ///
         /// They apply to a server that listens on a loopback address and has no token.
         pub names: Vec<String> = Vec::new(),
-        /// Web pages that may use the API; ["*"]: every page.
+        /// The origins of web pages that may use the API (CORS). ["*"] allows every page.
         pub cors_origins: Vec<String> = Vec::new(),
     }
 }

@@ -14,31 +14,32 @@ use crate::config::{ByteSize, HumanDuration};
 pub(crate) const SMALLEST_SEGMENT: ByteSize = ByteSize::new(4 * 1024);
 
 settings! {
-    /// `[log]`: the write-ahead log of each tree.
+    /// The `[log]` section: the write-ahead log of each tree.
     #[derive(Clone, Debug, PartialEq, Eq)]
     pub struct LogSettings {
-        /// "files", or a log provider of your own server; pinned when a tree is created.
+        /// The backend that stores the logs: "files", or a provider in a custom server. Fixed when a tree is created.
         pub provider: String = FileSource::NAME.to_owned(),
-        /// The first segment file; the next ones double.
+        /// The size of a log's first segment file. Each new segment is twice as large as the previous one.
         ///
         /// At least 4KiB and at most `segment_bytes_max`.
         pub segment_bytes_min: ByteSize = bytes(Limits::default().segment_bytes_min),
-        /// Where segment files stop doubling.
+        /// The size at which segment files stop growing.
         #[bounds(between(SMALLEST_SEGMENT, gib(4)))]
         pub segment_bytes_max: ByteSize = bytes(Limits::default().segment_bytes_max),
-        /// Bytes that may wait for the disk; at the bound writers wait.
+        /// The size of each tree's buffer for writes that are not yet on disk. Writers wait while it is full.
         #[bounds(between(kib(64), gib(1)))]
         pub pending_bytes: ByteSize = bytes(Limits::default().pending_bytes as u64),
-        /// Recent groups kept in memory for those that follow the log.
+        /// The size of each tree's in-memory cache of recent commits, which serves links, sinks and readers.
         #[bounds(between(bytes(0), gib(4)))]
         pub recent_bytes: ByteSize = bytes(Limits::default().recent_bytes as u64),
-        /// Longest time that a group waits for more writes; at most 10ms.
+        /// How long a commit may wait so that other writers can share its disk sync, up to 10ms.
         #[bounds(between(seconds(0), millis(10)))]
         pub linger: HumanDuration = Limits::default().linger.into(),
-        /// Older entries go though a consumer needs them: a peer is seeded anew, a sink halts; 0s: off.
+        /// Older records are trimmed even if a peer or sink needs them. The peer is then seeded, and the sink follows
+        /// on_position_lost. "0s" turns this off.
         #[bounds(retention_bounds())]
         pub wal_retention: HumanDuration = Limits::default().wal_retention.into(),
-        /// A log that retains more raises an alarm; nothing that is needed goes. 0B: off.
+        /// A log that retains more than this raises an alarm, but needed records are kept. "0B" turns this off.
         pub wal_max_bytes: ByteSize = bytes(Limits::default().wal_max_bytes),
         #[other_keys]
         /// The settings of log providers, by name.
@@ -56,17 +57,17 @@ impl Default for LogSettings {
 pub(super) fn retention_bounds() -> Bounds<HumanDuration> {
     at_least(minutes(1)).or_zero().message(|value, bounds| {
         format!(
-            "{value} would leave a peer no time to come back; write {bounds}, or \"0s\" for no such bound"
+            "{value} would leave a peer too little time to reconnect; write {bounds}, or \"0s\" for no limit"
         )
     })
 }
 
-/// `[log.NAME]` or `[transports.NAME]`: the settings of the log provider or transport of that name, which reads them itself.
+/// A `[log.NAME]` or `[transports.NAME]` section. The log provider or transport of that name parses it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(transparent)]
 pub struct ProviderSettings(pub toml::Table);
 
-// By their text: a table may hold numbers that are not equal to themselves.
+// Tables are compared as text because they can contain NaN, which is not equal to itself.
 impl PartialEq for ProviderSettings {
     fn eq(&self, other: &Self) -> bool {
         self.0.to_string() == other.0.to_string()

@@ -6,64 +6,79 @@ use crate::config::declaration::settings;
 use crate::config::{ByteSize, Compression, Forward, TreeRight};
 
 settings! {
-    /// One of `[[peers]]`: a cluster that this one exchanges writes with. A cluster that is not listed is refused.
+    /// A `[[peers]]` section: another site that this site replicates with. Sites that are not peers are refused.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use tidewire::config::{Forward, Peer};
+    ///
+    /// // Replicate one tree, and relay the writes of other sites to this peer.
+    /// let mut peer = Peer::new("us-east", "https://us-east.example:7400").forward(true);
+    /// peer.trees = vec!["orders".to_owned()];
+    /// assert!(peer.send && peer.receive);
+    /// assert_ne!(peer.forward, Forward::Never);
+    /// ```
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct Peer {
         #[required]
-        /// Required: the other cluster's cluster.id.
+        /// Required: the cluster.id of the peer.
         pub id: String,
-        /// Its listen.replication, as https://HOST:PORT, or http:// without TLS; may be missing when send =
+        /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
         /// false.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
-        /// A transport of your own server; it may then come over that one without a certificate.
+        /// A transport in a custom server to use for this peer. The peer may then connect over it without a
+        /// certificate.
         ///
         /// `None` selects the built-in transport.
         #[listed_after(compression)]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub transport: Option<String> = None,
-        /// The name that its certificate must have; default: tidewire://cluster/ID, or the host of url.
+        /// The name that the peer's certificate must contain. Default: tidewire://cluster/ID, or the host in url.
         ///
         /// The name is a URI or a DNS name.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<String> = None,
-        /// false: only receive from it.
+        /// If false, this site only receives from the peer.
         pub send: bool = true,
-        /// false: only send to it; nothing waits for writes of it.
+        /// If false, this site only sends to the peer, and nothing waits for the peer's writes.
         pub receive: bool = true,
-        /// The trees to exchange; empty: all.
+        /// The trees to replicate with the peer. An empty list means all trees.
         pub trees: Vec<String> = Vec::new(),
-        /// true: also ship what came from elsewhere, for peers that are not linked with each other;
-        /// "on_demand": what the peer asks for.
+        /// If true, writes from other sites are forwarded to the peer too. "on_demand" forwards only those that it
+        /// requests.
         ///
-        /// A peer's own writes are never forwarded to it.
+        /// Use this for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
         pub forward: Forward = Forward::Never,
-        /// false: take from it only what it wrote itself; it seeds no tree here.
+        /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
         #[serde(skip_serializing_if = "is_yes")]
         pub accept_forwarded: bool = true,
-        /// [{ tree = "orders", write = false }]: what it may do, and nothing else; none: everything.
+        /// The peer's permissions, such as [{ tree = "orders", write = false }]. Unlisted trees are denied. Default:
+        /// full access.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         pub rights: Vec<TreeRight> = Vec::new(),
-        /// Bytes of pages a second to it, over all trees; 0B: no limit.
+        /// The maximum number of bytes per second sent to the peer, across all trees. "0B" means no limit.
         pub rate_limit: ByteSize = bytes(0),
-        /// "auto": packs while the link is slow and pages shrink; "none", "zstd": never, always.
+        /// The compression of data sent to the peer: "none", "zstd", or "auto" to compress while the link is slow and
+        /// the data shrinks.
         pub compression: Compression = Compression::default(),
     }
 }
 
 impl Peer {
-    /// A peer with which all trees are exchanged, both ways.
+    /// Creates a peer that replicates all trees in both directions.
     pub fn new(id: impl Into<String>, url: impl Into<String>) -> Self {
         Self { url: Some(url.into()), ..Self::with_defaults(id.into()) }
     }
 
-    /// Whether it is reached with TLS: then it is let in with a certificate alone.
+    /// Whether the peer is reached over TLS. If so, it must also present a certificate when it connects.
     pub(crate) fn uses_tls(&self) -> bool {
         self.transport.is_none() && self.url.as_deref().is_some_and(|url| url.starts_with("https://"))
     }
 
-    /// The same peer, with writes of other clusters sent on to it, or not.
+    /// Sets whether the writes of other sites are forwarded to this peer.
     #[must_use]
     pub fn forward(self, forward: impl Into<Forward>) -> Self {
         Self { forward: forward.into(), ..self }

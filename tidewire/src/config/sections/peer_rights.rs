@@ -7,16 +7,16 @@ use tidewire_core::id::TreeName;
 
 use crate::config::{ClusterConfig, Consistency, OnStall, Peer};
 
-/// One of a peer's `rights`: what it may do with one tree.
+/// A peer's permissions for one tree. This is an entry of [`Peer::rights`].
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct TreeRight {
-    /// The tree.
+    /// The name of the tree.
     pub tree: String,
-    /// Whether the tree is sent to it.
+    /// Whether the tree is sent to the peer. Defaults to `true`.
     #[serde(default = "yes")]
     pub read: bool,
-    /// Whether anything is taken that it wrote, over whatever link. If not, nothing waits for it either.
+    /// Whether the peer's writes are accepted, over any link. If not, nothing waits for them. Defaults to `true`.
     #[serde(default = "yes")]
     pub write: bool,
 }
@@ -31,22 +31,22 @@ pub(super) fn is_yes(value: &bool) -> bool {
 }
 
 impl Peer {
-    /// Whether a tree is among those that are exchanged with it.
+    /// Whether the peer's `trees` setting includes this tree.
     pub(crate) fn exchanges(&self, tree: &str) -> bool {
         self.trees.is_empty() || self.trees.iter().any(|name| name == tree)
     }
 
-    /// Whether a tree is sent to it.
+    /// Whether this site sends the tree to the peer.
     pub(crate) fn gets(&self, tree: &TreeName) -> bool {
         self.send && self.exchanges(tree.as_str()) && self.has(tree.as_str(), |right| right.read)
     }
 
-    /// Whether it sends its own writes of a tree here.
+    /// Whether the peer sends its own writes of the tree to this site.
     pub(crate) fn brings(&self, tree: &TreeName) -> bool {
         self.receive && self.exchanges(tree.as_str()) && self.may_write(tree.as_str())
     }
 
-    /// The trees that it may ship; None: every tree.
+    /// Returns the trees that the peer may send, or `None` if it may send all.
     pub(crate) fn shipped(&self) -> Option<BTreeSet<TreeName>> {
         let named: Vec<&String> = match (&self.trees[..], &self.rights[..]) {
             _ if !self.receive => Vec::new(),
@@ -66,7 +66,7 @@ impl Peer {
         self.rights.is_empty() || self.rights.iter().any(|known| known.tree == tree && right(known))
     }
 
-    /// What it may bring.
+    /// Returns the rights that the applier enforces on the peer's writes.
     pub(crate) fn grants(&self) -> tidewire_applier::PeerRights {
         let writable = self.rights.iter().filter(|right| right.write);
         let writes: BTreeSet<TreeName> =
@@ -79,7 +79,7 @@ impl Peer {
 }
 
 impl ClusterConfig {
-    /// What is allowed and may surprise: one line each.
+    /// Returns one warning for each setting that is valid but may have surprising effects.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let waits = |tree: &&crate::config::TreeConfig| {
             tree.consistency == Consistency::Causal && tree.on_stall == OnStall::Wait
@@ -87,7 +87,8 @@ impl ClusterConfig {
         let mut warnings = Vec::new();
         if !self.listen.http.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty()
         {
-            let message = "other machines can reach the HTTP API, and it asks for no token: everybody may read and write; set listen.token_file";
+            let message = "other machines can reach the HTTP API, and it requires no token, so anyone can read and \
+                write; set listen.token_file";
             warnings.push(message.to_owned());
         }
         for tree in self.trees.iter().filter(waits) {
@@ -96,8 +97,9 @@ impl ClusterConfig {
                 exchanging.partition(|peer| peer.may_write(&tree.name));
             warnings.extend(barred.iter().filter(|_| !others.is_empty()).map(|peer| {
                 format!(
-                    "tree {} is causal, and nothing is taken that {} writes: a write of another cluster that has seen one of \
-                     those waits here for ever; have every cluster take the same, or write consistency = \"eventual\"",
+                    "tree {} is causal, and this site rejects the writes of {}, so a write from another site that \
+                     depends on one of them waits forever; use the same rights on every site, or set \
+                     consistency = \"eventual\"",
                     tree.name, peer.id
                 )
             }));
@@ -143,7 +145,7 @@ mod tests {
         config.peers = vec![peer("b", false)];
         assert!(config.warnings().is_empty(), "nobody else can have seen it");
         config.peers.push(peer("c", true));
-        assert!(config.warnings()[0].contains("that b writes"), "{:?}", config.warnings());
+        assert!(config.warnings()[0].contains("the writes of b,"), "{:?}", config.warnings());
         config.trees[0].consistency = Consistency::Eventual;
         assert!(config.warnings().is_empty());
     }

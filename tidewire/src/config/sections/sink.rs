@@ -4,86 +4,100 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::declaration::settings;
 
-/// What a sink that delivers in transactions may have taken over without having committed it: more than it can deliver until
-/// a transaction ends. It holds none of that in memory once the destination has it.
+/// The maximum number of uncommitted bytes that a transactional sink may have accepted. This is more than it can
+/// deliver during one transaction. The sink does not keep them in memory once the destination has them.
 pub(crate) const TRANSACTION_WINDOW_BYTES: u64 = 64 << 20;
 
-/// How often a sink may deliver one record.
+/// The delivery guarantee of a sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Delivery {
-    /// Once, and again after a failure.
+    /// Every record is delivered, and may be delivered again after a failure.
     #[default]
     AtLeastOnce,
-    /// Once, whatever happens.
+    /// Every record is delivered exactly once, even after a failure.
     ExactlyOnce,
 }
 
-/// Where a sink begins that has never run.
+/// Where a sink starts when it runs for the first time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SinkStart {
-    /// With the oldest change that the log retains.
+    /// The sink delivers the existing data first, then new changes.
     #[default]
     Beginning,
-    /// With the next change.
+    /// The sink delivers only new changes.
     Now,
 }
 
-/// How to handle a record that the destination will never take.
+/// How to handle a record that the destination permanently rejects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnPoison {
-    /// The sink stops and says so; nothing is left out.
+    /// The sink halts and reports the record. Nothing is skipped.
     #[default]
     Stop,
-    /// It is parked among the dead letters, and the sink goes on.
+    /// The record is stored as a dead letter, and the sink continues.
     DeadLetter,
 }
 
-/// What a sink does when the destination is another one, or the log no longer holds its position.
+/// How a sink reacts when its destination was replaced, or when the log no longer contains its position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnPositionLost {
-    /// It stops and names the command that lets it begin anew.
+    /// The sink halts and reports the command that makes it start over.
     #[default]
     Stop,
-    /// It begins anew by itself, with all that the tree holds.
+    /// The sink starts over automatically, from a snapshot of the tree.
     Resnapshot,
 }
 
 settings! {
-    /// One of `[[sinks]]`: the keys that every type has, and those of its type.
+    /// A `[[sinks]]` section: the settings that all sinks have, and those that are specific to the sink's type.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use tidewire::config::{SinkConfig, SinkStart};
+    ///
+    /// let mut sink = SinkConfig::new("audit", "orders", "jsonl");
+    /// sink.key_prefixes = vec!["eu/".to_owned()];
+    /// // `path` is specific to the type "jsonl", so it goes in `settings`.
+    /// sink.settings.insert("path".to_owned(), "orders.jsonl".into());
+    /// assert_eq!(sink.start, SinkStart::Beginning);
+    /// ```
     #[derive(Clone, Debug, PartialEq)]
     pub struct SinkConfig {
         #[required]
-        /// Required; the position is kept under it. [a-z0-9][a-z0-9_.-]{0,62}
+        /// Required: the name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub name: String,
         #[required]
-        /// Required: the tree that feeds it.
+        /// Required: the tree whose changes the sink delivers.
         pub tree: String,
         #[required]
-        /// Required: the type of the sink.
+        /// Required: the kind of destination: "jsonl", "http", "kafka", or a type from a plugin.
         #[serde(rename = "type")]
         pub kind: String,
-        /// "at_least_once"; or "exactly_once", which kafka can.
+        /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports.
         pub delivery: Delivery = Delivery::default(),
-        /// Where a new one begins: "beginning" of what the log retains, or "now".
+        /// Where a new sink starts: "beginning" (default) delivers the existing data first, "now" only new changes.
         pub start: SinkStart = SinkStart::default(),
-        /// A record that the destination refuses: "stop", or "dead_letter" parks it and goes on.
+        /// If the destination permanently rejects a record, "stop" (default) halts the sink, and "dead_letter" sets the
+        /// record aside.
         pub on_poison: OnPoison = OnPoison::default(),
-        /// Another destination, or a log without the position: "stop", or "resnapshot" delivers all anew.
+        /// If the destination was replaced or the log no longer has the position, "stop" (default) halts the sink, and
+        /// "resnapshot" starts over.
         pub on_position_lost: OnPositionLost = OnPositionLost::default(),
-        /// It gets the keys that begin so; []: all.
+        /// The sink delivers only keys that start with one of these prefixes. Default: all keys.
         pub key_prefixes: Vec<String> = Vec::new(),
         #[other_keys]
-        /// The keys of its type; the connector reads and checks them.
+        /// The settings that are specific to the sink's type. The connector parses and validates them.
         pub settings: toml::Table,
     }
 }
 
 impl SinkConfig {
-    /// A sink with the defaults and no keys of its type yet.
+    /// Creates a sink of the type `kind` with default settings. Add the keys of that type to `settings`.
     pub fn new(name: impl Into<String>, tree: impl Into<String>, kind: impl Into<String>) -> Self {
         Self::with_defaults(name.into(), tree.into(), kind.into())
     }

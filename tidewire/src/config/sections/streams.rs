@@ -7,19 +7,19 @@ use crate::config::declaration::{DeclaredSection, settings};
 use crate::config::{ByteSize, HumanDuration, Problem};
 
 settings! {
-    /// `[streams]`: streams over HTTP.
+    /// The `[streams]` section: streams over HTTP.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct StreamSettings {
-        /// The tree of the streams under /v1/stream; default: the only one.
+        /// The tree whose streams are served under /v1/stream. Default: the only tree in the file.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub tree: Option<String> = None,
-        /// How long a reader waits for more; 1s to 5m.
+        /// How long a long-poll request waits for new items, 1s to 5m.
         #[bounds(between(seconds(1), minutes(5)).message(|value, bounds| {
             format!("{value} is not allowed; allowed: {bounds}")
         }))]
         pub long_poll: HumanDuration = seconds(30),
-        /// What the streams of a tree may keep; above it: 429. 0B: none.
+        /// The memory that all streams of one tree may use. Above it, appends fail with HTTP 429. "0B" means no limit.
         pub max_bytes: ByteSize = bytes(Limits::default().stream_bytes),
     }
 }
@@ -31,22 +31,22 @@ impl Default for StreamSettings {
 }
 
 settings! {
-    /// `[[stream_rules]]`: what the streams keep whose paths begin so.
+    /// A `[[stream_rules]]` section: a rule that trims old items from the streams whose paths start with a prefix.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct StreamRuleConfig {
         #[required]
-        /// Required: what the paths begin with; "": all.
+        /// Required: the path prefix of the streams that the rule applies to. "" matches all streams.
         pub prefix: String,
-        /// Older items are trimmed.
+        /// Items that were appended longer ago than this are trimmed. Default: no limit.
         #[bounds(at_least(seconds(1)).message(|_, bounds| {
-            format!("at least {}; leave it out to keep items of any age", bounds.min)
+            format!("must be at least {}; leave it out to keep items of any age", bounds.min)
         }))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub max_age: Option<HumanDuration> = None,
-        /// The oldest items are trimmed while a stream has more.
+        /// While a stream is larger than this, its oldest items are trimmed. Default: no limit.
         #[bounds(at_least(bytes(1)).message(|_, bounds| {
-            format!("at least {}; leave it out to keep any size", bounds.min)
+            format!("must be at least {}; leave it out for no size limit", bounds.min)
         }))]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub max_bytes: Option<ByteSize> = None,
@@ -73,8 +73,10 @@ pub(crate) fn check_rules(rules: &[StreamRuleConfig], problems: &mut Vec<Problem
     for (index, rule) in rules.iter().enumerate() {
         let path = format!("stream_rules[{index}]");
         if rules[..index].iter().any(|other| other.prefix == rule.prefix) {
-            problems
-                .push(Problem::new(format!("{path}.prefix"), format!("{:?} has a rule above", rule.prefix)));
+            problems.push(Problem::new(
+                format!("{path}.prefix"),
+                format!("{:?} already has a rule above", rule.prefix),
+            ));
         }
         rule.check_bounds(&path, problems);
     }

@@ -9,7 +9,7 @@ use crate::config::bounds::{between, bytes, gib, hours, mib, seconds};
 use crate::config::declaration::settings;
 use crate::config::{ByteSize, HumanDuration};
 
-/// How concurrent writes of one key become one value. Pinned when the tree is created.
+/// How concurrent writes to one key are resolved. This is fixed when the tree is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Merge {
@@ -18,78 +18,91 @@ pub enum Merge {
     Lww,
 }
 
-/// Which dependencies a write of another cluster waits for.
+/// When a write from another site becomes visible.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
-    /// It becomes visible after everything that its writer had seen.
+    /// A write becomes visible after all writes that its origin had seen.
     #[default]
     Causal,
-    /// It becomes visible when it arrives, in its origin's order.
+    /// A write becomes visible as soon as it arrives. Writes from the same origin stay in order.
     Eventual,
 }
 
-/// How to handle a write of another cluster whose dependencies do not arrive.
+/// How to handle a write from another site whose dependencies do not arrive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnStall {
-    /// It waits for them, however long.
+    /// The write waits for its dependencies indefinitely.
     #[default]
     Wait,
-    /// After `apply_after` it becomes visible without them, counted and shown.
+    /// After `apply_after`, the write is applied without its dependencies. This is counted and reported.
     ApplyAfter,
 }
 
 settings! {
-    /// One of `[[trees]]`.
+    /// A `[[trees]]` section: the settings of one tree.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use tidewire::config::{Consistency, TreeConfig};
+    ///
+    /// let tree = TreeConfig { consistency: Consistency::Eventual, ..TreeConfig::new("sessions") };
+    /// assert_eq!(tree.partitions, 8);
+    /// ```
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[serde(deny_unknown_fields)]
     pub struct TreeConfig {
         #[required]
-        /// Required. [a-z0-9][a-z0-9_.-]{0,62}
+        /// Required: the name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub name: String,
-        /// 1 to 64; pinned when the tree is created.
+        /// The number of partitions that keys are hashed into, 1 to 64. Must be the same on every site. Fixed at
+        /// creation.
         #[bounds(between(1, MAX_PARTITIONS))]
         pub partitions: u16 = DEFAULT_PARTITIONS,
-        /// "lww": the last writer wins. Pinned when the tree is created.
+        /// How concurrent writes to one key are resolved. With "lww", the last writer wins. Fixed at creation.
         pub merge: Merge = Merge::default(),
-        /// "causal" or "eventual".
+        /// "causal" shows a peer's write only after all writes that its origin had seen. "eventual" shows it on
+        /// arrival.
         pub consistency: Consistency = Consistency::default(),
-        /// A write whose dependencies do not come: "wait", or "apply_after" shows it without them.
+        /// If a write's dependencies do not arrive, "wait" keeps waiting, and "apply_after" applies it without them.
         pub on_stall: OnStall = OnStall::default(),
-        /// How long it waits where on_stall = "apply_after".
+        /// How long such a write waits when on_stall = "apply_after".
         #[bounds(between(seconds(1), hours(24)))]
         pub apply_after: HumanDuration = seconds(30),
-        /// Records that can never be applied here, parked; "0B": refused instead.
+        /// The space for dead letters, which are records that cannot be applied. With "0B", their link is refused
+        /// instead.
         ///
         /// Dead letters are held in the metadata store and in memory, so their size is limited.
         #[bounds(between(bytes(0), gib(1)))]
         pub dead_letter_bytes: ByteSize = mib(16),
-        /// Key prefixes to hold; empty: all. Fewer drop the rest at the next start, more take a seed.
+        /// The prefixes of the keys that this site stores (empty: all). Removing one drops its keys; adding one fetches
+        /// a seed from a peer.
         pub interest: Vec<String> = Vec::new(),
-        /// How often the way to each peer is measured, also while nothing is written; 0s: never.
+        /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
         #[listed_after(consistency)]
         pub canary: HumanDuration = seconds(0),
-        /// As in [log], for this tree alone; default: that.
+        /// Overrides log.wal_retention for this tree.
         #[bounds(retention_bounds())]
         #[serde(skip_serializing_if = "Option::is_none")]
         pub wal_retention: Option<HumanDuration> = None,
-        /// As in [log], for this tree alone; default: that.
+        /// Overrides log.wal_max_bytes for this tree.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub wal_max_bytes: Option<ByteSize> = None,
     }
 }
 
 impl TreeConfig {
-    /// A tree with the defaults.
+    /// Creates the configuration of a tree with default settings.
     pub fn new(name: impl Into<String>) -> Self {
         Self::with_defaults(name.into())
     }
 
-    /// Which keys are held.
+    /// Returns the set of keys that this site stores, as selected by the `interest` prefixes.
     ///
     /// # Errors
-    /// When a prefix cannot be, or there are too many.
+    /// Fails if a prefix is invalid or there are too many.
     pub fn interest(&self) -> Result<Interest, InterestError> {
         Interest::new(self.interest.iter().cloned())
     }

@@ -23,7 +23,7 @@ const AFTER_A_PEER: &[Case] = &[
     ("rights = [{ tree = \"orders\" }, { tree = \"orders\" }]", 8, "peers[0].rights", &["twice"]),
     ("send = \"no\"", 8, "peers[0].send", &["\"no\"", "true or false"]),
     ("trees = [\"ordres\"]", 8, "peers[0].trees", &["no tree \"ordres\"", "allowed: orders"]),
-    ("trees = \"orders\"", 8, "peers[0].trees", &["a list of texts"]),
+    ("trees = \"orders\"", 8, "peers[0].trees", &["a list of strings"]),
     ("send = false\nforward = true", 9, "peers[0].forward", &["send = true", "forward = false"]),
     ("[[peers]]\nid = \"us-east\"\nsend = false", 9, "peers[1].id", &["listed twice"]),
     ("[[peers]]\nid = \"eu-west\"\nsend = false", 9, "peers[1].id", &["own id"]),
@@ -79,7 +79,7 @@ const AFTER_A_PEER: &[Case] = &[
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"~/x\"",
         12,
         "sinks[0].path",
-        &["\"~/x\"", "write the whole path"],
+        &["\"~/x\"", "write the full path"],
     ),
     (
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"x\"\npaht = \"y\"",
@@ -91,7 +91,7 @@ const AFTER_A_PEER: &[Case] = &[
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = \"/\"",
         12,
         "sinks[0].path",
-        &["names no file"],
+        &["is not a file name"],
     ),
     (
         "[[sinks]]\nname = \"k\"\ntree = \"orders\"\ntype = \"jsonl\"",
@@ -120,7 +120,7 @@ const AFTER_A_PEER: &[Case] = &[
 ];
 
 const WHOLE: &[Case] = &[
-    ("", 0, "cluster.id", &["is missing; [cluster] needs it: never changes"]),
+    ("", 0, "cluster.id", &["is missing; [cluster] needs it: the name of this site"]),
     ("[cluster]\nid = \"EU\"", 2, "cluster.id", &["\"EU\"", "[a-z0-9]"]),
     ("id = \"eu-west\"", 1, "id", &["[cluster]"]),
     ("[[tree]]\nname = \"orders\"", 1, "tree", &["did you mean \"trees\""]),

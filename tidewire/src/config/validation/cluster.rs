@@ -17,15 +17,15 @@ use crate::config::sections::streams::check_rules;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, Role, TlsSettings, Types};
 
 impl ClusterConfig {
-    /// Checks every rule and hands the configuration back unchanged.
+    /// Validates the configuration and returns it unchanged.
     ///
     /// # Errors
-    /// One problem for each broken rule, with the key, what was given, and what is allowed.
+    /// Returns one [`Problem`] for each broken rule, with the key, the given value and the allowed values.
     pub fn validate(self) -> Result<Self, ConfigError> {
         self.validate_with(&Types::default())
     }
 
-    /// The same with types of one's own.
+    /// Like [`validate`](Self::validate), but also accepts the plugins in `types`.
     pub(crate) fn validate_with(self, types: &Types) -> Result<Self, ConfigError> {
         let mut problems = Vec::new();
         check_name("cluster.id", ClusterId::new(&self.cluster.id), &mut problems);
@@ -45,7 +45,7 @@ impl ClusterConfig {
         ];
         for (key, _) in paths.iter().filter(|(_, path)| path.is_some_and(|path| path.starts_with("~"))) {
             problems
-                .push(Problem::new(*key, "begins with ~, which only a shell replaces; write the whole path"));
+                .push(Problem::new(*key, "begins with ~, which only a shell expands; write the full path"));
         }
         self.check_listen(&mut problems);
         self.check_tls(&mut problems);
@@ -99,28 +99,30 @@ impl ClusterConfig {
     fn check_tokens(&self, problems: &mut Vec<Problem>) {
         let (known, mut seen) = (self.tree_names(), BTreeSet::new());
         if self.listen.metrics_token && self.listen.token_file.is_none() && self.tokens.is_empty() {
-            let message =
-                "there is no token that /metrics could ask for; set listen.token_file or [[tokens]]";
+            let message = "/metrics cannot require a token because none is configured; set listen.token_file or \
+                [[tokens]]";
             problems.push(Problem::new("listen.metrics_token", message));
         }
         for (index, token) in self.tokens.iter().enumerate() {
             let at = |key: &str| format!("tokens[{index}].{key}");
             token.check_bounds(&format!("tokens[{index}]"), problems);
             if token.name.is_empty() || !seen.insert(&token.name) {
-                let message = format!("{:?} is no name of its own; give each token one", token.name);
+                let message =
+                    format!("{:?} is empty or already in use; give each token a unique name", token.name);
                 problems.push(Problem::new(at("name"), message));
             }
             if token.file.as_os_str().is_empty() || token.file.starts_with("~") {
                 problems.push(Problem::new(
                     at("file"),
-                    "has to be the whole path of the file that holds the token",
+                    "must be the path of the file that contains the token, without a leading ~",
                 ));
             }
             for name in token.trees.iter().filter(|name| !known.contains(&name.as_str())) {
                 problems.push(Problem::new(at("trees"), no_such_tree(name, &known)));
             }
             if token.role == Role::Admin && !token.trees.is_empty() {
-                let message = "orders of operators are about the whole cluster; leave trees out, or write role = \"write\"";
+                let message =
+                    "an admin token applies to the whole site; remove trees, or set role = \"write\"";
                 problems.push(Problem::new(at("trees"), message));
             }
         }
@@ -145,7 +147,7 @@ impl ClusterConfig {
             if name.parse::<IpAddr>().is_err() && (name.is_empty() || !name.bytes().all(part)) {
                 problems.push(Problem::new(
                     format!("listen.names[{index}]"),
-                    format!("{name:?} is no name of a host; write it without scheme and port, such as \"data.example\""),
+                    format!("{name:?} is not a host name; write it without scheme and port, such as \"data.example\""),
                 ));
             }
         }
@@ -155,13 +157,14 @@ impl ClusterConfig {
         if !self.listen.insecure_plaintext {
             let way = match key {
                 "listen.http" => "set listen.http_tls = true, ",
-                "listen.replication" => "set the files of [tls], ",
-                _ => "write https:// and set the files of [tls], ",
+                "listen.replication" => "set the files in [tls], ",
+                _ => "use https:// and set the files in [tls], ",
             };
             problems.push(Problem::new(
                 key,
                 format!(
-                    "{address} can be reached from other machines without TLS; {way}use a loopback address, or set listen.insecure_plaintext = true on a network you trust"
+                    "{address} can be reached from other machines without TLS; {way}use a loopback address, or set \
+                     listen.insecure_plaintext = true on a network you trust"
                 ),
             ));
         }
@@ -182,7 +185,7 @@ impl ClusterConfig {
             if peer.id == self.cluster.id {
                 problems.push(Problem::new(
                     at("id"),
-                    format!("{:?} is this cluster's own id (cluster.id); name the other cluster", peer.id),
+                    format!("{:?} is this site's own id (cluster.id); use the id of the other site", peer.id),
                 ));
             }
             if !seen.insert(&peer.id) {
@@ -216,7 +219,7 @@ impl ClusterConfig {
             None => {}
             Some(Err(message)) => problems.push(Problem::new(key, message)),
             Some(Ok(_)) if peer.uses_tls() && !self.tls.is_set() => {
-                let message = "asks for TLS, and this cluster has no certificate; set the files of [tls]";
+                let message = "requires TLS, but this site has no certificate; set the files in [tls]";
                 problems.push(Problem::new(key, message));
             }
             Some(Ok(host)) if peer.uses_tls() || is_loopback(host) => {}
@@ -232,15 +235,17 @@ impl ClusterConfig {
             check_name(&at("name"), SinkName::new(&sink.name), problems);
             sink.check_bounds(&format!("sinks[{index}]"), problems);
             if !seen.insert((&sink.tree, &sink.name)) {
-                let message =
-                    format!("{:?} is listed twice for tree {:?}; give each its own", sink.name, sink.tree);
+                let message = format!(
+                    "{:?} is listed twice for tree {:?}; give each sink a unique name",
+                    sink.name, sink.tree
+                );
                 problems.push(Problem::new(at("name"), message));
             }
             if !known.contains(&sink.tree.as_str()) {
                 problems.push(Problem::new(at("tree"), no_such_tree(&sink.tree, &known)));
             }
             if sink.key_prefixes.iter().any(String::is_empty) {
-                let message = "holds an empty text, with which every key begins; remove it";
+                let message = "contains an empty string, which matches every key; remove it";
                 problems.push(Problem::new(at("key_prefixes"), message));
             }
             if let Err(invalid) = types.sink(sink) {

@@ -5,11 +5,11 @@ use std::fs::{canonicalize, metadata, read_link};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
-/// Links to links are followed so often; the system stops there, too.
+/// The maximum length of a chain of symbolic links. The operating system has the same limit.
 const MAX_LINKS: usize = 40;
 
-/// Where a path leads: the deepest file or directory that exists, and the names below it that do not exist yet. Equal for
-/// every spelling of a path: relative, through symbolic links, or a hard link.
+/// Identifies the target of a path by its deepest existing file or directory, plus the components that do not exist
+/// yet. It is equal for all paths to one file, whether they are relative or use symbolic or hard links.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileIdentity {
     device: u64,
@@ -18,7 +18,7 @@ pub(super) struct FileIdentity {
 }
 
 impl FileIdentity {
-    /// None when the disk cannot tell.
+    /// Returns `None` if the file system cannot resolve the path.
     pub(super) fn of(path: &Path) -> Option<Self> {
         let (there, missing) = split(path, MAX_LINKS)?;
         let there = metadata(there).ok()?;
@@ -26,8 +26,8 @@ impl FileIdentity {
     }
 }
 
-/// The name in a directory through which a path leads into it, also by links; None if it leads elsewhere or the disk cannot
-/// tell.
+/// Returns the entry of `dir` that contains `path`, following links. Returns `None` if the path is outside `dir` or
+/// cannot be resolved.
 pub(super) fn inside(path: &Path, dir: &Path) -> Option<OsString> {
     let real = |path: &Path| {
         let (there, missing) = split(path, MAX_LINKS)?;
@@ -38,7 +38,7 @@ pub(super) fn inside(path: &Path, dir: &Path) -> Option<OsString> {
     Some(name.as_os_str().to_owned())
 }
 
-/// The part of a path that exists, with links followed as far as the rest needs it, and the names below it that do not.
+/// Splits a path into the part that exists and the components that do not, following dangling links.
 fn split(path: &Path, links: usize) -> Option<(PathBuf, PathBuf)> {
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
     if metadata(path).is_ok() {
@@ -52,7 +52,7 @@ fn split(path: &Path, links: usize) -> Option<(PathBuf, PathBuf)> {
     if let Component::Normal(name) = path.components().next_back()? {
         missing.push(name);
     } else {
-        missing.pop(); // `..` behind a directory that does not exist yet
+        missing.pop(); // `..` after a directory that does not exist yet
     }
     Some((there, missing))
 }

@@ -3,14 +3,17 @@
 use crate::config::{Listen, Problem, TlsSettings};
 
 impl Listen {
-    /// What is wrong with it.
+    /// Returns the problems with the certificate and the CORS origins.
     pub(super) fn client_problems(&self, tls: &TlsSettings) -> Vec<Problem> {
         let certificate = self.certificate_problem(tls).map(|(key, message)| Problem::new(key, message));
         let wrong = self.cors_origins.iter().enumerate().filter(|(_, origin)| !is_origin(origin));
         let origins = wrong.map(|(index, origin)| {
             Problem::new(
                 format!("listen.cors_origins[{index}]"),
-                format!("{origin:?} is no origin; write scheme, name and perhaps port, such as \"https://app.example\", or \"*\""),
+                format!(
+                    "{origin:?} is not an origin; write the scheme, the host and an optional port, such \
+                    as \"https://app.example\", or \"*\""
+                ),
             )
         });
         certificate.into_iter().chain(origins).collect()

@@ -40,7 +40,8 @@ impl ClusterConfig {
         let (pending, record) = (self.log.pending_bytes, self.limits.max_record_bytes);
         if pending < record && record.get() <= MAX_RECORD_BYTES_CEILING as u64 {
             let message = format!(
-                "{pending} cannot hold one record of limits.max_record_bytes = {record}; write \"{record}\" or more, or lower that limit"
+                "{pending} cannot hold one record of limits.max_record_bytes = {record}; write \"{record}\" or more, \
+                 or lower that limit"
             );
             problems.push(Problem::new("log.pending_bytes", message));
         }
@@ -51,7 +52,8 @@ impl ClusterConfig {
         let segment = self.log.segment_bytes_max;
         if max_bytes.get() > 0 && max_bytes < segment {
             let message = format!(
-                "{max_bytes} is less than one segment, log.segment_bytes_max = {segment}, which always stays; write more, or \"0B\" for no bound"
+                "{max_bytes} is less than one segment, log.segment_bytes_max = {segment}, which is always kept; use a \
+                 larger size, or \"0B\" for no limit"
             );
             problems.push(Problem::new(format!("{at}.wal_max_bytes"), message));
         }

@@ -23,17 +23,17 @@ impl Peer {
             ));
         }
         if self.forward != Forward::Never && !self.send {
-            let message = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = false";
+            let message = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = \
+                false";
             problems.push(("forward", message.to_owned()));
         }
         if self.certificate.as_ref().is_some_and(|name| name.is_empty() || name.contains('*')) {
-            let message =
-                "has to be one name, a URI or a DNS name; a wildcard would let clusters pass for each other";
+            let message = "must be one URI or DNS name; a wildcard would let sites impersonate each other";
             problems.push(("certificate", message.to_owned()));
         }
         let is_plain = self.url.as_deref().is_some_and(|url| url.starts_with("http://"));
         if self.certificate.is_some() && self.transport.is_none() && is_plain {
-            let message = "is only asked for under TLS; write https:// in url, or leave it out";
+            let message = "is checked only with TLS; use https:// in url, or remove this setting";
             problems.push(("certificate", message.to_owned()));
         }
         let mut seen = BTreeSet::new();
@@ -41,27 +41,28 @@ impl Peer {
             problems.push(("rights", format!("names tree {:?} twice; name each tree once", right.tree)));
         }
         if !self.send && !self.receive {
-            let message = "nothing is sent to this peer, and nothing is taken from it; write send = true, or take it out";
+            let message =
+                "nothing is sent to this peer or received from it; set send = true, or remove the peer";
             problems.push(("receive", message.to_owned()));
         }
         problems
     }
 
-    /// Whether it is let in with a proof of its name alone. `has_certificate`: this cluster has one.
+    /// Whether the peer must authenticate to connect. `has_certificate` says whether this site has a certificate.
     pub(crate) fn proves_its_name(&self, has_certificate: bool) -> bool {
-        // Every link over a transport with a name brings a proof, if only that name: a link without one is plain gRPC.
+        // A link over a named transport always carries a proof, at least the transport's name. A link without a proof
+        // is plaintext gRPC.
         let is_elsewhere = self.transport.is_some();
         let is_named = self.certificate.is_some() && (has_certificate || is_elsewhere);
         is_named || has_certificate && (self.uses_tls() || is_elsewhere)
     }
 
-    /// Its address, unless another transport than the built-in one reads it.
+    /// Returns the peer's URL if it uses the built-in transport.
     pub(super) fn own_url(&self) -> Option<&str> {
         self.url.as_deref().filter(|_| self.transport.is_none())
     }
 
-    /// Why it cannot be a peer of a cluster: one line for each rule that it breaks. Its address is looked at if peers
-    /// are dialled by it.
+    /// Returns one line for each rule that the peer breaks. The URL is checked only if `dials_urls` is set.
     pub(crate) fn problems(&self, cluster: &ClusterId, dials_urls: bool) -> Vec<String> {
         let mut problems: Vec<String> =
             self.conflicts().into_iter().map(|(key, message)| format!("{key}: {message}")).collect();
@@ -71,7 +72,7 @@ impl Peer {
         problems
             .extend([name].into_iter().chain(trees).filter_map(|checked| Some(checked.err()?.to_string())));
         if self.id == cluster.as_str() {
-            problems.push(format!("{:?} is this cluster itself; name the other one", self.id));
+            problems.push(format!("{:?} is this site's own id; use the id of the other site", self.id));
         }
         if let Some(Err(message)) = self.own_url().filter(|_| dials_urls).map(url_host) {
             problems.push(message);
@@ -80,8 +81,9 @@ impl Peer {
     }
 }
 
-/// The names that prove each of these peers, by its id. The host in a url is one of them unless other peers have the same.
-/// A peer that names a transport is believed over that one, unless it has to have a certificate.
+/// Returns the certificate names that authenticate each peer, by ID. The host in a peer's URL is one of them unless
+/// another peer has the same host. A peer with a custom transport is trusted over that transport, unless its
+/// `certificate` is set.
 pub(crate) fn certificate_names<'a>(
     peers: impl Iterator<Item = &'a Peer> + Clone,
 ) -> BTreeMap<ClusterId, CertificateNames> {
@@ -100,7 +102,7 @@ pub(crate) fn certificate_names<'a>(
     named.collect()
 }
 
-/// Two peers that one name would prove: one could pass for the other.
+/// Two peers that share a certificate name, so that one could impersonate the other.
 pub(crate) struct AmbiguousPeers {
     pub(crate) one: ClusterId,
     pub(crate) other: ClusterId,
@@ -109,11 +111,14 @@ pub(crate) struct AmbiguousPeers {
 impl fmt::Display for AmbiguousPeers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { one, other } = self;
-        write!(f, "one certificate would prove {one} and {other}; give each a name of its own")
+        write!(
+            f,
+            "one certificate would authenticate both {one} and {other}; give each a different certificate name"
+        )
     }
 }
 
-/// All such pairs.
+/// Returns all pairs of peers that share a certificate name.
 pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> Vec<AmbiguousPeers> {
     let (names, mut seen) = (certificate_names(peers), BTreeMap::new());
     let mut pairs = Vec::new();
@@ -131,7 +136,7 @@ pub(crate) fn mistakable<'a>(peers: impl Iterator<Item = &'a Peer> + Clone) -> V
 pub(super) fn url_host(url: &str) -> Result<&str, String> {
     let form = "allowed: https://HOST:PORT or http://HOST:PORT, such as \"https://us-east.example:7400\"";
     if url.contains('@') {
-        return Err(format!("a URL holds no credentials; {form}"));
+        return Err(format!("the URL must not contain credentials; {form}"));
     }
     let refused = || format!("{url:?} is not the address of a peer; {form}");
     let rest = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://")).ok_or_else(refused)?;

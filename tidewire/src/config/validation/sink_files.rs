@@ -6,10 +6,10 @@ use std::path::Path;
 
 use super::file_identity::{FileIdentity, inside};
 
-/// What the data directory holds of its own. Beside it there may be other files.
+/// The entries of the data directory that belong to Tidewire. Other files are allowed next to them.
 const OWN: [&str; 4] = ["VERSION", "LOCK", "meta.redb", "trees"];
 
-/// The files that are taken, each by the sink of a name.
+/// The files that sinks have claimed, each with the name of its sink.
 pub(super) struct SinkFiles<'a> {
     data_dir: &'a Path,
     taken: BTreeMap<FileIdentity, &'a str>,
@@ -22,21 +22,21 @@ impl<'a> SinkFiles<'a> {
         Self { data_dir, taken: BTreeMap::new(), on_stdout: Vec::new() }
     }
 
-    /// Takes a file for a sink; `-` is standard output. The answer is the problem, if there is one.
+    /// Claims a file for a sink, and returns an error message on a conflict. `-` is standard output.
     pub(super) fn take(&mut self, sink: &'a str, path: &Path) -> Option<String> {
         self.take_beside(sink, path, Path::new("/dev/stdout"))
     }
 
     fn take_beside(&mut self, sink: &'a str, path: &Path, stdout: &Path) -> Option<String> {
         let is_stdout = path.as_os_str() == "-";
-        // A terminal or a pipe is no file that another sink could write.
+        // Standard output can conflict with another sink only if it is a regular file, not a terminal or a pipe.
         let stdout =
             metadata(stdout).is_ok_and(|out| out.is_file()).then(|| FileIdentity::of(stdout)).flatten();
         if is_stdout {
             self.on_stdout.push(sink);
             let other = self.taken.get(&stdout?)?;
             return Some(format!(
-                "standard output leads to the file of sink {other:?}; give each sink a file of its own"
+                "standard output is redirected to the file of sink {other:?}; give each sink a file of its own"
             ));
         }
         let shown = path.display();
@@ -45,7 +45,7 @@ impl<'a> SinkFiles<'a> {
             && OWN.iter().any(|own| name == *own || name == format!("{own}.tmp").as_str())
         {
             return Some(format!(
-                "{shown} belongs to the data directory itself (cluster.data_dir); write elsewhere"
+                "{shown} is reserved for the data directory (cluster.data_dir); choose another path"
             ));
         }
         let place = place?;
@@ -53,7 +53,8 @@ impl<'a> SinkFiles<'a> {
             && let Some(other) = self.on_stdout.first()
         {
             return Some(format!(
-                "standard output leads to {shown}, and sink {other:?} writes there; give each sink a file of its own"
+                "standard output is redirected to {shown}, and sink {other:?} writes there; give each sink a file of \
+                 its own"
             ));
         }
         let other = self.taken.insert(place, sink)?;
@@ -86,7 +87,7 @@ mod tests {
             for own in ["VERSION", "LOCK", "x/../meta.redb", "VERSION.tmp", "trees/orders/wal/MANIFEST"] {
                 let message = problem(&data.join(own)).expect(own);
                 assert!(
-                    message.contains("belongs to the data directory") && message.contains(own),
+                    message.contains("is reserved for the data directory") && message.contains(own),
                     "{message}"
                 );
             }
@@ -114,7 +115,10 @@ mod tests {
         let (dash, other) = (Path::new("-"), dir.path().join("other"));
         for paths in [[dash, dash, file.path()], [file.path(), &other, dash], [&other, dash, &stdout]] {
             let message = problems(paths);
-            assert!(message.contains("standard output leads to") && message.contains("sink \""), "{message}");
+            assert!(
+                message.contains("standard output is redirected to") && message.contains("sink \""),
+                "{message}"
+            );
         }
         assert_eq!(problems([dash, &other, dash]), "");
     }

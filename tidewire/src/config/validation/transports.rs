@@ -7,7 +7,7 @@ use tidewire_connectors::InvalidSettings;
 use crate::config::{ClusterConfig, Problem, ProviderSettings, Types};
 
 impl ClusterConfig {
-    /// The transports that run beside the built-in one: those that have a table, and those that a peer names.
+    /// Returns the custom transports to run: those that have a section, and those that a peer refers to.
     pub(crate) fn named_transports(&self) -> BTreeMap<String, ProviderSettings> {
         let mut named = self.transports.clone();
         for name in self.peers.iter().filter_map(|peer| peer.transport.as_ref()) {
@@ -16,7 +16,7 @@ impl ClusterConfig {
         named
     }
 
-    /// Checks the settings of each transport, and that there is one of each name.
+    /// Checks that each named transport exists and that its settings are valid.
     pub(super) fn check_transports(&self, types: &Types, problems: &mut Vec<Problem>) {
         let wrong = |name: &str, settings: &ProviderSettings| types.transport(name, settings).err();
         for (name, settings) in &self.transports {
@@ -119,7 +119,7 @@ mod tests {
         for more in [peer("ship"), "[transports.ship]\n".to_owned()] {
             let messages = problems(&more, &Types::default());
             assert!(
-                messages.len() == 1 && messages[0].contains("no transport of its own"),
+                messages.len() == 1 && messages[0].contains("no custom transports"),
                 "{more}: {messages:?}"
             );
         }
