@@ -4,25 +4,28 @@ use std::fmt;
 
 use tidewire_core::error::{Error, ErrorKind, SinkError, SinkErrorKind};
 
-/// Settings that cannot work. Holds at least one problem; prints them on one line.
+/// The error for invalid connector settings. It contains at least one problem, and displays all of them on one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidSettings(Vec<(String, String)>);
 
 impl InvalidSettings {
-    /// `Err` if there are problems: each the key, and what was given, what is allowed, what to do.
+    /// Returns `Ok` if `problems` is empty.
+    ///
+    /// Each problem is a key and a message. The message should state the given value, the allowed values and how to fix
+    /// it.
     ///
     /// # Errors
-    /// The problems.
+    /// Returns the problems if there are any.
     pub fn unless_empty(problems: Vec<(String, String)>) -> Result<(), Self> {
         if problems.is_empty() { Ok(()) } else { Err(Self(problems)) }
     }
 
-    /// Settings whose form is wrong, in an unknown key.
+    /// Creates an error with one problem that is not tied to a key, such as settings that cannot be parsed.
     pub fn form(message: impl Into<String>) -> Self {
         Self(vec![(String::new(), message.into())])
     }
 
-    /// The problems: keys and messages.
+    /// Returns the key and message of each problem.
     pub fn problems(&self) -> &[(String, String)] {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! [`KeyPrefixes`]: a sink that gets the keys with certain beginnings only.
+//! [`KeyPrefixes`]: a sink wrapper that filters changes by key prefix.
 
 use std::sync::Arc;
 
@@ -10,8 +10,10 @@ use tidewire_core::id::{Lsn, OriginTag, SeedNumber};
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::{Change, ChangeView};
 
-/// Wraps any sink, and shows it only changes of keys with one of these beginnings. The beginning of a key never changes, so
-/// there is nothing to say of the others. A range delete is shown whole if it may concern such a key.
+/// Wraps a sink so that it receives only changes to keys that start with one of the given prefixes.
+///
+/// A key cannot move into or out of the filter, so changes to other keys are simply dropped. A range delete is passed
+/// on unchanged if it may affect a matching key.
 #[derive(Debug)]
 pub struct KeyPrefixes<S> {
     sink: S,
@@ -19,7 +21,7 @@ pub struct KeyPrefixes<S> {
 }
 
 impl<S: Sink> KeyPrefixes<S> {
-    /// The sink with these beginnings; none: all keys.
+    /// Wraps `sink`. If `prefixes` is empty, the sink receives all keys.
     pub fn new(sink: S, prefixes: impl IntoIterator<Item = String>) -> Self {
         Self { sink, prefixes: prefixes.into_iter().collect() }
     }
@@ -72,7 +74,7 @@ fn has(prefixes: &[String], key: &[u8]) -> bool {
     prefixes.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
 }
 
-/// A tree in which there are no other keys.
+/// A view of the tree that contains only the matching keys.
 struct Chosen {
     view: Arc<dyn ChangeView>,
     prefixes: Arc<[String]>,
@@ -85,7 +87,7 @@ impl Chosen {
 
     fn concerns(&self, change: &Change) -> bool {
         let Some(end) = &change.end_key else { return self.has(&change.key) };
-        // Keys with a prefix lie from the prefix on, side by side.
+        // The keys with a prefix form a contiguous range that starts at the prefix.
         let within = |prefix: &String| prefix.as_bytes() >= &change.key[..] && prefix.as_bytes() < &end[..];
         self.has(&change.key) || self.prefixes.iter().any(within)
     }

@@ -1,7 +1,7 @@
-//! Connectors: transports between clusters, and sinks to other systems, each behind a feature.
+//! Connectors for Tidewire: transports between sites, and sinks that deliver changes to other systems.
 //!
-//! Every connector implements a trait of `tidewire-core` and passes its conformance suite. The crate has no default
-//! features.
+//! Each connector has a Cargo feature, and none is enabled by default. Every connector implements a trait from
+//! `tidewire-core` and passes the conformance suite for that trait.
 
 // Public only so that the `tidewire` crate can use it.
 #[doc(hidden)]

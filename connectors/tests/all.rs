@@ -1,4 +1,4 @@
-//! Claims about the connectors, over real sockets.
+//! Integration tests of the connectors, over real sockets.
 #![allow(clippy::unwrap_used, clippy::panic, clippy::print_stdout, reason = "these are tests")]
 
 #[cfg(feature = "grpc")]

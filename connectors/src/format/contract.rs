@@ -1,26 +1,28 @@
-//! [`Format`]: what a format is asked for.
+//! [`Format`]: the trait that a message format implements.
 
 use tidewire_core::error::SinkError;
 use tidewire_core::tree::Change;
 
 use super::message::Message;
 
-/// Makes the value of a message. The [`Encoder`](super::Encoder) sees to its key and its headers, and to the changes that
-/// the format does not know.
+/// Encodes the value of a message.
+///
+/// The [`Encoder`](super::Encoder) sets the key and the headers, and translates changes that the format cannot express.
 pub trait Format: Send + Sync {
-    /// Writes the value of a message: that of a set, of a delete, and of a range delete if [`has_ranges`](Self::has_ranges)
-    /// says so. The message has its key and its headers already.
+    /// Writes the value of the message for a set or a delete, and for a range delete if
+    /// [`has_ranges`](Self::has_ranges) returns `true`. The key and headers of `message` are already set.
     ///
     /// # Errors
-    /// Of the kind `Record`: the change has no form in this format.
+    /// Returns an error of the kind `Record` if the change cannot be represented in this format.
     fn encode(&self, change: &Change, message: &mut Message) -> Result<(), SinkError>;
 
-    /// Whether a range delete is one message. Without one, each key that it removed is deleted by itself.
+    /// Returns `true` if a range delete is a single message. Otherwise, each key that it removed is encoded as a
+    /// separate delete.
     fn has_ranges(&self) -> bool {
         false
     }
 
-    /// Whether a delete has a message of its own where a tombstone says the same right after it.
+    /// Returns `true` if a delete produces a message with a value even when a tombstone follows it.
     fn has_deletes(&self) -> bool {
         false
     }

@@ -1,5 +1,5 @@
-//! [`DebeziumFormat`]: the row before and after the change, as Debezium's connectors write it; and [`FlatFormat`], which is
-//! what Debezium's transform `ExtractNewRecordState` makes of that.
+//! [`DebeziumFormat`] encodes the row before and after a change, as Debezium's connectors do. [`FlatFormat`] matches
+//! the result of applying Debezium's `ExtractNewRecordState` transform to that.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ use super::row::{RowShape, RowWriter, write_text};
 use super::schema::{field, object};
 use super::settings::FormatSettings;
 
-/// The version that messages name.
+/// The Tidewire release that is reported in `source.version`.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The format `debezium`.
 pub(super) struct DebeziumFormat {
     rows: RowWriter,
-    /// The beginning of a message with its schema, for each shape of a row; empty without schemas.
+    /// The message prefix that contains the schema, for each row shape. Empty if schemas are disabled.
     schemas: Vec<String>,
     identity: TreeIdentity,
     view: Arc<dyn ChangeView>,
@@ -146,7 +146,8 @@ fn beginning(schema: &str) -> String {
     format!(r#"{{"schema":{schema},"payload":"#)
 }
 
-/// Sets are updates: the log does not say whether a key is new. A row of the state was read, as Debezium has it.
+/// Returns Debezium's operation code. A set is always an update, because the log does not record whether a key is new.
+/// A snapshot row is a read.
 fn op_of(change: &Change) -> &'static str {
     match (change.kind, change.dot) {
         (Kind::Set, Some(_)) => "u",

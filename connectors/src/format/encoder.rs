@@ -1,4 +1,4 @@
-//! [`Encoder`]: the messages of each change, one after the other.
+//! [`Encoder`]: turns each change into a sequence of messages.
 
 use std::sync::Arc;
 
@@ -12,11 +12,13 @@ use super::headers::{Headers, Stamp};
 use super::message::Message;
 use super::settings::FormatSettings;
 
-/// Keys of a range delete that are looked up at once.
+/// The number of removed keys that are looked up at a time for a range delete.
 const REMOVED_AT_ONCE: usize = 1_000;
 
-/// Makes the messages of changes. A change has one as a rule, a delete may have a tombstone besides, and a range delete one
-/// for each key that it removed. All messages of a change have the same headers.
+/// Turns changes into messages.
+///
+/// Most changes produce one message. A delete may also produce a tombstone, and a range delete may produce messages for
+/// each key that it removed. All messages of a change have the same headers.
 ///
 /// ```ignore
 /// encoder.begin(&change);
@@ -33,41 +35,44 @@ pub struct Encoder {
     left: Left,
 }
 
-/// What is left of a change.
+/// The messages that remain to be produced for the current change.
 #[derive(Default)]
 struct Left {
     change: Option<Change>,
-    /// It is one message, as it is.
+    /// The change is encoded as a single message.
     whole: bool,
     /// Keys whose delete comes next.
     keys: std::vec::IntoIter<Bytes>,
-    /// The key behind which further ones are looked up, if there may be any.
+    /// Set if the range delete may have removed more keys. Holds the key after which the lookup continues.
     further: Option<Option<Bytes>>,
     /// The key whose tombstone comes next.
     tombstone: Option<Bytes>,
 }
 
 impl Encoder {
-    /// An encoder for a destination that has changes in a row, such as a file: a delete is a message with a value.
+    /// Creates an encoder for a destination that stores a sequence of changes, such as a file. A delete becomes a
+    /// message with a value.
     pub fn new(settings: &FormatSettings, identity: &TreeIdentity, view: Arc<dyn ChangeView>) -> Self {
         let format = settings.make(identity, &view);
         let stamp = Stamp::new(settings.message_headers.clone());
         Self { stamp, ..Self::with(format, view) }
     }
 
-    /// The same with a format of one's own.
+    /// Creates an encoder with a custom [`Format`].
     pub fn with(format: Box<dyn Format>, view: Arc<dyn ChangeView>) -> Self {
         let (stamp, headers, left) = (Stamp::default(), Headers::default(), Left::default());
         Self { view, format, tombstones: false, stamp, headers, left }
     }
 
-    /// For a destination that keeps the last message of each key, such as a topic: a delete ends with a tombstone.
+    /// Makes every delete end with a tombstone. Use this for a destination that keeps the last message of each key,
+    /// such as a Kafka topic.
     #[must_use]
     pub fn with_tombstones(self) -> Self {
         Self { tombstones: true, ..self }
     }
 
-    /// The next change. What is left of the one before is dropped. A change of maintenance has no message.
+    /// Starts encoding a change, and discards any remaining messages of the previous one. Internal maintenance changes
+    /// produce no messages.
     pub fn begin(&mut self, change: &Change) {
         self.stamp.write(self.view.as_ref(), change, &mut self.headers);
         let mut left = Left { change: Some(change.clone()), ..Left::default() };
@@ -76,7 +81,7 @@ impl Encoder {
             Kind::Mark => {}
             Kind::DeleteRange if !ranges => left.further = Some(None),
             Kind::Delete => left.keys = vec![change.key.clone()].into_iter(),
-            // A range delete that comes later does not name its key any more.
+            // A later range delete will not list this key any more, so it is deleted here.
             Kind::Set if !ranges && self.view.is_forgotten(change) => {
                 left.keys = vec![change.key.clone()].into_iter();
             }
@@ -85,10 +90,10 @@ impl Encoder {
         self.left = left;
     }
 
-    /// The next message of the change; false if there is none.
+    /// Writes the next message of the current change into `message`. Returns `false` if there are no more.
     ///
     /// # Errors
-    /// Of the kind `Record`: the change has no form in this format.
+    /// Returns an error of the kind `Record` if the change cannot be represented in this format.
     pub fn next(&mut self, message: &mut Message) -> Result<bool, SinkError> {
         let Some(change) = &self.left.change else { return Ok(false) };
         if std::mem::take(&mut self.left.whole) {
@@ -129,7 +134,7 @@ impl Left {
         self.keys.next()
     }
 
-    /// The delete of a key by the change.
+    /// Returns a delete of `key` with the version of the current change.
     fn delete_of(&self, key: Bytes) -> Change {
         let change = self.change.clone().expect("a key belongs to a change");
         Change { kind: Kind::Delete, key, end_key: None, value: Bytes::new(), deadline_ms: None, ..change }

@@ -8,27 +8,28 @@ use tidewire_core::tree::{BatchPart, Change, ChangeView};
 
 use super::settings::HeaderName;
 
-/// The cluster that a write comes from.
+/// The header that names the site where the write was made.
 pub const ORIGIN: &str = "tw-origin";
-/// Its clock reading, a decimal number.
+/// The header with the write's hybrid logical clock timestamp, in decimal.
 pub const HLC: &str = "tw-hlc";
-/// Its identity: `origin/partition/offset`, the partition that of the tree. Missing where it is not known: what came with a
-/// seed, or lay below what the log retained.
+/// The header with the identity of the write, as `origin/partition/offset`. The partition is the tree's.
+///
+/// It is absent if the identity is unknown, because the data came from a seed or is older than the retained log.
 pub const DOT: &str = "tw-dot";
-/// `set`, `delete` or `delete_range`.
+/// The header with the operation: `set`, `delete` or `delete_range`.
 pub const OP: &str = "tw-op";
-/// When the value expires, in milliseconds since 1970; only on values that do.
+/// The header with the expiry time, in milliseconds since 1970. Only values that expire have it.
 pub const DEADLINE: &str = "tw-deadline";
-/// Which change of an atomic batch it is: the version that they share, the number of this one and how many there are, as in
-/// `117704279814504448@eu-west 2/5`. Only on such changes.
+/// The header that marks a change of an atomic batch. It contains the version that the changes share, the number of
+/// this change, and the total, as in `117704279814504448@eu-west 2/5`.
 pub const TX: &str = "tw-tx";
 
-/// Names and texts, in the order in which they are sent.
+/// The headers of a message, as names and values in the order in which they are sent.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Headers {
-    /// The texts, one behind the other.
+    /// All values, concatenated.
     text: String,
-    /// Each name, and where its text ends.
+    /// Each name, with the offset in `text` at which its value ends.
     ends: Vec<(&'static str, usize)>,
 }
 
@@ -44,7 +45,7 @@ impl Clone for Headers {
 }
 
 impl Headers {
-    /// Each name with its text.
+    /// Returns an iterator over the names and values.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let mut start = 0;
         self.ends
@@ -52,17 +53,17 @@ impl Headers {
             .map(move |(name, end)| (*name, &self.text[std::mem::replace(&mut start, *end)..*end]))
     }
 
-    /// The text of a name.
+    /// Returns the value of the header `name`, if it is present.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.iter().find(|(known, _)| *known == name).map(|(_, text)| text)
     }
 
-    /// How many there are.
+    /// Returns the number of headers.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
 
-    /// Whether there is none.
+    /// Returns `true` if there are no headers.
     pub fn is_empty(&self) -> bool {
         self.ends.is_empty()
     }
@@ -73,15 +74,15 @@ impl Headers {
     }
 
     fn push(&mut self, name: &'static str, text: fmt::Arguments<'_>) {
-        self.text.write_fmt(text).expect("a text takes what is written to it");
+        self.text.write_fmt(text).expect("writing to a string does not fail");
         self.ends.push((name, self.text.len()));
     }
 }
 
-/// Makes headers. Keeps the names of origins.
+/// Builds the headers of changes, and caches the names of origins.
 #[derive(Debug, Default)]
 pub(super) struct Stamp {
-    /// The headers that are wanted; None: all.
+    /// The headers to send, or `None` for all.
     chosen: Option<Vec<HeaderName>>,
     origins: Vec<(OriginTag, String)>,
 }
@@ -122,7 +123,7 @@ impl Stamp {
         }
     }
 
-    /// Where the name of an origin stands.
+    /// Returns the index of an origin in the cache, adding it if necessary.
     fn origin(&mut self, view: &dyn ChangeView, origin: OriginTag) -> usize {
         let known = self.origins.iter().position(|(known, _)| *known == origin);
         known.unwrap_or_else(|| {

@@ -1,7 +1,7 @@
-//! A change as JSON: the one envelope of the HTTP stream of changes and of every sink that writes JSON.
+//! The JSON representation of a change, shared by the HTTP change stream and every sink that writes JSON.
 //!
-//! Clock readings, deadlines and offsets are decimal strings, because they exceed what a JSON number holds exactly. A key or value
-//! that is not UTF-8 appears under another name, in base64.
+//! Clock timestamps, deadlines and offsets are decimal strings, because they are too large for a JSON number to hold
+//! exactly. A key or value that is not UTF-8 is encoded in base64, in a field whose name ends in `_base64`.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Format for JsonFormat {
     }
 }
 
-/// Bytes as text where they are text, else as base64: exactly one of the two.
+/// Returns `(Some(text), None)` if `bytes` is valid UTF-8, and `(None, Some(base64))` otherwise.
 pub fn text_or_base64(bytes: &[u8]) -> (Option<&str>, Option<String>) {
     match std::str::from_utf8(bytes) {
         Ok(text) => (Some(text), None),
@@ -76,7 +76,7 @@ struct ChangeJson<'a> {
     cursor: String,
 }
 
-/// Which change of an atomic batch it is.
+/// The position of a change in its atomic batch.
 #[derive(Serialize)]
 struct TxJson<'a> {
     /// The version that the changes share.
@@ -85,13 +85,15 @@ struct TxJson<'a> {
     index: u32,
 }
 
-/// Appends a change as one object, without a line break. A range delete has its first key and the one after its last. A
-/// row of the state has no dot. Changes of maintenance are not written.
+/// Appends a change to `into` as one JSON object, without a line break.
+///
+/// A range delete has a start key (inclusive) and an end key (exclusive). A snapshot row has no `dot`. Nothing is
+/// written for internal maintenance changes.
 pub fn write_change(into: &mut Vec<u8>, tree: &TreeName, view: &dyn ChangeView, change: &Change) {
     write_change_at(into, tree, view, change, &change.cursor);
 }
 
-/// The same, with another text that says where reading goes on behind the change.
+/// Like [`write_change`], but with the given `cursor` as the position from which a reader resumes after this change.
 pub fn write_change_at(
     into: &mut Vec<u8>,
     tree: &TreeName,

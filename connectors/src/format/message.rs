@@ -1,10 +1,10 @@
-//! [`Message`]: the bytes that a destination gets.
+//! [`Message`]: the key, value and headers that are sent to a destination.
 
 use bytes::Bytes;
 
 use super::headers::Headers;
 
-/// One message. Made once and filled again and again, it keeps its memory.
+/// One encoded message. Reuse it for successive changes to avoid allocations.
 #[derive(Clone, Debug, Default)]
 pub struct Message {
     pub(super) key: Option<Bytes>,
@@ -18,17 +18,18 @@ enum Value {
     #[default]
     None,
     Shared(Bytes),
-    /// The buffer of the message.
+    /// The value is in the message's own buffer.
     Written,
 }
 
 impl Message {
-    /// The key; None for a change of many keys, which every consumer is to see, whichever keys it reads.
+    /// Returns the key, or `None` for a change to many keys. Every consumer must see such a message, whichever keys it
+    /// reads.
     pub fn key(&self) -> Option<&[u8]> {
         self.key.as_deref()
     }
 
-    /// The value; None for a tombstone: the key is gone.
+    /// Returns the value, or `None` for a tombstone, which means that the key was deleted.
     pub fn value(&self) -> Option<&[u8]> {
         match &self.value {
             Value::None => None,
@@ -37,34 +38,34 @@ impl Message {
         }
     }
 
-    /// The headers, which identify the write.
+    /// Returns the headers, which identify the write.
     pub fn headers(&self) -> &Headers {
         &self.headers
     }
 
-    /// Bytes of key and value.
+    /// Returns the combined length of the key and the value, in bytes.
     pub fn len(&self) -> usize {
         self.key().map_or(0, <[u8]>::len) + self.value().map_or(0, <[u8]>::len)
     }
 
-    /// Whether key and value have no bytes.
+    /// Returns `true` if both the key and the value are empty or absent.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Takes these bytes for the value, without copying them.
+    /// Sets the value without copying it.
     pub fn share(&mut self, value: Bytes) {
         self.value = Value::Shared(value);
     }
 
-    /// An empty value to write into.
+    /// Resets the value to empty and returns the buffer to write it into.
     pub fn write(&mut self) -> &mut Vec<u8> {
         self.value = Value::Written;
         self.buffer.clear();
         &mut self.buffer
     }
 
-    /// Has no value from here on: a tombstone.
+    /// Removes the value, which makes the message a tombstone.
     pub fn clear(&mut self) {
         self.value = Value::None;
     }

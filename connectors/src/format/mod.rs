@@ -1,9 +1,10 @@
-//! What a change looks like to other systems: a [`Format`] makes the value of a message, and an [`Encoder`] the messages of
-//! a change, with their keys and headers.
+//! Message formats, which determine how a change appears to other systems.
 //!
-//! Every sink, the HTTP stream of changes and `watch` get their bytes here, so that one change in one format is the same
-//! everywhere. A sink of its own makes an encoder for each run, and asks it for the messages of one change after the
-//! other.
+//! A [`Format`] encodes the value of a message. An [`Encoder`] produces all messages of a change, with their keys and
+//! headers.
+//!
+//! The sinks, the HTTP change stream and `tidewire watch` all use this module, so a format is the same everywhere. A
+//! custom sink creates an encoder for each run and passes it one change at a time.
 
 mod contract;
 mod debezium;

@@ -1,8 +1,8 @@
-//! [`RowWriter`]: a key and its value as a row of a table, for the formats `flat` and `debezium`.
+//! [`RowWriter`]: writes a key and its value as a table row, for the formats `flat` and `debezium`.
 //!
-//! A row has the column `key`, and `value` or the columns of the settings. Where the bytes are no text these are null, and
-//! `key_base64` and `value_base64` stand beside them. All columns but `key` may be missing, so that a database can add them to
-//! a table that is there.
+//! A row has the column `key`, and either `value` or the configured columns. If the key or value is not UTF-8, its
+//! column is null and the bytes are in `key_base64` or `value_base64`. All columns except `key` are optional, so that a
+//! database can add them to an existing table.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -24,7 +24,7 @@ pub(super) struct RowShape {
 }
 
 impl RowShape {
-    /// All that there are, each at its index.
+    /// All shapes, ordered by [`index`](Self::index).
     pub(super) const ALL: [Self; 4] = [
         Self { is_key_text: true, is_value_text: true },
         Self { is_key_text: true, is_value_text: false },
@@ -39,7 +39,7 @@ impl RowShape {
 
 /// Writes rows.
 pub(super) struct RowWriter {
-    /// Empty: the value is one column.
+    /// The configured columns. If there are none, the whole value is one column.
     columns: BTreeMap<String, ColumnType>,
 }
 
@@ -70,11 +70,10 @@ impl RowWriter {
         fields
     }
 
-    /// Appends the columns of a change, without the braces around them. A delete has its key alone, and null in the
-    /// others.
+    /// Appends the columns of a change, without the surrounding braces. For a delete, all but the key are null.
     ///
     /// # Errors
-    /// Of the kind `Record`: the value does not have the columns of the settings.
+    /// Returns an error of the kind `Record` if the value does not match the configured columns.
     pub(super) fn write(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
         write_bytes(into, "key", Some(&change.key));
         if !self.columns.is_empty() {
@@ -87,8 +86,9 @@ impl RowWriter {
 
     fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
         let object: Map<String, Value> = match change.kind {
-            Kind::Set => serde_json::from_slice(&change.value)
-                .map_err(|_| refused("its value is no JSON object, which columns need".to_owned()))?,
+            Kind::Set => serde_json::from_slice(&change.value).map_err(|_| {
+                refused("its value is not a JSON object, which the columns setting requires".to_owned())
+            })?,
             _ => Map::new(),
         };
         for (name, column) in &self.columns {
@@ -98,7 +98,7 @@ impl RowWriter {
             let value = object.get(name).unwrap_or(&Value::Null);
             column.write(into, value).ok_or_else(|| {
                 let (is, wanted) = (kind_of(value), column.name());
-                refused(format!("field {name:?} of its value is {is}, and its column is of type {wanted}"))
+                refused(format!("field {name:?} of its value is {is}, but its column is of type {wanted}"))
             })?;
         }
         Ok(())
@@ -135,7 +135,7 @@ fn kind_of(value: &Value) -> &'static str {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Array(_) => "an array",
         Value::Object(_) => "an object",
     }
@@ -145,7 +145,7 @@ fn refused(said: String) -> SinkError {
     SinkError::new(SinkErrorKind::Record, said)
 }
 
-/// Appends a column, and beside it a second one if its bytes are no text.
+/// Appends a column, and a second one in base64 if the bytes are not UTF-8.
 fn write_bytes(into: &mut Vec<u8>, name: &str, bytes: Option<&[u8]>) {
     let (text, base64) = bytes.map_or((None, None), text_or_base64);
     write_text(into, format_args!(r#""{name}":"#));
@@ -162,5 +162,5 @@ pub(super) fn write_json(into: &mut Vec<u8>, value: &impl serde::Serialize) {
 
 /// Appends a formatted text.
 pub(super) fn write_text(into: &mut Vec<u8>, text: std::fmt::Arguments<'_>) {
-    into.write_fmt(text).expect("memory takes what is written to it");
+    into.write_fmt(text).expect("writing to a vector does not fail");
 }

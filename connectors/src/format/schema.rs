@@ -2,12 +2,12 @@
 
 use serde_json::to_string;
 
-/// A field that is a text, a number or a truth value.
+/// Returns the schema of a string, number or boolean field.
 pub(super) fn field(name: &str, kind: &str, is_optional: bool) -> String {
     format!(r#"{{"type":"{kind}","optional":{is_optional},"field":{}}}"#, text(name))
 }
 
-/// An object; `field` is its name within another one.
+/// Returns the schema of a struct. `field` is its field name if it is nested in another struct.
 pub(super) fn object(fields: &[String], name: &str, is_optional: bool, field: Option<&str>) -> String {
     let (fields, name) = (fields.join(","), text(name));
     let field = field.map_or(String::new(), |field| format!(r#","field":{}"#, text(field)));

@@ -13,7 +13,7 @@ use super::debezium::{DebeziumFormat, FlatFormat};
 use super::json::JsonFormat;
 use super::plain::PlainFormat;
 
-/// The form of the value of a message.
+/// The built-in formats for the value of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FormatName {
@@ -22,9 +22,9 @@ pub enum FormatName {
     Value,
     /// The change as JSON, as `watch` prints it.
     Json,
-    /// The row of the key, with a few fields about the change.
+    /// A flat row with the key, the value and a few fields that describe the change.
     Flat,
-    /// The row before and after, as Debezium writes it.
+    /// The row before and after the change, in Debezium's format.
     Debezium,
 }
 
@@ -32,17 +32,17 @@ pub enum FormatName {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ColumnType {
-    /// Text.
+    /// A string.
     String,
-    /// A whole number of 64 bits.
+    /// A 64-bit signed integer.
     Long,
-    /// A number.
+    /// A 64-bit floating-point number.
     Double,
-    /// True or false.
+    /// A boolean.
     Boolean,
 }
 
-/// A header of a message.
+/// A message header, as it is named in the `message_headers` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HeaderName {
@@ -60,54 +60,58 @@ pub enum HeaderName {
     Tx,
 }
 
-/// What messages look like.
+/// The settings that determine the format and headers of messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FormatSettings {
-    /// The form of the value.
+    /// The format of the value.
     pub format: FormatName,
-    /// Whether each value of `debezium` and `flat` has its schema with it. Default: in `debezium`.
+    /// Whether each `debezium` or `flat` message includes its schema. Defaults to `true` for `debezium` and `false` for
+    /// `flat`.
     pub schemas_enable: Option<bool>,
-    /// Fields of values, which are JSON objects, that become columns of `debezium` and `flat`. Default: the value is one
-    /// column.
+    /// The fields that become columns in `debezium` and `flat`. Values must then be JSON objects. By default, the whole
+    /// value is one column.
     pub columns: BTreeMap<String, ColumnType>,
-    /// The headers that messages have. Default: all. `hlc` is always among them, and `origin` where no other one names it,
-    /// because a sink recognises its messages by the two.
+    /// The headers to send. Defaults to all.
+    ///
+    /// `hlc` is always sent, and so is `origin` unless another header names the origin, because a sink recognizes its
+    /// messages by these two.
     pub message_headers: Option<Vec<HeaderName>>,
 }
 
 impl FormatSettings {
-    /// The defaults of a format.
+    /// Returns the default settings for `format`.
     pub fn new(format: FormatName) -> Self {
         Self { format, ..Self::default() }
     }
 
-    /// The problems of the settings: keys and messages.
+    /// Validates the settings, and returns the key and message of each problem.
     pub fn problems(&self) -> Vec<(&'static str, String)> {
         let mut problems = Vec::new();
         let has_rows = matches!(self.format, FormatName::Flat | FormatName::Debezium);
         let given =
             [("schemas_enable", self.schemas_enable.is_some()), ("columns", !self.columns.is_empty())];
         for (key, _) in given.into_iter().filter(|(_, is_given)| *is_given && !has_rows) {
-            let said = "belongs to the formats \"flat\" and \"debezium\"; set one of them, or remove it";
+            let said = "applies only to the formats \"flat\" and \"debezium\"; use one of them, or remove this setting";
             problems.push((key, said.to_owned()));
         }
         let taken =
             |name: &&String| matches!(name.as_str(), "" | "key" | "key_base64") || name.starts_with("__");
         if let Some(name) = self.columns.keys().find(taken) {
             let said = format!(
-                "{name:?} cannot be a column: each row has a key, and names in __ say more of the change"
+                "{name:?} cannot be a column: the name must not be empty, and key, key_base64 and names that start \
+                 with __ are reserved"
             );
             problems.push(("columns", said));
         }
         problems
     }
 
-    /// Whether messages have their schema with them.
+    /// Whether messages include their schema.
     pub(super) fn has_schemas(&self) -> bool {
         self.schemas_enable.unwrap_or(self.format == FormatName::Debezium)
     }
 
-    /// How each change of a tree begins in a row of them, such as a file of lines.
+    /// Returns the prefix that every encoded change of the tree starts with.
     #[cfg(feature = "jsonl")]
     pub(crate) fn beginning(&self, tree: &TreeName) -> String {
         match self.format {
@@ -119,7 +123,7 @@ impl FormatSettings {
         }
     }
 
-    /// The format for the changes of a tree.
+    /// Creates the selected format for a tree.
     pub(super) fn make(&self, identity: &TreeIdentity, view: &Arc<dyn ChangeView>) -> Box<dyn Format> {
         let view = view.clone();
         match self.format {

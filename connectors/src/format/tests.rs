@@ -1,6 +1,6 @@
-//! Which messages a change has, and what they say, byte by byte: the files in `golden/`.
+//! Tests the messages that each change produces, byte for byte, against the files in `golden/`.
 //!
-//! `scripts/debezium` compares two of these files with what Debezium's own transform makes of a third one.
+//! `scripts/debezium` runs Debezium's own transform on one of these files and compares the output with two others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -192,11 +192,11 @@ fn a_value_that_does_not_fit_the_columns_is_an_error_of_its_record_that_does_not
     let mut encoder = Encoder::new(&settings, &identity(), Arc::new(View));
     let mut message = Message::default();
     for (value, said) in [
-        (&b"secret"[..], "no JSON object"),
-        (b"[\"secret\"]", "no JSON object"),
-        (b"\xff", "no JSON object"),
-        (br#"{"status":7777}"#, "\"status\" of its value is a number, and its column is of type string"),
-        (br#"{"total":"secret"}"#, "\"total\" of its value is a text"),
+        (&b"secret"[..], "not a JSON object"),
+        (b"[\"secret\"]", "not a JSON object"),
+        (b"\xff", "not a JSON object"),
+        (br#"{"status":7777}"#, "\"status\" of its value is a number, but its column is of type string"),
+        (br#"{"total":"secret"}"#, "\"total\" of its value is a string"),
     ] {
         encoder.begin(&change(Kind::Set, b"secret", value));
         let error = encoder.next(&mut message).expect_err(said);

@@ -1,31 +1,31 @@
-//! [`Answer`]: what the answer of a receiver means. Pure.
+//! [`Answer`]: classifies the receiver's HTTP response. Does no I/O.
 
 use std::time::{Duration, SystemTime};
 
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
-/// A receiver may ask for a pause of so much at most.
+/// The longest pause that a receiver can request.
 const LONGEST_PAUSE: Duration = Duration::from_hours(1);
 
-/// What the answer of a receiver means.
+/// The meaning of the receiver's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// It has the changes.
+    /// The receiver accepted the changes.
     Taken,
-    /// It does not take one of them, or no request of this size.
+    /// The receiver rejected one of the changes, or the size of the request.
     Refused { is_too_large: bool },
-    /// Another request helps only when the settings have changed.
+    /// A retry cannot succeed until the settings change.
     Forbidden,
-    /// It wants the changes at another place.
+    /// The receiver redirects to another URL.
     Redirected,
-    /// It wants to be left alone for a while.
+    /// The receiver asks for a pause before the next request.
     Pause(Duration),
-    /// It fails.
+    /// Any other failure. The request is retried.
     Failed,
 }
 
 impl Answer {
-    /// By the status, and by the header `Retry-After`: seconds, or a date.
+    /// Classifies a response by its status and its `Retry-After` header, which holds seconds or a date.
     pub(super) fn of(status: u16, retry_after: Option<&str>, now: SystemTime) -> Self {
         match status {
             200..=299 => Self::Taken,
@@ -38,26 +38,26 @@ impl Answer {
         }
     }
 
-    /// The error of a receiver, named by its address, that answers so; None if it has the changes.
+    /// Returns the error for this response, or `None` if the changes were accepted. `receiver` is the host and port.
     pub(super) fn error(self, status: u16, receiver: &str) -> Option<SinkError> {
-        let said = format!("{receiver} answers with status {status}");
+        let said = format!("{receiver} responded with status {status}");
         let (kind, advice) = match self {
             Self::Taken => return None,
             Self::Refused { .. } => (SinkErrorKind::Record, String::new()),
             Self::Forbidden => (
                 SinkErrorKind::Config,
-                ": it takes no changes from here; look at url and secret_file".to_owned(),
+                ": it refuses this sink's requests; check url and secret_file".to_owned(),
             ),
             Self::Redirected => (
                 SinkErrorKind::Config,
-                ": the receiver is elsewhere, and no redirect is followed; set url to the final one. If the sink then says \
-                 that its destination has changed, `tidewire sinks accept` lets it go on there"
+                ": redirects are not followed; set url to the final address. If the sink then reports \
+                 that its destination has changed, run `tidewire sinks accept` to resume there."
                     .to_owned(),
             ),
             Self::Pause(pause) => {
-                (SinkErrorKind::Destination, format!(" and asks for a pause of {} s", pause.as_secs()))
+                (SinkErrorKind::Destination, format!(" and asked for a pause of {} s", pause.as_secs()))
             }
-            Self::Failed => (SinkErrorKind::Destination, "; it is tried again".to_owned()),
+            Self::Failed => (SinkErrorKind::Destination, "; retrying".to_owned()),
         };
         Some(SinkError::new(kind, said + &advice))
     }

@@ -15,28 +15,28 @@ use crate::format::{ColumnType, FormatName, FormatSettings};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpConfig {
-    /// Where changes are sent to, with `http` or `https`. Required.
+    /// The `http` or `https` URL that changes are posted to. Required.
     pub url: String,
-    /// Changes in one request, 1 to 1,000. Default 100.
+    /// The maximum number of changes per request, from 1 to 1,000. Defaults to 100.
     #[serde(default = "default_batch")]
     pub batch: u32,
-    /// The file with the secret that requests are signed with, `whsec_` and base64; with several lines, one signature for
-    /// each. Default: they are not signed.
+    /// A file with the signing secret: `whsec_` followed by base64. If the file has several lines, each request has one
+    /// signature per line. By default, requests are not signed.
     #[serde(default)]
     pub secret_file: Option<PathBuf>,
-    /// The certificates that sign the receiver's one, in PEM. Default: those that browsers trust.
+    /// A PEM file with the CA certificates for verifying the receiver. Defaults to the CAs that browsers trust.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// How long a request may take, 1 s to 10 min. Default 30 s.
+    /// The time limit for a request, from 1 second to 10 minutes. Defaults to 30 seconds.
     #[serde(default = "default_timeout")]
     pub timeout: HumanDuration,
-    /// The form of a change. Default `json`.
+    /// The format of a change. Defaults to `json`.
     #[serde(default)]
     pub format: Option<FormatName>,
-    /// As in [`FormatSettings`].
+    /// Whether each change includes its schema. See [`FormatSettings::schemas_enable`].
     #[serde(default)]
     pub schemas_enable: Option<bool>,
-    /// As in [`FormatSettings`].
+    /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
 }
@@ -50,7 +50,7 @@ fn default_timeout() -> HumanDuration {
 }
 
 impl HttpConfig {
-    /// The defaults for this url.
+    /// Creates the default settings for `url`.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -64,10 +64,10 @@ impl HttpConfig {
         }
     }
 
-    /// Checks every rule and hands the settings back unchanged. Reads no file and connects to nothing.
+    /// Validates the settings and returns them unchanged. This does not read files or open connections.
     ///
     /// # Errors
-    /// One problem for each broken rule.
+    /// Returns one problem for each invalid setting.
     pub fn validate(self) -> Result<Self, InvalidSettings> {
         let mut problems = Vec::new();
         if let Err(said) = self.target() {
@@ -80,11 +80,11 @@ impl HttpConfig {
             problems.push(("timeout", format!("{} is out of range; allowed: 1s to 10m", self.timeout)));
         }
         if self.ca_file.is_some() && self.url.starts_with("http:") {
-            problems.push(("ca_file", "belongs to https; remove it, or use https".to_owned()));
+            problems.push(("ca_file", "applies only to https; remove it, or use an https URL".to_owned()));
         }
         let format = self.format();
         if format.format == FormatName::Value {
-            let said = "\"value\" has no place for the key; use \"json\", \"flat\" or \"debezium\"";
+            let said = "\"value\" does not include the key; use \"json\", \"flat\" or \"debezium\"";
             problems.push(("format", said.to_owned()));
         }
         problems.extend(format.problems());
@@ -93,7 +93,7 @@ impl HttpConfig {
         Ok(self)
     }
 
-    /// What changes look like.
+    /// Returns the format settings.
     pub(super) fn format(&self) -> FormatSettings {
         FormatSettings {
             schemas_enable: self.schemas_enable,
@@ -102,19 +102,22 @@ impl HttpConfig {
         }
     }
 
-    /// Where requests go. The answer is a sentence if there is none.
+    /// Parses the URL. The error is a message for the user.
     pub(super) fn target(&self) -> Result<Target, String> {
-        let uri: Uri = self.url.parse().map_err(|error| format!("is no url: {error}"))?;
+        let uri: Uri = self.url.parse().map_err(|error| format!("is not a valid URL: {error}"))?;
         let is_secure = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err("begins with neither http:// nor https://".to_owned()),
+            _ => return Err("must begin with http:// or https://".to_owned()),
         };
         let Some(authority) = uri.authority().filter(|authority| !authority.host().is_empty()) else {
-            return Err("names no host".to_owned());
+            return Err("has no host".to_owned());
         };
         if authority.as_str().contains('@') {
-            return Err("holds a password or a user name; the receiver knows a request by its signature (secret_file)".to_owned());
+            return Err(
+                "must not contain a password or a user name; use secret_file to sign requests instead"
+                    .to_owned(),
+            );
         }
         let port = match authority.as_str().strip_prefix(authority.host()) {
             None | Some("" | ":") => {
@@ -141,13 +144,13 @@ fn port_of(text: &str) -> Result<u16, String> {
     port.ok_or_else(|| format!("has the port {text:?}; a port is a number from 1 to 65535"))
 }
 
-/// Where requests go.
+/// The parsed URL of the receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Target {
     pub(super) is_secure: bool,
-    /// Host and port as the url has them. The rest of a url may be secret, so this is all that is ever shown.
+    /// The host and port as written in the URL. The rest of a URL may be secret, so only this part is displayed.
     pub(super) authority: String,
-    /// Without brackets around an address.
+    /// The host, without the brackets of an IPv6 address.
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) path: String,
@@ -186,9 +189,9 @@ mod tests {
     #[test]
     fn every_rule_names_its_key_and_what_is_allowed() {
         for (given, said) in [
-            (serde_json::json!({"url": "example.com"}), "url: begins with neither"),
-            (serde_json::json!({"url": "ftp://example.com"}), "url: begins with neither"),
-            (serde_json::json!({"url": "http://"}), "url: is no url"),
+            (serde_json::json!({"url": "example.com"}), "url: must begin with http"),
+            (serde_json::json!({"url": "ftp://example.com"}), "url: must begin with http"),
+            (serde_json::json!({"url": "http://"}), "url: is not a valid URL"),
             (serde_json::json!({"url": "http://me:secret@example.com"}), "secret_file"),
             (
                 serde_json::json!({"url": "http://shop:80800/"}),
@@ -197,11 +200,14 @@ mod tests {
             (serde_json::json!({"url": "http://shop:808O/"}), "url: has the port \"808O\""),
             (serde_json::json!({"url": "https://[::1]:0"}), "url: has the port \"0\""),
             (serde_json::json!({"url": "http://shop:+80"}), "url: has the port \"+80\""),
-            (serde_json::json!({"url": "http://example.com", "ca_file": "/ca"}), "ca_file: belongs to https"),
+            (
+                serde_json::json!({"url": "http://example.com", "ca_file": "/ca"}),
+                "ca_file: applies only to https",
+            ),
             (serde_json::json!({"batch": 0}), "allowed: 1 to 1000"),
             (serde_json::json!({"timeout": "1ms"}), "allowed: 1s to 10m"),
-            (serde_json::json!({"format": "value"}), "format: \"value\" has no place for the key"),
-            (serde_json::json!({"columns": {"a": "long"}}), "columns: belongs to"),
+            (serde_json::json!({"format": "value"}), "format: \"value\" does not include the key"),
+            (serde_json::json!({"columns": {"a": "long"}}), "columns: applies only to"),
             (serde_json::json!({"unknown": 1}), "unknown field `unknown`"),
         ] {
             let problem = problems(given.clone()).unwrap_err();

@@ -1,4 +1,4 @@
-//! [`Connection`]: an open connection to the receiver, for one request after the other.
+//! [`Connection`]: an open connection to the receiver, which carries one request at a time.
 
 use std::pin::{Pin, pin};
 
@@ -11,20 +11,20 @@ use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Bytes of an answer that are read, so that the connection can be used again.
+/// The maximum number of response bytes that are read in order to reuse the connection.
 const ANSWER_BYTES: usize = 64 * 1024;
 
 pub(super) struct Connection {
     requests: SendRequest<Full<Bytes>>,
-    /// Moves the bytes; ends when the connection does.
+    /// Performs the I/O, and completes when the connection closes.
     driver: Pin<Box<dyn Future<Output = ()> + Send>>,
 }
 
-/// What a receiver says.
+/// The relevant parts of a response.
 pub(super) struct Said {
     pub(super) status: u16,
     pub(super) retry_after: Option<String>,
-    /// The connection takes another request.
+    /// Whether the connection can be reused.
     pub(super) is_open: bool,
 }
 
@@ -36,12 +36,12 @@ impl Connection {
         Ok(Self { requests, driver: Box::pin(connection.map(drop)) })
     }
 
-    /// Whether it still takes a request, as far as that is known here.
+    /// Whether the connection still appears to be usable.
     pub(super) fn is_open(&mut self) -> bool {
         (&mut self.driver).now_or_never().is_none() && !self.requests.is_closed()
     }
 
-    /// Sends a request and waits for its answer.
+    /// Sends a request and waits for the response.
     pub(super) async fn send(&mut self, request: Request<Full<Bytes>>) -> hyper::Result<Said> {
         let requests = &mut self.requests;
         let mut talk = pin!(async {
@@ -56,13 +56,13 @@ impl Connection {
             said = &mut talk => return said,
             () = &mut self.driver => {}
         }
-        // What has arrived is there still.
+        // The connection has closed, but a response that has already arrived can still be read.
         talk.await.map(|said| Said { is_open: false, ..said })
     }
 }
 
-/// Reads an answer to its end; false if it is too long, or breaks off. Its text may repeat keys and values, so it is shown
-/// to nobody.
+/// Discards a response body. Returns `false` if it is too long or incomplete. The body may echo keys and values, so it
+/// is never displayed.
 async fn read(response: Response<Incoming>) -> bool {
     let (mut body, mut bytes) = (response.into_body(), 0);
     while let Some(frame) = body.frame().await {

@@ -1,4 +1,4 @@
-//! [`Dialer`]: makes connections to the receiver, under TLS for `https`.
+//! [`Dialer`]: connects to the receiver, using TLS for `https`.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -23,10 +23,10 @@ pub(super) struct Dialer {
 }
 
 impl Dialer {
-    /// Reads the certificates that the settings name.
+    /// Creates a dialer, and reads `ca_file` if it is set.
     ///
     /// # Errors
-    /// `Config` with the file that cannot be used.
+    /// Returns a `Config` error that names the unusable file.
     pub(super) fn new(config: &HttpConfig) -> Result<Self, SinkError> {
         let unfit = |said: String| SinkError::new(SinkErrorKind::Config, said);
         let target = config.target().map_err(|said| unfit(format!("url {said}")))?;
@@ -37,7 +37,7 @@ impl Dialer {
     pub(super) async fn dial(&self) -> Result<Connection, SinkError> {
         let Target { authority, host, port, .. } = &*self.target;
         let failed = |error: &dyn Display| {
-            let said = format!("{authority} cannot be reached: {error}; it is tried again");
+            let said = format!("{authority} cannot be reached: {error}; retrying");
             SinkError::new(SinkErrorKind::Destination, said)
         };
         let tcp = TcpStream::connect((host.as_str(), *port)).await.map_err(|error| failed(&error))?;
@@ -62,7 +62,7 @@ fn tls(authorities_file: Option<&Path>) -> Result<TlsConnector, String> {
                 roots.add(authority).map_err(|error| unfit(&error))?;
             }
             if roots.is_empty() {
-                return Err(unfit(&"it holds no certificate in PEM"));
+                return Err(unfit(&"it contains no PEM certificate"));
             }
         }
     }

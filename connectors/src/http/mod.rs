@@ -1,9 +1,10 @@
-//! Webhooks: every effective change of a tree in the body of a POST request, several at once, as <https://www.standardwebhooks.com>
-//! describes it. At least once, in the order of the log, one request at a time.
+//! A sink that posts the changes of a tree to a webhook, following <https://www.standardwebhooks.com>.
 //!
-//! A run cuts requests off an `Outbox`, which is pure, as is what an `Answer` means. A
-//! request that is under way belongs to the run, not to the call that waits for it, so a call that is dropped loses
-//! nothing.
+//! Each POST request carries a batch of changes. Writes that lost a conflict are left out. Delivery is at least once,
+//! in log order, with one request in flight at a time.
+//!
+//! Internally, `Outbox` builds the requests and `Answer` classifies the responses, and neither does I/O. A request in
+//! flight is owned by the run rather than by the call that awaits it, so cancelling that call loses nothing.
 
 mod answer;
 mod config;

@@ -1,4 +1,4 @@
-//! [`Outbox`]: what is still to be delivered, and how far everything is. Pure.
+//! [`Outbox`]: the queue of undelivered changes, and the delivered position. Does no I/O.
 
 use std::collections::VecDeque;
 
@@ -13,24 +13,24 @@ pub(super) struct Outbox {
     encoder: Encoder,
     message: Message,
     waiting: VecDeque<Step>,
-    /// The encoder is within the first one that waits.
+    /// The encoder has started on the first step in `waiting`.
     is_begun: bool,
-    /// Encoded changes, in front of those that wait.
+    /// Encoded changes, which precede those in `waiting`.
     ready: VecDeque<Encoded>,
-    /// How many of them the request under way has.
+    /// The number of `ready` changes in the request in flight.
     sent: usize,
     durable: Cursor,
 }
 
 enum Step {
     Change(Box<Change>),
-    /// Everything before this is delivered when what stands in front of it is.
+    /// The end of a batch. The position advances to this cursor once all earlier steps are delivered.
     End(Cursor),
 }
 
 struct Encoded {
     json: Box<[u8]>,
-    /// Everything before this is delivered with it.
+    /// The position that is reached when this change is delivered.
     end: Option<Cursor>,
 }
 
@@ -47,23 +47,25 @@ impl Outbox {
         }
     }
 
-    /// Takes a batch over.
+    /// Queues the changes of a batch.
     pub(super) fn take(&mut self, batch: &Batch, view: &dyn ChangeView) {
         let changes = view.decode(batch, batch.start().lsn);
         self.waiting.extend(changes.into_iter().map(|change| Step::Change(Box::new(change))));
         self.waiting.push_back(Step::End(batch.end()));
     }
 
-    /// Up to where everything is delivered.
+    /// Returns the position up to which everything is delivered.
     pub(super) fn durable(&self) -> Cursor {
         self.durable
     }
 
-    /// The body of the next request, a JSON array: with so many changes and bytes at most, but one change in
-    /// any case. None if there is nothing to send. The same ones come again until [`delivered`](Self::delivered) is called.
+    /// Returns the body of the next request, a JSON array, or `None` if there is nothing to send.
+    ///
+    /// The body has at most `most` changes and `room` bytes, but always at least one change. The same changes are
+    /// returned until [`delivered`](Self::delivered) is called.
     ///
     /// # Errors
-    /// Of the kind `Record`: the next change has no form in the format.
+    /// Returns an error of the kind `Record` if the next change cannot be represented in the format.
     pub(super) fn request(&mut self, most: usize, room: usize) -> Result<Option<Vec<u8>>, SinkError> {
         let (mut body, mut count) = (Vec::new(), 0);
         while count < most {
@@ -91,7 +93,7 @@ impl Outbox {
         self.sent
     }
 
-    /// The receiver has the last request.
+    /// Records that the receiver accepted the last request.
     pub(super) fn delivered(&mut self) {
         let mut ends = self.ready.drain(..std::mem::take(&mut self.sent)).filter_map(|encoded| encoded.end);
         self.durable = ends.next_back().unwrap_or(self.durable);

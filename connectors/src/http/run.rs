@@ -22,39 +22,39 @@ use super::outbox::Outbox;
 use super::secrets::{Secrets, id_of};
 use crate::format::Encoder;
 
-/// Bytes of a request: what receivers take as they come. One change alone may have more.
+/// The initial size limit of a request, which receivers accept by default. A single change may exceed it.
 pub(super) const ROOM: usize = 1 << 20;
-/// A change that is refused is sent again after this time, before it is to blame.
+/// The delay before a rejected change is sent a second time. Only a second rejection is blamed on the change.
 const SECOND_LOOK: Duration = Duration::from_secs(1);
 
 type Exchange = Pin<Box<dyn Future<Output = (Option<Connection>, Result<(u16, Answer), SinkError>)> + Send>>;
 
-/// The state from one `resume` to the `close` behind it.
+/// The state of the sink between `resume` and `close`.
 pub(super) struct HttpRun {
     config: HttpConfig,
     ctx: SinkContext,
     dialer: Dialer,
     secrets: Arc<Secrets>,
     outbox: Outbox,
-    /// Bytes of a request at most.
+    /// The maximum size of a request, in bytes.
     pub(super) room: usize,
-    /// The request under way. It goes on where it was when the call that waited for it is dropped.
+    /// The request in flight and its size. It is kept here so that it survives cancellation of the awaiting call.
     exchange: Option<(Exchange, usize)>,
     /// An open connection without a request.
     connection: Option<Connection>,
     answered: Cursor,
-    /// The receiver has taken a request.
+    /// The receiver has accepted a request.
     pub(super) has_delivered: bool,
-    /// The number of the next delivery of rows that are sent once more.
+    /// A random ID for the next redelivery of rows.
     pub(super) resend: u64,
-    /// Such rows are among what is to be delivered.
+    /// The outbox contains redelivered rows.
     has_resent: bool,
-    /// How long the receiver wants to be left alone.
+    /// The pause that the receiver has requested.
     pub(super) pause: Option<Duration>,
 }
 
 impl HttpRun {
-    /// Reads secrets and certificates, and connects to nothing.
+    /// Reads the secrets and certificates. Does not connect yet.
     pub(super) fn new(
         config: HttpConfig,
         ctx: SinkContext,
@@ -81,12 +81,12 @@ impl HttpRun {
     }
 
     pub(super) fn write(&mut self, batch: &Batch) {
-        // The rows of a snapshot are no repetition.
+        // Rows of the initial snapshot are not a redelivery.
         self.has_resent |= !batch.rows().is_empty() && batch.snapshot().is_none();
         self.outbox.take(batch, self.ctx.changes.as_ref());
     }
 
-    /// Ready when more is delivered than was answered.
+    /// Completes when the delivered position has advanced past the one last returned.
     pub(super) async fn durable(&mut self) -> Result<Cursor, SinkError> {
         while self.outbox.durable().lsn <= self.answered.lsn {
             if !self.deliver().await? {
@@ -142,12 +142,12 @@ impl HttpRun {
         Ok(true)
     }
 
-    /// The way of one body to the receiver and back. A single change that is refused is sent a second time: the receiver may
-    /// have been at fault.
+    /// Returns a future that sends one body and awaits the response. A single change that is rejected is sent a second
+    /// time, because the receiver may have been at fault.
     fn exchange_of(&mut self, body: Bytes) -> Exchange {
         let mut delivery = format!("{}/{}", self.ctx.sink, self.ctx.instance);
         if self.has_resent {
-            // The same rows as before are to count once more; a request that is repeated after a failure is not.
+            // Redelivered rows need a new `webhook-id` so that the receiver processes them again. A retry keeps its ID.
             delivery += &format!("/{:016x}", self.resend);
         }
         let courier = Courier {
@@ -169,7 +169,7 @@ impl HttpRun {
     }
 }
 
-/// A body, and what is needed to send it.
+/// Sends one request body to the receiver.
 struct Courier {
     dialer: Dialer,
     secrets: Arc<Secrets>,
@@ -182,16 +182,17 @@ impl Courier {
     async fn bring(&self, connection: &mut Option<Connection>) -> Result<(u16, Answer), SinkError> {
         let failed = |what: &str| {
             let said = format!(
-                "{} {what}; it may have the changes already, which come again",
+                "{} {what}; the changes will be sent again, though it may already have them",
                 self.dialer.target.authority
             );
             SinkError::new(SinkErrorKind::Destination, said)
         };
         let said = match timeout(self.patience, self.send(connection)).await {
-            Ok(said) => said?.map_err(|error| failed("breaks off").with_source(error))?,
+            Ok(said) => said?
+                .map_err(|error| failed("closed the connection before it responded").with_source(error))?,
             Err(_) => {
                 *connection = None;
-                return Err(failed(&format!("does not answer within {} s", self.patience.as_secs())));
+                return Err(failed(&format!("did not respond within {} s", self.patience.as_secs())));
             }
         };
         if !said.is_open {
@@ -201,8 +202,8 @@ impl Courier {
         Ok((said.status, Answer::of(said.status, said.retry_after.as_deref(), now)))
     }
 
-    /// An old connection that breaks says nothing about the receiver, which may close one at any time: then a new one is
-    /// tried.
+    /// Sends the request. The receiver may close an idle connection at any time, so a failure on a reused connection is
+    /// retried on a new one.
     async fn send(&self, connection: &mut Option<Connection>) -> Result<hyper::Result<Said>, SinkError> {
         if let Some(mut old) = connection.take()
             && old.is_open()
@@ -229,7 +230,7 @@ impl Courier {
             request = request.header("webhook-signature", signature);
         }
         request.body(Full::new(self.body.clone())).map_err(|error| {
-            SinkError::new(SinkErrorKind::Config, "url cannot be asked for").with_source(error)
+            SinkError::new(SinkErrorKind::Config, "cannot build a request from `url`").with_source(error)
         })
     }
 }

@@ -8,28 +8,29 @@ use ring::digest::{SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key, sign};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
-/// What a secret begins with.
+/// The prefix of a secret.
 const PREFIX: &str = "whsec_";
-/// Bytes of a secret.
+/// The allowed lengths of a secret, in bytes.
 const LENGTHS: std::ops::RangeInclusive<usize> = 24..=64;
 
-/// The secrets of a sink. While a receiver changes to another one, there are two.
+/// The signing secrets of a sink. There are two while a secret is being rotated.
 #[derive(Default)]
 pub(super) struct Secrets(Vec<Key>);
 
 impl Secrets {
-    /// Reads a file with a secret in each line.
+    /// Reads a file with one secret per line.
     ///
     /// # Errors
-    /// `Config` with the file, and never with what is in it.
+    /// Returns a `Config` error that names the file but never includes its contents.
     pub(super) fn read(path: &Path) -> Result<Self, SinkError> {
         let unfit = |why: &str| {
             let said = format!("secret_file {}: {why}", path.display());
             SinkError::new(SinkErrorKind::Config, said)
         };
         #[expect(clippy::disallowed_methods, reason = "a secret of the machine, which no Disk knows")]
-        let text = std::fs::read_to_string(path)
-            .map_err(|error| unfit("cannot be read; mend it or its rights").with_source(error))?;
+        let text = std::fs::read_to_string(path).map_err(|error| {
+            unfit("cannot be read; check the path and the permissions").with_source(error)
+        })?;
         Self::parse(&text).map_err(unfit)
     }
 
@@ -41,7 +42,8 @@ impl Secrets {
         };
         let keys = lines.map(key).collect::<Option<Vec<_>>>();
         keys.filter(|keys| !keys.is_empty()).map(Self).ok_or(
-            "a line is whsec_ and 24 to 64 bytes in base64; `echo whsec_$(openssl rand -base64 32)` makes one",
+            "each line must be whsec_ followed by 24 to 64 bytes in base64; create one with \
+             `echo whsec_$(openssl rand -base64 32)`",
         )
     }
 
@@ -54,7 +56,7 @@ impl Secrets {
     }
 }
 
-/// A name for what a request says: the same content of the same delivery has the same one.
+/// Returns the `webhook-id` of a request. The same body in the same delivery always has the same ID.
 pub(super) fn id_of(delivery: &str, body: &[u8]) -> String {
     let hash = digest(&SHA256, &[delivery.as_bytes(), b"\n", body].concat());
     let half = &hash.as_ref()[..16];

@@ -1,4 +1,4 @@
-//! [`HttpSink`]: the five calls of a sink, for a receiver of webhooks.
+//! [`HttpSink`]: the [`Sink`] implementation for webhooks.
 
 use std::time::Duration;
 
@@ -15,19 +15,33 @@ use super::run::{HttpRun, ROOM};
 use super::secrets::id_of;
 use crate::InvalidSettings;
 
-/// Delivers each effective change of a tree to a receiver of webhooks, at least once.
+/// A sink that posts the changes of a tree to a webhook, with at-least-once delivery.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_connectors::http::{HttpConfig, HttpSink};
+/// use tidewire_core::sink::Sink;
+///
+/// let config = HttpConfig { batch: 500, ..HttpConfig::new("https://hooks.example/orders?token=secret") };
+/// let sink = HttpSink::new(config)?;
+///
+/// // The path and query may be secret, so only the host is reported.
+/// assert_eq!(sink.destination().as_deref(), Some("hooks.example"));
+/// # Ok::<(), tidewire_connectors::InvalidSettings>(())
+/// ```
 pub struct HttpSink {
     config: HttpConfig,
-    /// Where it delivers to, without what may be secret in the url.
+    /// The host and port of the receiver. The rest of the URL may be secret.
     receiver: String,
     run: Option<HttpRun>,
-    /// Bytes of a request at most: less once the receiver has found one too large.
+    /// The maximum size of a request, in bytes. It shrinks when the receiver rejects a request as too large.
     room: usize,
-    /// The receiver wants nothing before.
+    /// The end of the pause that the receiver requested.
     quiet_until: Option<Instant>,
-    /// The receiver has taken something, so another one would lack it.
+    /// The receiver has accepted changes, which a different receiver would be missing.
     is_known: bool,
-    /// The number of the next delivery of rows that are sent once more. It stays until all of them are taken.
+    /// A random ID for the next redelivery of rows. It is kept until all of them are accepted.
     resend: Option<u64>,
 }
 
@@ -38,10 +52,10 @@ impl std::fmt::Debug for HttpSink {
 }
 
 impl HttpSink {
-    /// A sink with these settings. Reads no file and connects to nothing until the first change comes.
+    /// Creates a sink. It does not read files or open connections until it runs.
     ///
     /// # Errors
-    /// When the settings cannot work.
+    /// Fails if the settings are invalid.
     pub fn new(config: HttpConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let receiver = config.target().map_err(InvalidSettings::form)?.authority;
@@ -52,21 +66,21 @@ impl HttpSink {
         self.run.as_mut().expect("a run begins with resume")
     }
 
-    /// What is stored of the receiver. The url is known by its hash, because it may hold a secret.
+    /// Returns the stored identity of the receiver. The URL is hashed because it may contain a secret.
     fn identity(&self) -> Bytes {
         format!("{} {}", self.receiver, id_of("", self.config.url.as_bytes())).into_bytes().into()
     }
 
-    /// Another url is another receiver, which lacks what the one before has got.
+    /// Fails if the URL has changed, because a different receiver lacks the changes that were already delivered.
     fn recognise(&self, ctx: &SinkContext) -> Result<(), SinkError> {
         let now = self.identity();
         let Some(before) = ctx.state.as_ref().filter(|before| **before != now) else { return Ok(()) };
         let before = String::from_utf8_lossy(before);
         let before = before.split(' ').next().unwrap_or_default();
         let said = if before == self.receiver {
-            format!("the url has changed, though it still is one of {before}")
+            format!("the url has changed since the last delivery, though its host is still {before}")
         } else {
-            format!("changes went to {before}, and would go to {}", self.receiver)
+            format!("changes went to {before}, but would now go to {}", self.receiver)
         };
         Err(SinkError::destination_changed(said))
     }
@@ -86,7 +100,7 @@ impl Sink for HttpSink {
         self.recognise(ctx)?;
         let left = self.quiet_until.map_or(Duration::ZERO, |until| until - Instant::now().min(until));
         if !left.is_zero() {
-            let said = format!("{} asked for a pause, of which {} s are left", self.receiver, left.as_secs());
+            let said = format!("{} asked for a pause that ends in {} s", self.receiver, left.as_secs());
             return Err(SinkError::new(SinkErrorKind::Destination, said));
         }
         self.is_known = ctx.state.is_some();
@@ -109,7 +123,7 @@ impl Sink for HttpSink {
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
-        // A request under way is dropped with its connection, and comes again in the next run.
+        // A request in flight is dropped with its connection. The next run sends it again.
         if let Some(run) = self.run.take() {
             (self.room, self.resend) = (run.room, Some(run.resend));
             self.is_known |= run.has_delivered;
@@ -125,13 +139,13 @@ impl Sink for HttpSink {
 
 #[async_trait]
 impl StatefulSink for HttpSink {
-    /// Empty until the receiver takes something: a wrong url can be corrected until then.
+    /// Empty until the receiver has accepted a request, so that a wrong URL can be corrected until then.
     fn state(&self) -> Bytes {
         let has_delivered = self.is_known || self.run.as_ref().is_some_and(|run| run.has_delivered);
         if has_delivered { self.identity() } else { Bytes::new() }
     }
 
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        Err(SinkError::new(SinkErrorKind::Config, "a receiver of webhooks cannot say which keys it has"))
+        Err(SinkError::new(SinkErrorKind::Config, "a webhook receiver cannot list its keys"))
     }
 }

@@ -12,42 +12,46 @@ use crate::format::{ColumnType, FormatName, FormatSettings};
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct JsonlConfig {
-    /// The file that lines are appended to, created when the first one comes; `-`: standard output.
+    /// The file that lines are appended to, or `-` for standard output. The sink creates the file if it is missing.
     pub path: PathBuf,
-    /// The form of a line. Default `json`.
+    /// The format of a line. Defaults to `json`.
     #[serde(default)]
     pub format: Option<FormatName>,
-    /// As in [`FormatSettings`].
+    /// Whether each line includes its schema. See [`FormatSettings::schemas_enable`].
     #[serde(default)]
     pub schemas_enable: Option<bool>,
-    /// As in [`FormatSettings`].
+    /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
 }
 
 impl JsonlConfig {
-    /// Lines into this file, or to standard output for `-`.
+    /// Creates the default settings for the file at `path`, or for standard output if `path` is `-`.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into(), format: None, schemas_enable: None, columns: BTreeMap::new() }
     }
 
-    /// Checks every rule and hands the settings back unchanged.
+    /// Validates the settings and returns them unchanged.
     ///
     /// # Errors
-    /// One problem for each broken rule.
+    /// Returns one problem for each invalid setting.
     pub fn validate(self) -> Result<Self, InvalidSettings> {
         let mut problems = Vec::new();
         if self.file().is_some_and(|path| path.file_name().is_none()) {
-            let said = format!("{:?} names no file; give one, or \"-\" for standard output", self.path);
+            let said = format!(
+                "{:?} is not a file name; give the path of a file, or \"-\" for standard output",
+                self.path
+            );
             problems.push(("path".to_owned(), said));
         }
         if self.path.starts_with("~") {
-            let said = format!("{:?} would be a directory named ~; write the whole path", self.path);
+            let said =
+                format!("{:?} begins with ~, which only a shell expands; write the full path", self.path);
             problems.push(("path".to_owned(), said));
         }
         let format = self.format();
         if format.format == FormatName::Value {
-            let said = "\"value\" has no place for the key; use \"json\", \"flat\" or \"debezium\"";
+            let said = "\"value\" does not include the key; use \"json\", \"flat\" or \"debezium\"";
             problems.push(("format".to_owned(), said.to_owned()));
         }
         problems.extend(format.problems().into_iter().map(|(key, said)| (key.to_owned(), said)));
@@ -55,7 +59,7 @@ impl JsonlConfig {
         Ok(self)
     }
 
-    /// What lines look like.
+    /// Returns the format settings.
     pub(super) fn format(&self) -> FormatSettings {
         FormatSettings {
             schemas_enable: self.schemas_enable,
@@ -64,7 +68,7 @@ impl JsonlConfig {
         }
     }
 
-    /// The file, unless lines go to standard output.
+    /// Returns the path of the file, or `None` if lines go to standard output.
     pub fn file(&self) -> Option<&Path> {
         (self.path.as_os_str() != "-").then_some(self.path.as_path())
     }

@@ -1,4 +1,4 @@
-//! [`LineEncoder`]: batches as lines.
+//! [`LineEncoder`]: encodes batches as lines.
 
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::Batch;
@@ -8,19 +8,19 @@ use tidewire_core::tree::Change;
 
 use crate::format::{Encoder, FormatSettings, Message};
 
-/// Lines are made until they have this many bytes. A range delete may have a line for each of its keys, so all lines of a
-/// batch together have any size.
+/// The target size of a chunk of lines. A range delete may produce a line for each key, so the lines of a whole batch
+/// are unbounded in size.
 const PIECE: usize = 1 << 20;
 
-/// Makes a line of each effective change, or several.
+/// Encodes each change as one or more lines.
 pub(super) struct LineEncoder {
     encoder: Encoder,
     message: Message,
-    /// Changes of the batch that no line was made of.
+    /// The changes of the batch that are not encoded yet.
     changes: std::vec::IntoIter<Change>,
-    /// Looks for a change without a form in the rest of a batch; None: every change has one.
+    /// Checks ahead that the rest of a batch can be encoded. `None` if encoding cannot fail.
     scout: Option<Encoder>,
-    /// The rest of the batch was looked at.
+    /// The rest of the batch has been checked.
     is_scouted: bool,
 }
 
@@ -37,16 +37,16 @@ impl LineEncoder {
         }
     }
 
-    /// The next batch. The one before is over when [`lines`](Self::lines) has answered None.
+    /// Starts the next batch. The previous one is finished when [`lines`](Self::lines) has returned `None`.
     pub(super) fn begin(&mut self, ctx: &SinkContext, batch: &Batch) {
         (self.changes, self.is_scouted) = (ctx.changes.decode(batch, batch.start().lsn).into_iter(), false);
     }
 
-    /// The next whole lines of the batch, about 1 MiB of them; None if there are no more.
+    /// Returns about 1 MiB of complete lines from the batch, or `None` if there are no more.
     ///
     /// # Errors
-    /// Of the kind `Record`: a change has no form in the format. Said before the first lines of the batch, because all of it
-    /// comes again then.
+    /// Returns an error of the kind `Record` if a change cannot be encoded. This happens before any lines of the batch
+    /// are returned, because the whole batch is then delivered again.
     pub(super) fn lines(&mut self) -> Result<Option<Vec<u8>>, SinkError> {
         let mut lines = Vec::new();
         while lines.len() < PIECE {
@@ -63,7 +63,7 @@ impl LineEncoder {
         Ok(Some(lines).filter(|lines| !lines.is_empty()))
     }
 
-    /// Makes sure that each change has a form that comes behind the first lines of a batch.
+    /// Checks that every change after the first chunk of the batch can be encoded.
     fn scout(&mut self) -> Result<(), SinkError> {
         let Some(scout) = self.scout.as_mut().filter(|_| !self.is_scouted) else { return Ok(()) };
         let mut message = Message::default();

@@ -1,4 +1,4 @@
-//! The JSON lines sink on a file that is not its alone: somebody else's content, a second sink, log rotation.
+//! Tests the JSON lines sink on a shared file: content from other programs, a second sink, and log rotation.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! [`KeptLines`]: lines that may have to be written again, because the file is not the sink's alone. Pure.
+//! [`KeptLines`]: buffers lines that may have to be written again if another program changes the file. Does no I/O.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -6,18 +6,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-/// Log rotation with `copytruncate` copies a file and empties it afterwards; an editor reads it and replaces it. A line that
-/// comes between the two is in neither, though it was durable. So lines are kept for this long after they were durable.
+/// How long lines are kept after they became durable. Log rotation with `copytruncate` copies a file and then empties
+/// it, and an editor reads it and then replaces it. A line written between the two steps would be lost.
 const RECENT: Duration = Duration::from_secs(5);
-/// Most bytes of such lines.
+/// The maximum size of the durable lines that are kept.
 const RECENT_BYTES: usize = 16 * 1024 * 1024;
-/// So many bytes that are not durable are enough to be synced at once, also in the middle of a batch.
+/// The number of unsynced bytes that forces a sync, even in the middle of a batch.
 pub(super) const UNSYNCED_BYTES: usize = 16 * 1024 * 1024;
 
 /// The newest lines, in the order of the log.
 #[derive(Default)]
 pub(super) struct KeptLines {
-    /// Durable, each until a moment.
+    /// Durable lines, each with the time until which they are kept.
     recent: VecDeque<(Instant, Bytes)>,
     recent_bytes: usize,
     /// Not known to be durable.
@@ -26,18 +26,18 @@ pub(super) struct KeptLines {
 }
 
 impl KeptLines {
-    /// Lines are appended.
+    /// Records lines that were appended.
     pub(super) fn push(&mut self, lines: Bytes) {
         self.unsynced_bytes += lines.len();
         self.unsynced.push(lines);
     }
 
-    /// Whether there is much that is not durable.
+    /// Whether the unsynced lines have reached [`UNSYNCED_BYTES`].
     pub(super) fn must_sync(&self) -> bool {
         self.unsynced_bytes >= UNSYNCED_BYTES
     }
 
-    /// Everything is durable, and the file has just been looked at.
+    /// Records that all lines are durable and that the file has just been checked.
     pub(super) fn settle(&mut self, now: Instant) {
         self.unsynced_bytes = 0;
         for lines in std::mem::take(&mut self.unsynced) {
@@ -47,7 +47,7 @@ impl KeptLines {
         self.forget(now);
     }
 
-    /// Lets go of what has been durable for long.
+    /// Releases durable lines that have expired or exceed the size limit.
     pub(super) fn forget(&mut self, now: Instant) {
         while let Some((until, lines)) = self.recent.front()
             && (*until <= now || self.recent_bytes > RECENT_BYTES)
@@ -57,17 +57,17 @@ impl KeptLines {
         }
     }
 
-    /// Until when lines are kept that are durable.
+    /// Returns the time at which the newest durable lines expire.
     pub(super) fn until(&self) -> Option<Instant> {
         self.recent.back().map(|(until, _)| *until)
     }
 
-    /// What is not durable.
+    /// Returns the lines that are not durable yet.
     pub(super) fn unsynced(&self) -> Vec<Bytes> {
         self.unsynced.clone()
     }
 
-    /// What is not durable, or was not for long.
+    /// Returns all kept lines, durable or not.
     pub(super) fn all(&self) -> Vec<Bytes> {
         self.recent.iter().map(|(_, lines)| lines).chain(&self.unsynced).cloned().collect()
     }

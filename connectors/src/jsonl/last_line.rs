@@ -1,18 +1,18 @@
-//! The last line of a file that a sink is about to append to. It may lack its line break: because a crash cut short what a
-//! sink wrote, or because somebody else's content ends so. The first is cut off, the second is completed.
+//! Repairs the last line of a file before a sink appends to it.
 //!
-//! How are they told apart? Nothing beside the file says how far a sink came, so the bytes have to:
+//! The line break may be missing because a crash interrupted the sink, or because another program's content ends that
+//! way. The sink's own torn line is removed, and any other line is completed. Nothing else records how far the sink
+//! got, so the bytes must decide:
 //!
-//! - A line of a sink begins in a way of its own, such as `{"tree":"NAME","key`, without blanks, and is a whole object. What
-//!   begins like that and ends too early is a torn line of the sink. It was never durable, so it comes again; and half a
-//!   change has no use.
-//! - A torn line that is shorter than this beginning is cut, too: the next line starts with the same bytes, so they are there
-//!   again even if somebody else wrote them.
-//! - After a power failure a file may be longer than what was written, with zero bytes in place of the rest. They are cut off
-//!   behind a line of the sink. No line of a sink holds a zero byte.
+//! - A line of the sink is a complete JSON object with a known prefix and no spaces, such as `{"tree":"NAME","key`. A
+//!   line that has this prefix but ends early is torn. It was never durable, so it will be written again.
+//! - A torn line that is shorter than the prefix is also removed. The next line starts with the same bytes, so they are
+//!   restored even if another program wrote them.
+//! - After a power failure, a file may end in zero bytes where data was never written. They are removed if they follow
+//!   a line of the sink. The sink's lines never contain a zero byte.
 //!
-//! All else stays as it is and gets a line break. So does every line in a file that a sink has not written to before: what it
-//! lacks would not come again.
+//! Anything else is kept and gets a line break. The same applies to every line in a file that the sink has not written
+//! to before, because a removed line would not be written again.
 
 use std::io;
 
@@ -20,13 +20,13 @@ use serde::de::IgnoredAny;
 use tidewire_core::disk::DiskFile;
 use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 
-/// The beginning of a line is looked for in pieces of this many bytes.
+/// The chunk size for searching backwards for the start of a line.
 const PIECE: u64 = 64 * 1024;
-/// No line of a sink is longer: JSON takes at most six bytes for one, and the rest is short.
+/// An upper bound on the length of a sink's line. JSON escapes a byte as at most six, and the other fields are short.
 const LONGEST: u64 = 7 * MAX_RECORD_BYTES_CEILING as u64;
 
-/// Brings a file to the end of a line: cuts off a torn line that begins as those of the sink do, and completes any other
-/// one. Without such a beginning it completes every line.
+/// Makes the file end with a complete line. A torn line that starts with `beginning` is removed, and any other line is
+/// completed. If `beginning` is `None`, nothing is removed.
 pub(super) fn mend(file: &dyn DiskFile, beginning: Option<&[u8]>) -> io::Result<()> {
     let Some(beginning) = beginning else { return finish(file) };
     let end = file.len()?;
@@ -49,7 +49,7 @@ pub(super) fn finish(file: &dyn DiskFile) -> io::Result<()> {
     file.append(b"\n").map(drop)
 }
 
-/// Whether the last line of a file begins as those of a sink do.
+/// Whether the last line of the file starts with `beginning`.
 pub(super) fn is_of(file: &dyn DiskFile, beginning: &[u8]) -> io::Result<bool> {
     let end = file.len()?;
     let Some(start) = line_before(file, end.saturating_sub(1))? else { return Ok(false) };
@@ -72,7 +72,7 @@ fn is_torn(file: &dyn DiskFile, start: u64, end: u64, beginning: &[u8]) -> io::R
     }
 }
 
-/// Where the line begins that ends at a position; None if it is longer than any line of a sink.
+/// Returns the start of the line that ends at `end`, or `None` if it is longer than any line of a sink.
 fn line_before(file: &dyn DiskFile, end: u64) -> io::Result<Option<u64>> {
     let mut at = end;
     while at > 0 {

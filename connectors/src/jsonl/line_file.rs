@@ -1,4 +1,4 @@
-//! [`LineFile`]: the file that a sink adds lines to, alone among sinks, beside others who may read, move, cut and remove it.
+//! [`LineFile`]: the file that one sink appends to. Other programs may read, move, truncate or remove it.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,11 +12,11 @@ use tokio::time::Instant;
 use super::kept_lines::KeptLines;
 use super::last_line;
 
-/// So often a file that is moved or cut in the middle of a sync is written again before that counts as an error.
+/// How many times a sync is attempted on a file that keeps being moved or truncated, before it fails.
 const ATTEMPTS: usize = 10;
 
-/// The file at a path. Invariant: after an error nothing more is written until [`open`](Self::open), because nothing is
-/// known then about what is durable.
+/// The file at a path. Invariant: after an error nothing more is written until [`open`](Self::open), because the
+/// durability of earlier lines is then unknown.
 pub(super) struct LineFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -24,12 +24,12 @@ pub(super) struct LineFile {
     held: Mutex<Option<Held>>,
 }
 
-/// The file that has the path, or had it when it was opened.
+/// The open file. It may have been moved away from the path since it was opened.
 struct Held {
-    /// How the lines of the sink begin, so that a torn one is known; None while the sink is new to the file.
+    /// The prefix of the sink's lines, used to detect a torn one. `None` if the sink has not written here before.
     own: Option<Bytes>,
     file: Arc<dyn DiskFile>,
-    /// Where the newest line ends. A file that ends before it was cut.
+    /// The end of the newest line. If the file is shorter than this, it was truncated.
     end: u64,
 }
 
@@ -48,7 +48,7 @@ impl LineFile {
         &self.path
     }
 
-    /// Whether the file that a sink wrote at an earlier path, with lines that begin so, is here now.
+    /// Whether the sink's file was moved here from `before`, judging by the prefix of its last line.
     pub(super) fn was_at(&self, before: &Path, beginning: &[u8]) -> io::Result<bool> {
         if !before.is_absolute() || self.disk.exists(before)? || !self.disk.exists(&self.path)? {
             return Ok(false);
@@ -56,8 +56,7 @@ impl LineFile {
         last_line::is_of(self.disk.open(&self.path, OpenMode::Read)?.as_ref(), beginning)
     }
 
-    /// Opens the file, or creates it, and brings it to the end of a line. One of the sink that is torn is cut off, because it
-    /// comes again.
+    /// Opens or creates the file and repairs its last line. A torn line of the sink is removed and written again later.
     pub(super) fn open(&self, own: Option<Bytes>) -> io::Result<()> {
         let mut held = self.held.lock();
         *held = None; // an earlier run may hold it still
@@ -66,7 +65,7 @@ impl LineFile {
         Ok(())
     }
 
-    /// Lets go of the file.
+    /// Closes the file.
     pub(super) fn close(&self) {
         *self.held.lock() = None;
         *self.kept.lock() = KeptLines::default();
@@ -88,8 +87,8 @@ impl LineFile {
         })
     }
 
-    /// Makes the lines durable in the file that has the path now: if it is another one than they were written to, or was
-    /// cut, they are written again. [`settle`](Self::settle) follows if the answer is heard.
+    /// Makes the lines durable in the file that is currently at the path. If the file was replaced or truncated, they
+    /// are written again. The caller calls [`settle`](Self::settle) once it has received the result.
     pub(super) fn sync(&self) -> io::Result<()> {
         self.work(|held| {
             for _ in 0..ATTEMPTS {
@@ -100,7 +99,7 @@ impl LineFile {
                 }
                 self.write_again(held)?;
             }
-            Err(io::Error::other("it is moved or cut again and again while it is written"))
+            Err(io::Error::other("the file keeps being moved or truncated while it is written"))
         })
     }
 
@@ -109,17 +108,17 @@ impl LineFile {
         self.kept.lock().settle(Instant::now());
     }
 
-    /// Whether so much is not durable that it must not become more.
+    /// Whether the unsynced lines have reached their limit.
     pub(super) fn must_sync(&self) -> bool {
         self.kept.lock().must_sync()
     }
 
-    /// When to look next whether the file was cut or removed soon after a sync; None without such lines.
+    /// Returns when to check whether the file was truncated or removed after a sync, or `None` if no lines are kept.
     pub(super) fn next_look(&self) -> Option<Instant> {
         self.kept.lock().until()
     }
 
-    /// Writes again what may be missing if the file was cut or removed soon after a sync.
+    /// Rewrites the recent lines if the file was truncated or removed soon after a sync.
     pub(super) fn look(&self) -> io::Result<()> {
         let is_lost = |held: &Held| Ok::<_, io::Error>(held.is_cut()? || !held.file.has_name()?);
         let is_lost = self.held.lock().as_ref().map_or(Ok(false), is_lost)?;
@@ -134,14 +133,14 @@ impl LineFile {
         let mut held = self.held.lock();
         let done = work(&mut held);
         if done.is_err() {
-            // Also for a call that nobody waits for any more: the next one must not answer as if all were well.
+            // Do this even if the caller was cancelled, so that the next call does not report success.
             *held = None;
         }
         done
     }
 
-    /// Goes on in the file that has the path now. One that was moved has everything that was durable; one that was cut,
-    /// removed or replaced may have been copied before the newest lines came.
+    /// Continues in the file that is currently at the path. A moved file contains all durable lines. A file that was
+    /// truncated, removed or replaced may have been copied before the newest lines were written.
     fn write_again(&self, held: &mut Option<Held>) -> io::Result<()> {
         let Some(Held { own, file, .. }) = held.take() else { return Err(failed_before()) };
         let is_same = file.is_at(&self.path)?;
@@ -153,11 +152,14 @@ impl LineFile {
             new.end = new.file.append(&lines)?;
         }
         *held = Some(new);
-        tracing::info!(path = %self.path.display(), "the file was moved, removed or cut; lines go on at its path");
+        tracing::info!(
+            path = %self.path.display(),
+            "the file was moved, removed or truncated; writing continues at the same path"
+        );
         Ok(())
     }
 
-    /// Opens the file that has the path, or creates it for the users of the one before.
+    /// Opens the file at the path, or creates it with the permissions of the previous file.
     fn hold(&self, own: Option<Bytes>, before: Option<&dyn DiskFile>) -> io::Result<Held> {
         let dir = self.path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let is_new = !self.disk.exists(&self.path)?;
@@ -166,7 +168,7 @@ impl LineFile {
         }
         let file = self.disk.open_to_append(&self.path)?;
         if is_new {
-            // Some file systems know no rights: the lines count for more.
+            // Some file systems have no permissions. Writing the lines matters more, so errors are ignored.
             drop(before.map(|before| before.share_rights(&self.path)));
         }
         if is_new || before.is_some() {
@@ -178,5 +180,5 @@ impl LineFile {
 }
 
 fn failed_before() -> io::Error {
-    io::Error::other("an earlier write or sync failed; it begins anew")
+    io::Error::other("an earlier write or sync failed; the file must be reopened")
 }

@@ -1,8 +1,10 @@
-//! JSON lines: every effective change of a tree as one line of JSON, into a file or to stdout. It is the reference for
-//! other sinks: `docs/sinks.md` links to `sink.rs`.
+//! A sink that writes each change of a tree as one line of JSON, to a file or to standard output.
 //!
-//! At least once: after a crash the lines behind the stored checkpoint are written again, with the same dots. The lines of a
-//! large batch are appended in pieces, and the position moves behind the last one.
+//! Writes that lost a conflict are left out. This sink is the reference implementation for custom sinks, and
+//! `docs/sinks.md` links to its `sink.rs`.
+//!
+//! Delivery is at least once. After a crash, the lines after the stored checkpoint are written again, with the same
+//! `dot` fields. A large batch is appended in chunks, and the position advances only after the last chunk.
 
 mod config;
 mod encode;

@@ -1,5 +1,7 @@
-//! [`Output`]: a file that lines are appended to, or standard output. All calls block, so they run on threads for
-//! blocking work. An abandoned call runs on there, and the next one waits for it.
+//! [`Output`]: the file that lines are appended to, or standard output.
+//!
+//! All calls block, so they run on blocking threads. A cancelled call keeps running there, and the next call waits for
+//! it.
 
 use std::io;
 use std::path::PathBuf;
@@ -33,14 +35,14 @@ impl Output {
         Self(Arc::new(Target::File(LineFile::new(disk, path))))
     }
 
-    /// Where it is, as text.
+    /// Returns the absolute path of the file, or "standard output".
     pub(super) fn place(&self) -> String {
         let Target::File(file) = &*self.0 else { return "standard output".to_owned() };
         let path = std::path::absolute(file.path());
         path.as_deref().unwrap_or(file.path()).display().to_string()
     }
 
-    /// Whether the file, whose lines begin so, is here and not at an earlier path any more.
+    /// Whether the sink's file was moved here from `before`. `beginning` is the prefix of its lines.
     pub(super) async fn has_moved(
         &self,
         tasks: &Tasks,
@@ -54,7 +56,7 @@ impl Output {
         .await
     }
 
-    /// Gets ready for the lines of a sink, which begin so.
+    /// Opens the output. `beginning` is the prefix of the sink's lines.
     pub(super) async fn open(&self, ctx: &SinkContext, beginning: Bytes) -> Result<(), SinkError> {
         // A sink without a state has written nothing here.
         let own = ctx.state.as_ref().map(|_| beginning);
@@ -65,7 +67,7 @@ impl Output {
         .await
     }
 
-    /// Appends whole lines, and syncs them if many are not durable: they are kept in memory until then.
+    /// Appends complete lines. Unsynced lines are kept in memory, so this syncs when there are too many.
     pub(super) async fn append(&self, tasks: &Tasks, lines: Vec<u8>) -> Result<(), SinkError> {
         self.run(tasks, move |target| match target {
             Target::Stdout => stdout::write(&lines),
@@ -78,7 +80,7 @@ impl Output {
         }
     }
 
-    /// Makes durable what was appended. On standard output the reader has it already.
+    /// Makes the appended lines durable. Does nothing for standard output.
     pub(super) async fn sync(&self, tasks: &Tasks) -> Result<(), SinkError> {
         let Target::File(file) = &*self.0 else { return Ok(()) };
         self.run(tasks, Target::sync).await?;
@@ -86,10 +88,10 @@ impl Output {
         Ok(())
     }
 
-    /// Stays pending, and looks after lines that were durable lately.
+    /// Watches for the loss of recently synced lines while the sink is idle. Never completes successfully.
     ///
     /// # Errors
-    /// When they are lost and cannot be written again.
+    /// Fails if such lines are lost and cannot be written again.
     pub(super) async fn rest(&self, tasks: &Tasks) -> Result<(), SinkError> {
         while let Target::File(file) = &*self.0
             && let Some(at) = file.next_look()
@@ -100,7 +102,7 @@ impl Output {
         std::future::pending().await
     }
 
-    /// Lets go of the file.
+    /// Closes the file.
     pub(super) async fn close(&self, tasks: &Tasks) -> Result<(), SinkError> {
         self.run(tasks, |target| {
             if let Target::File(file) = target {
@@ -142,18 +144,20 @@ impl Target {
             io::ErrorKind::WouldBlock => (
                 SinkErrorKind::Config,
                 format!(
-                    "{path} is in use by another sink or another process; give each sink a file of its own, then restart it"
+                    "{path} is in use by another sink or another process; give each sink a file of its own, then \
+                     restart it"
                 ),
             ),
             io::ErrorKind::InvalidInput | io::ErrorKind::IsADirectory => (
                 SinkErrorKind::Config,
                 format!(
-                    "{path} is no regular file; give one, or \"-\" for standard output, then restart the sink"
+                    "{path} is not a regular file; set path to a file, or to \"-\" for standard output, then restart \
+                     the sink"
                 ),
             ),
             _ => (
                 SinkErrorKind::Destination,
-                format!("{path} cannot be written: {error}; check space and rights"),
+                format!("{path} cannot be written: {error}; check the free space and the permissions"),
             ),
         };
         SinkError::new(kind, said)

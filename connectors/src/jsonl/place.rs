@@ -1,6 +1,7 @@
-//! What a sink of lines says of its destination: where it is. A file that was moved, removed or emptied is still the same
-//! destination, because that is how logs are rotated; another path in the settings is another one, unless the file has moved
-//! there.
+//! Identifies the destination of a JSON lines sink by its path.
+//!
+//! A file that was moved, removed or emptied is still the same destination, because that is how logs are rotated. A
+//! different path in the settings is a different destination, unless the file was moved there.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use tidewire_core::sink::{SinkContext, StatefulSink};
 use super::sink::JsonlSink;
 
 impl JsonlSink {
-    /// Makes sure that lines go on where they went before.
+    /// Fails if the destination differs from the one that the sink wrote to before.
     pub(super) async fn recognise(&self, ctx: &SinkContext) -> Result<(), SinkError> {
         let now = self.state();
         let Some(before) = ctx.state.as_ref().filter(|before| **before != now) else { return Ok(()) };
@@ -20,7 +21,7 @@ impl JsonlSink {
             tracing::info!(sink = ctx.sink, before, now, "the file of a sink has moved");
             return Ok(());
         }
-        Err(SinkError::destination_changed(format!("lines went to {before}, and would go to {now}")))
+        Err(SinkError::destination_changed(format!("lines went to {before}, but would now go to {now}")))
     }
 }
 
@@ -31,7 +32,10 @@ impl StatefulSink for JsonlSink {
     }
 
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        Err(SinkError::new(SinkErrorKind::Config, "lines are a history, in which nothing is removed"))
+        Err(SinkError::new(
+            SinkErrorKind::Config,
+            "a JSON lines file is append-only and cannot list its current keys",
+        ))
     }
 }
 

@@ -1,4 +1,4 @@
-//! [`JsonlSink`]: the five calls of a sink, as simple as possible.
+//! [`JsonlSink`]: a minimal [`Sink`] implementation, which writes JSON lines.
 
 use std::sync::Arc;
 
@@ -15,14 +15,28 @@ use super::output::Output;
 use crate::InvalidSettings;
 use crate::format::FormatSettings;
 
-/// Writes each effective change as one line of JSON.
+/// A sink that writes each change of a tree as one line of JSON, with at-least-once delivery.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_connectors::format::FormatName;
+/// use tidewire_connectors::jsonl::{JsonlConfig, JsonlSink};
+/// use tidewire_core::sink::Sink;
+///
+/// // The path "-" selects standard output.
+/// let config = JsonlConfig { format: Some(FormatName::Flat), ..JsonlConfig::new("-") };
+/// let sink = JsonlSink::new(config)?;
+/// assert_eq!(sink.destination().as_deref(), Some("standard output"));
+/// # Ok::<(), tidewire_connectors::InvalidSettings>(())
+/// ```
 pub struct JsonlSink {
     pub(super) output: Output,
     format: FormatSettings,
     run: Option<FileRun>,
 }
 
-/// What lasts from one `resume` to the next.
+/// The state of one run, which starts with `resume`.
 struct FileRun {
     ctx: SinkContext,
     encoder: LineEncoder,
@@ -33,25 +47,25 @@ struct FileRun {
 }
 
 impl JsonlSink {
-    /// A sink with these settings. Touches nothing until the first change comes.
+    /// Creates a sink. It does not open the file until it runs.
     ///
     /// # Errors
-    /// When the settings cannot work.
+    /// Fails if the settings are invalid.
     pub fn new(config: JsonlConfig) -> Result<Self, InvalidSettings> {
         Self::on(Arc::new(RealDisk), config)
     }
 
-    /// The same on another disk.
+    /// Like [`new`](Self::new), but writes to the given [`Disk`], such as a simulated one.
     ///
     /// # Errors
-    /// When the settings cannot work.
+    /// Fails if the settings are invalid.
     pub fn on(disk: Arc<dyn Disk>, config: JsonlConfig) -> Result<Self, InvalidSettings> {
         let config = config.validate()?;
         let output = config.file().map_or_else(Output::stdout, |path| Output::file(disk, path.to_owned()));
         Ok(Self { output, format: config.format(), run: None })
     }
 
-    /// How each line begins, by which a torn one is known.
+    /// Returns the prefix of every line, which is used to detect a torn line.
     pub(super) fn beginning(&self, ctx: &SinkContext) -> Bytes {
         self.format.beginning(&ctx.tree).into()
     }
@@ -85,7 +99,7 @@ impl Sink for JsonlSink {
         let run = self.run();
         run.encoder.begin(&run.ctx, &batch);
         while let Some(lines) = run.encoder.lines()? {
-            run.appended = true; // rows of the state do not move the cursor, and are to be synced all the same
+            run.appended = true; // snapshot rows do not move the cursor, but must still be synced
             output.append(&run.ctx.tasks, lines).await?;
         }
         run.written = batch.end(); // when all is appended; also without records, which moves the cursor
@@ -98,7 +112,7 @@ impl Sink for JsonlSink {
         if run.durable.lsn >= run.written.lsn {
             output.rest(&run.ctx.tasks).await?; // nothing is outstanding
         }
-        self.sync().await // when this is dropped halfway, nothing was answered and the next call syncs again
+        self.sync().await // if this is cancelled, no position was returned and the next call syncs again
     }
 
     async fn sync(&mut self) -> Result<Cursor, SinkError> {
@@ -112,7 +126,7 @@ impl Sink for JsonlSink {
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
-        // What was appended and not synced comes again in the next run.
+        // The next run writes the unsynced lines again.
         match self.run.take() {
             Some(run) => self.output.close(&run.ctx.tasks).await,
             None => Ok(()),

@@ -1,6 +1,7 @@
-//! Lines on standard output. A full disk, or a pipe that nobody reads, may take a part of a line: then the rest of it goes
-//! first when the output takes something again, so that every line is whole. A process has one standard output, however
-//! many sinks write to it.
+//! Writes lines to standard output.
+//!
+//! A full disk or an unread pipe may accept only part of a line. The rest is then written first when the output
+//! recovers, so that every line is complete. This state is global because all sinks of a process share standard output.
 
 use std::fs::{File, metadata};
 use std::io::{self, Write};
@@ -14,7 +15,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
 
-/// So long a full pipe that does not block by itself is waited for. Each failure repeats changes, so it is to be rare.
+/// How long to wait for a full non-blocking pipe. Each failure causes duplicates, so failures should be rare.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 static LAST: Mutex<LastLine> = Mutex::new(LastLine { rest: Vec::new(), end: None, patience: PATIENCE });
@@ -26,7 +27,7 @@ pub(super) fn open() -> io::Result<()> {
     if leads_nowhere(&out)? {
         WARNED.call_once(|| {
             tracing::warn!(
-                "standard output is closed or leads to /dev/null; the lines of sinks there are lost"
+                "standard output is closed or redirected to /dev/null; the lines that sinks write to it are lost"
             );
         });
     }
@@ -40,19 +41,20 @@ pub(super) fn write(lines: &[u8]) -> io::Result<()> {
     LAST.lock().write(&standard_output()?, lines)
 }
 
-/// Without the buffer of the library, which does not say how much was written.
+/// Returns an unbuffered handle. The standard library's buffer would hide how many bytes were written.
 fn standard_output() -> io::Result<File> {
     io::stdout().as_fd().try_clone_to_owned().map(File::from)
 }
 
-/// A descriptor that is closed at the start leads to `/dev/null`, too: the runtime opens it there.
+/// Whether the output is `/dev/null`. The Rust runtime also opens it in place of a descriptor that is closed at
+/// startup.
 fn leads_nowhere(out: &File) -> io::Result<bool> {
     let out = out.metadata()?;
     let null = || metadata("/dev/null").is_ok_and(|null| null.rdev() == out.rdev());
     Ok(out.file_type().is_char_device() && null())
 }
 
-/// In a file that somebody else empties or adds to, lines go behind the last byte, wherever that is.
+/// Sets append mode, so that lines go to the end of a file even if another program truncates or extends it.
 fn always_at_the_end(out: &File) -> io::Result<()> {
     if out.metadata()?.is_file() {
         fcntl_setfl(out, fcntl_getfl(out)? | OFlags::APPEND)?;
@@ -60,11 +62,11 @@ fn always_at_the_end(out: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// The last line of an output, as far as it is torn.
+/// The state of a partially written last line.
 struct LastLine {
-    /// What it lacks, with the line break. Empty: it is whole.
+    /// The unwritten rest of the line, including the line break. Empty if the line is complete.
     rest: Vec<u8>,
-    /// Where a file ended behind the torn part.
+    /// The length of the file after the partial write.
     end: Option<u64>,
     /// How long to wait for room in a pipe.
     patience: Duration,
@@ -85,7 +87,7 @@ impl LastLine {
         done
     }
 
-    /// What brings an output to the end of a line.
+    /// Returns the bytes that complete the last line.
     fn mended(&self, end: Option<u64>) -> Vec<u8> {
         match end {
             end if end == self.end => self.rest.clone(),
@@ -100,7 +102,7 @@ impl LastLine {
         Ok(())
     }
 
-    /// Answers how many bytes were written, also after an error.
+    /// Returns the number of bytes written, even after an error.
     fn write_all(&self, mut out: &File, bytes: &[u8]) -> (usize, io::Result<()>) {
         let mut written = 0;
         while written < bytes.len() {
@@ -124,7 +126,10 @@ impl LastLine {
     fn wait(&self, out: &File) -> io::Result<()> {
         let patience = Timespec::try_from(self.patience).map_err(io::Error::other)?;
         match poll(&mut [PollFd::new(out, PollFlags::OUT)], Some(&patience)) {
-            Ok(0) => Err(io::Error::new(io::ErrorKind::TimedOut, "nobody reads it")),
+            Ok(0) => Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "the pipe is full and nothing is reading from it",
+            )),
             Ok(_) | Err(Errno::INTR) => Ok(()),
             Err(error) => Err(error.into()),
         }

@@ -1,4 +1,4 @@
-//! The JSON lines sink against its file: the contract, a crash at any byte, and what a line says.
+//! Tests the JSON lines sink: the conformance suite, a crash at any byte, and the content of lines.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The settings of librdkafka that the guarantees of the sink need.
+//! Builds the librdkafka configurations that the sink's guarantees depend on.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 
 use super::config::{KafkaConfig, SecurityProtocol};
 
-/// The client settings that the sink sets itself, or has a setting of its own for.
+/// The librdkafka properties that users cannot override, because the sink sets them or has its own setting for them.
 pub(super) const OWNED: &[&str] = &[
     "acks",
     "allow.auto.create.topics",
@@ -39,24 +39,24 @@ pub(super) const OWNED: &[&str] = &[
     "transactional.id",
 ];
 
-/// The approximate memory that a waiting message takes in the client beside its bytes: its own record and four headers.
+/// The approximate memory overhead of a queued message in the client: its record and four headers.
 const BESIDE: u64 = 512;
 
-/// How many bytes of messages the client sends at once.
+/// The property for the maximum size of a batch, in bytes.
 const BATCH_SIZE: &str = "batch.size";
 const BATCH_BYTES: usize = 1_000_000;
 
-/// For how long a transaction may stay open at least.
+/// The lower bound of the transaction timeout.
 pub(super) const SHORTEST_PATIENCE: Duration = Duration::from_secs(15);
 
-/// From now on batches are a quarter of one that a topic refused.
+/// Reduces the batch size to a quarter of a batch that the topic rejected.
 pub(super) fn shrink_batches(config: &mut KafkaConfig, refused: usize) {
     let now = config.librdkafka.get(BATCH_SIZE).and_then(|bytes| bytes.parse().ok()).unwrap_or(BATCH_BYTES);
     let smaller = (refused.min(now) / 4).max(1);
     config.librdkafka.insert(BATCH_SIZE.to_owned(), smaller.to_string());
 }
 
-/// The settings of a client that only asks and creates.
+/// Returns the base configuration, which is enough for metadata and admin requests.
 pub(super) fn plain(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
     let mut client = ClientConfig::new();
     client.set_log_level(RDKafkaLogLevel::Warning);
@@ -72,7 +72,7 @@ pub(super) fn plain(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
 pub(super) fn consumer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
     let mut client = plain(config)?;
     client
-        // The client wants a name. It joins no group and commits nothing.
+        // librdkafka requires a group ID, although this client joins no group and commits no offsets.
         .set("group.id", "tidewire")
         .set("enable.auto.commit", "false")
         .set("allow.auto.create.topics", "false")
@@ -85,7 +85,7 @@ pub(super) fn consumer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     Ok(client)
 }
 
-/// The settings of a producer: nothing is given up on, nothing is left out, nothing overtakes.
+/// Returns the configuration of a producer that never drops, skips or reorders a message.
 pub(super) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
     let mut client = plain(config)?;
     let kbytes = config.queue_bytes.get() / 1_024;
@@ -99,13 +99,13 @@ pub(super) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     client
         .set("acks", "all")
         .set("enable.idempotence", "true")
-        // A batch that is refused stops the client: none behind it is sent before it, and a broker refuses those that
-        // were in flight already, because a sequence number is missing.
+        // A rejected batch stops the client. No later batch is sent, and the broker rejects those already in flight
+        // because a sequence number is missing.
         .set("enable.gapless.guarantee", "true")
         // Waits for ever: the pump reports the stall, and no message is dropped.
         .set("message.timeout.ms", "0")
         .set("allow.auto.create.topics", "false")
-        // An open transaction hides no message from a question for the end of a partition.
+        // Lookups of a partition's end offset must include open transactions.
         .set("isolation.level", "read_uncommitted")
         .set("compression.type", config.compression.name())
         .set("queue.buffering.max.kbytes", kbytes.to_string())
@@ -113,7 +113,7 @@ pub(super) fn producer(config: &KafkaConfig) -> Result<ClientConfig, SinkError> 
     Ok(client)
 }
 
-/// The settings of a producer that writes in transactions. The brokers abort one that is not ended for `patience`.
+/// Returns the configuration of a transactional producer. The brokers abort a transaction after `patience`.
 pub(super) fn transactional(
     config: &KafkaConfig,
     id: &str,
@@ -155,7 +155,10 @@ fn secure(config: &KafkaConfig, client: &mut ClientConfig) -> Result<(), SinkErr
     if let Some(file) = &security.password_file {
         #[expect(clippy::disallowed_methods, reason = "a secret of the machine, which no Disk knows")]
         let password = std::fs::read_to_string(file).map_err(|error| {
-            let said = format!("the password file {} cannot be read; mend it or its rights", file.display());
+            let said = format!(
+                "the password file {} cannot be read; check the path and the permissions",
+                file.display()
+            );
             SinkError::new(SinkErrorKind::Config, said).with_source(error)
         })?;
         client.set("sasl.password", password.trim_end_matches(['\r', '\n']));
@@ -163,7 +166,7 @@ fn secure(config: &KafkaConfig, client: &mut ClientConfig) -> Result<(), SinkErr
     Ok(())
 }
 
-/// Whether librdkafka knows every setting and takes its value.
+/// Checks that librdkafka accepts every property and its value.
 pub(super) fn check(config: &KafkaConfig, problems: &mut Vec<(&str, String)>) {
     let unread = KafkaConfig { security: None, ..config.clone() };
     let client = match config.is_exactly_once() {

@@ -13,7 +13,7 @@ use super::topic;
 use crate::InvalidSettings;
 use crate::format::{ColumnType, FormatName, FormatSettings, HeaderName};
 
-/// The form of the value of a message.
+/// The formats that [`KafkaConfig::value`] can select. [`FormatName`] has more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ValueFormat {
@@ -24,18 +24,18 @@ pub enum ValueFormat {
     Json,
 }
 
-/// How batches are compressed.
+/// The compression codec for batches of messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Compression {
-    /// Not at all.
+    /// No compression.
     #[default]
     None,
     /// LZ4.
     Lz4,
     /// Snappy.
     Snappy,
-    /// Zstandard; in builds with the feature `full` only.
+    /// Zstandard. Requires the `kafka-full` feature.
     Zstd,
 }
 
@@ -50,14 +50,14 @@ impl Compression {
     }
 }
 
-/// How often a change may arrive.
+/// The delivery guarantee of a Kafka sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum KafkaDelivery {
-    /// Once, and again after a failure.
+    /// Every change is delivered, and may be delivered again after a failure.
     #[default]
     AtLeastOnce,
-    /// Once, whatever fails: to consumers that read committed messages only.
+    /// Consumers that read only committed messages see every change exactly once, even after a failure.
     ExactlyOnce,
 }
 
@@ -67,28 +67,28 @@ pub enum KafkaDelivery {
 pub enum SecurityProtocol {
     /// TLS.
     Ssl,
-    /// TLS, and a login.
+    /// SASL authentication over TLS.
     SaslSsl,
-    /// A login without TLS: anyone on the network path can read everything.
+    /// SASL authentication without TLS. Anyone on the network path can read everything.
     SaslPlaintext,
 }
 
-/// TLS and login; in builds with the feature `full` only. Secrets come from files.
+/// TLS and authentication settings. Requires the `kafka-full` feature. Secrets are read from files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KafkaSecurity {
     /// `ssl`, `sasl_ssl` or `sasl_plaintext`.
     pub protocol: SecurityProtocol,
-    /// The certificates that sign the brokers' ones. Default: those of the system.
+    /// The CA certificates for verifying the brokers. Defaults to those of the system.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// The certificate of this client, for brokers that ask for one.
+    /// The client certificate, for brokers that require one.
     #[serde(default)]
     pub certificate_file: Option<PathBuf>,
-    /// Its key.
+    /// The private key of the client certificate.
     #[serde(default)]
     pub key_file: Option<PathBuf>,
-    /// `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
+    /// The SASL mechanism: `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
     #[serde(default)]
     pub mechanism: Option<String>,
     /// The user name.
@@ -103,66 +103,68 @@ pub struct KafkaSecurity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KafkaConfig {
-    /// Where brokers are found: `host:port`, several with commas. Required.
+    /// A comma-separated list of `host:port` broker addresses. Required.
     pub brokers: String,
-    /// The topic; `{tree}` stands for the name of the tree. Default `{tree}`.
+    /// The topic to write to. `{tree}` is replaced by the name of the tree. Defaults to `{tree}`.
     #[serde(default = "default_topic")]
     pub topic: String,
-    /// The form of the value of a message. Default `value`.
+    /// The format of message values if `format` is not set. Defaults to `value`.
     #[serde(default)]
     pub value: ValueFormat,
-    /// The same with all formats that there are. Default: as `value` says.
+    /// The format of message values. Defaults to the one that `value` selects.
     #[serde(default)]
     pub format: Option<FormatName>,
-    /// As in [`FormatSettings`].
+    /// Whether each message includes its schema. See [`FormatSettings::schemas_enable`].
     #[serde(default)]
     pub schemas_enable: Option<bool>,
-    /// As in [`FormatSettings`].
+    /// The fields of values that become columns. See [`FormatSettings::columns`].
     #[serde(default)]
     pub columns: BTreeMap<String, ColumnType>,
-    /// As in [`FormatSettings`]; `hlc` is always among them, because the sink recognises its topic by it.
+    /// The headers to send. See [`FormatSettings::message_headers`]. The sink always needs `hlc` to recognize its
+    /// topic.
     #[serde(default)]
     pub message_headers: Option<Vec<HeaderName>>,
-    /// Whether a missing topic is created. Default true.
+    /// Whether to create the topic if it is missing. Defaults to `true`.
     #[serde(default = "default_true")]
     pub create_topic: bool,
-    /// Partitions of a topic that is created, 1 to 10,000. Default: as the brokers are set.
+    /// The partition count of a topic that the sink creates, 1 to 10,000. Defaults to the brokers' setting.
     #[serde(default)]
     pub partitions: Option<u32>,
-    /// Replicas of a topic that is created, 1 to 100. Default: as the brokers are set.
+    /// The replication factor of a topic that the sink creates, 1 to 100. Defaults to the brokers' setting.
     #[serde(default)]
     pub replication: Option<u16>,
-    /// How batches are compressed. Default `none`.
+    /// The compression codec for batches. Defaults to `none`.
     #[serde(default)]
     pub compression: Compression,
-    /// How often a change may arrive. Default `at_least_once`.
+    /// The delivery guarantee. Defaults to `at_least_once`.
     #[serde(default)]
     pub delivery: KafkaDelivery,
-    /// How long a transaction lasts with `exactly_once`, 10 ms to 10 s. It ends sooner, 5 ms after the last change, and
-    /// later where the changes lie in many partitions. Default 250 ms.
+    /// How long a transaction stays open with `exactly_once`, 10 ms to 10 s. Defaults to 250 ms. It is committed
+    /// earlier if no change arrives for 5 ms, and later if the changes span many partitions.
     #[serde(default = "default_interval")]
     pub transaction_interval: HumanDuration,
-    /// The topic that gets the position of the sink; `{cluster}`, `{tree}` and `{sink}` stand for names. With
-    /// `exactly_once` also the transactional id, and by default `tidewire.{cluster}.{tree}.{sink}`; else none.
+    /// The topic that records the sink's position. `{cluster}`, `{tree}` and `{sink}` are replaced by the names. With
+    /// `exactly_once` it is also the transactional ID and defaults to `tidewire.{cluster}.{tree}.{sink}`. Otherwise
+    /// there is none by default.
     #[serde(default)]
     pub progress_topic: Option<String>,
-    /// Bytes of keys and values that may wait in the client, 64 KiB to 1 GiB; above it the sink waits. Default 32 MiB.
+    /// The client's buffer for keys and values, 64 KiB to 1 GiB. The sink waits while it is full. Defaults to 32 MiB.
     #[serde(default = "default_queue")]
     pub queue_bytes: ByteSize,
-    /// Nothing was delivered for this long though something waits: the run fails visibly and is tried again. 1 s to
-    /// 1 h. Default 60 s.
+    /// If messages are pending and none is acknowledged for this long, the sink reports an error and retries. From 1 s
+    /// to 1 h. Defaults to 60 s.
     #[serde(default = "default_stall")]
     pub stall_after: HumanDuration,
-    /// How long a run waits for the brokers and the topic at its start, 1 s to 10 min. Default 30 s.
+    /// How long the sink waits for the brokers and the topic when it starts, 1 s to 10 min. Defaults to 30 s.
     #[serde(default = "default_connect")]
     pub connect_timeout: HumanDuration,
-    /// How often the number of partitions is looked up, 100 ms to 1 h. Default 30 s.
+    /// How often the sink checks the partition count, 100 ms to 1 h. Defaults to 30 s.
     #[serde(default = "default_check")]
     pub partition_check: HumanDuration,
-    /// TLS and login. Default: neither.
+    /// TLS and authentication. By default, neither is used.
     #[serde(default)]
     pub security: Option<KafkaSecurity>,
-    /// Further settings of librdkafka by their names there; those that the sink's promises rest on are refused.
+    /// Additional librdkafka properties. Those that the sink's guarantees depend on are rejected.
     #[serde(default, deserialize_with = "plain_values")]
     pub librdkafka: BTreeMap<String, String>,
 }
@@ -198,7 +200,7 @@ fn default_check() -> HumanDuration {
 /// Takes numbers and booleans too, because `linger.ms = 20` is how people write it.
 fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     #[derive(Deserialize)]
-    #[serde(untagged, expecting = "a text, a whole number or a boolean")]
+    #[serde(untagged, expecting = "a string, a whole number or a boolean")]
     enum Plain {
         Text(String),
         Number(i64),
@@ -214,7 +216,7 @@ fn plain_values<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, S
 }
 
 impl KafkaConfig {
-    /// The defaults for these brokers and this topic.
+    /// Creates the default settings for `brokers` and `topic`.
     pub fn new(brokers: impl Into<String>, topic: impl Into<String>) -> Self {
         Self {
             brokers: brokers.into(),
@@ -240,7 +242,7 @@ impl KafkaConfig {
         }
     }
 
-    /// What messages look like.
+    /// Returns the format settings.
     pub(super) fn format(&self) -> FormatSettings {
         let of_value = match self.value {
             ValueFormat::Value => FormatName::Value,
@@ -254,10 +256,10 @@ impl KafkaConfig {
         }
     }
 
-    /// The settings of the client that a sink with these settings uses; for comparisons with other programs.
+    /// Returns the producer configuration for these settings, for example to compare the sink with other programs.
     ///
     /// # Errors
-    /// When a secret cannot be read.
+    /// Fails if the password file cannot be read.
     pub fn client(&self) -> Result<rdkafka::ClientConfig, SinkError> {
         client::producer(self)
     }
@@ -267,10 +269,10 @@ impl KafkaConfig {
         self.delivery == KafkaDelivery::ExactlyOnce
     }
 
-    /// Checks every rule and hands the settings back unchanged. Reads no file and reaches no broker.
+    /// Validates the settings and returns them unchanged. This does not read files or contact the brokers.
     ///
     /// # Errors
-    /// One problem for each broken rule.
+    /// Returns one problem for each invalid setting.
     pub fn validate(self) -> Result<Self, InvalidSettings> {
         let mut problems = Vec::new();
         self.check_destination(&mut problems);
@@ -278,7 +280,7 @@ impl KafkaConfig {
         self.check_security(&mut problems);
         problems.extend(self.format().problems());
         if self.value == ValueFormat::Json && self.format.is_some_and(|format| format != FormatName::Json) {
-            problems.push(("value", "\"json\" is not what format says; remove value".into()));
+            problems.push(("value", "\"json\" conflicts with format; remove value".into()));
         }
         if problems.is_empty() {
             client::check(&self, &mut problems);
@@ -290,7 +292,7 @@ impl KafkaConfig {
 
     fn check_destination(&self, problems: &mut Vec<(&str, String)>) {
         if self.brokers.split(',').any(|broker| broker.trim().is_empty()) {
-            problems.push(("brokers", "name at least one broker as host:port, several with commas".into()));
+            problems.push(("brokers", "must be a comma-separated list of host:port addresses".into()));
         }
         if let Err(said) = topic::name::check(&self.topic) {
             problems.push(("topic", said));
@@ -300,8 +302,7 @@ impl KafkaConfig {
         }
         let owned = self.librdkafka.keys().filter(|key| client::OWNED.contains(&key.as_str()));
         problems.extend(owned.map(|key| {
-            let said =
-                format!("{key:?} is set by the sink itself, or by a setting of its own; remove it here");
+            let said = format!("{key:?} is managed by the sink or has a dedicated setting; remove it here");
             ("librdkafka", said)
         }));
     }
@@ -351,14 +352,14 @@ impl KafkaConfig {
         let complete =
             security.mechanism.is_some() && security.username.is_some() && security.password_file.is_some();
         if logs_in && !complete {
-            problems.push(("security", "a login needs mechanism, username and password_file".into()));
+            problems.push(("security", "SASL requires mechanism, username and password_file".into()));
         }
         if let Some(name) = security.mechanism.as_deref().filter(|name| !MECHANISMS.contains(name)) {
             let said = format!("mechanism {name:?} is not known; allowed: {}", MECHANISMS.join(", "));
             problems.push(("security", said));
         }
         if security.certificate_file.is_some() != security.key_file.is_some() {
-            problems.push(("security", "certificate_file and key_file go together".into()));
+            problems.push(("security", "certificate_file and key_file must both be set".into()));
         }
     }
 }
@@ -394,7 +395,7 @@ mod tests {
     fn every_rule_names_its_key_and_what_is_allowed() {
         let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
         for (given, said) in [
-            (r#"{"brokers": " , "}"#, "brokers: name at least one"),
+            (r#"{"brokers": " , "}"#, "brokers: must be a comma-separated"),
             (r#"{"topic": "a b"}"#, "topic: "),
             (r#"{"delivery": "exactly"}"#, "exactly_once"),
             (r#"{"transaction_interval": "1ms"}"#, "allowed: 10ms to 10s"),
@@ -419,7 +420,7 @@ mod tests {
             ["enable.idempotence", "acks", "message.timeout.ms", "partitioner", "enable.gapless.guarantee"]
         {
             let problem = problems(serde_json::json!({"librdkafka": {key: "false"}})).unwrap_err();
-            assert!(problem.contains(key) && problem.contains("set by the sink itself"), "{problem}");
+            assert!(problem.contains(key) && problem.contains("managed by the sink"), "{problem}");
         }
     }
 
@@ -434,7 +435,7 @@ mod tests {
             let problem = security(serde_json::json!({"protocol": "sasl_ssl"})).unwrap_err();
             assert!(problem.contains("mechanism, username and password_file"), "{problem}");
             let problem = security(serde_json::json!({"protocol": "ssl", "key_file": "/key"})).unwrap_err();
-            assert!(problem.contains("go together"), "{problem}");
+            assert!(problem.contains("must both be set"), "{problem}");
         } else {
             let problem = security(whole).unwrap_err();
             assert!(problem.contains("feature `full`"), "{problem}");

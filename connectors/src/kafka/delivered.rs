@@ -1,4 +1,4 @@
-//! [`DeliveredSet`]: which messages of a run have arrived, and up to which number all have. Pure.
+//! [`DeliveredSet`]: tracks which messages of a run were delivered, and the contiguous prefix of them. Does no I/O.
 
 use std::collections::VecDeque;
 

@@ -18,7 +18,7 @@ use super::delivered::DeliveredSet;
 use super::faults;
 use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
 
-/// Marks the number of a message that goes to the progress topic, which is another one than the sink's.
+/// A flag in a message number that marks a message for the progress topic.
 pub(super) const RECORD: usize = 1 << (usize::BITS - 1);
 
 /// How far a run has come.
@@ -33,11 +33,11 @@ pub(super) struct DeliveryCounts {
 /// When to wake the sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WakeCondition {
-    /// At a fault only.
+    /// Only when an error occurs.
     Nothing,
     /// Every message below this number has arrived.
     Prefix(u64),
-    /// This many have arrived, whichever.
+    /// This many messages have arrived, in any order.
     Total(u64),
 }
 
@@ -51,8 +51,8 @@ impl WakeCondition {
     }
 }
 
-/// Refused messages of one round. The messages of a batch are reported in one round, so a single one was alone in its
-/// batch.
+/// The messages rejected as too large in one polling round. A batch is reported within one round, so a single message
+/// was alone in its batch.
 struct TooLarge {
     topic: String,
     code: RDKafkaErrorCode,
@@ -73,14 +73,14 @@ struct Deliveries {
     delivered: DeliveredSet,
     continuity: Continuity,
     awaited: WakeCondition,
-    /// Found in the present round of polling; reported at its end, when the guilty message of a batch is known.
+    /// An error from the current polling round. It is reported when the round ends and the message at fault is known.
     found: Option<SinkError>,
     fault: Option<SinkError>,
     /// Messages that a topic refused in this round because their batch was too large.
     too_large: Option<TooLarge>,
     /// The bytes of a batch of several messages that was too large.
     refused_batch: Option<usize>,
-    /// What a message of this round says that fell with the client, until the client is asked why it gave up.
+    /// The error of a message that was lost because the client failed. It is used if the client gives no cause.
     fell: Option<SinkError>,
     /// The last thing that the client said about its connections.
     brokers: String,
@@ -114,7 +114,7 @@ impl DeliveryTracker {
         Self { topic, state: Mutex::new(state), wake: Notify::new() }
     }
 
-    /// How far it is, and the fault if there is one.
+    /// Returns the delivery counts, or the error that ended the run.
     pub(super) fn look(&self) -> Result<DeliveryCounts, SinkError> {
         let state = self.state.lock();
         match &state.fault {
@@ -145,7 +145,7 @@ impl DeliveryTracker {
         self.state.lock().reports
     }
 
-    /// For each partition with a known message: the offset behind the last one.
+    /// Returns the offset after the last known message of each partition that has one.
     pub(super) fn ends(&self) -> Vec<(i32, i64)> {
         self.state.lock().continuity.ends()
     }
@@ -155,7 +155,7 @@ impl DeliveryTracker {
         self.state.lock().partitions
     }
 
-    /// Takes over how many partitions the topic has.
+    /// Records the topic's partition count.
     pub(super) fn see_partitions(&self, partitions: u32) {
         self.state.lock().partitions = partitions;
     }
@@ -170,12 +170,12 @@ impl DeliveryTracker {
         self.state.lock().continuity.newest()
     }
 
-    /// The partition whose end tells whether the topic is still the same, if messages depend on it or it is time to look.
+    /// Returns the partition whose end offset shows whether the topic was replaced, if a check is needed or due.
     pub(super) fn question(&self, is_time: bool) -> Option<i32> {
         self.state.lock().continuity.question(is_time)
     }
 
-    /// Takes over the end of that partition.
+    /// Records the end offset of the partition that [`question`](Self::question) returned.
     pub(super) fn answer(&self, end: i64) {
         let mut state = self.state.lock();
         match state.continuity.answer(end) {

@@ -1,48 +1,48 @@
-//! Every error code of the Kafka client: whose fault it is, and the reason where it is not plain.
+//! Classifies every Kafka error code by its cause, with an explanation where the code is not self-explanatory.
 //!
-//! | fault | what happens |
+//! | kind | what happens |
 //! |---|---|
-//! | `Record` | the record is sent again alone, and handled as `on_poison` says if it is refused again |
-//! | `Config` | the sink halts until the settings, or the rights at the brokers, are changed |
-//! | `Destination`, `Transient` | the sink tries again, for ever, with a new client |
+//! | `Record` | The record is sent again alone. If it is rejected again, `on_poison` applies. |
+//! | `Config` | The sink halts until the settings or the permissions on the brokers are changed. |
+//! | `Destination`, `Transient` | The sink retries indefinitely, with a new client. |
 //!
-//! So a code is a fault of the record only if no broker would ever take that record, and one of the settings only if
-//! brokers that are starting never answer with it. When in doubt, it is the destination's.
+//! A code is therefore `Record` only if no broker would ever accept that record, and `Config` only if brokers that are
+//! starting up never return it. When in doubt, it is `Destination`.
 
 use rdkafka::error::RDKafkaErrorCode as Code;
 use tidewire_core::error::SinkErrorKind::{self, Config, Destination, Record, Transient};
 
-/// Whose fault it is, and the reason or what to do; empty where the code says it all.
+/// The kind of an error, and an explanation or advice. The text is empty if the code needs none.
 type Fault = (SinkErrorKind, &'static str);
 
-/// The fault behind a code. A code that a later client brings is the destination's.
+/// Classifies a code. A code that is not listed, such as one from a newer client, is `Destination`.
 pub(super) fn fault_of(code: Code) -> Fault {
     let rows = CLIENT.iter().chain(BROKER);
     rows.copied().find(|(known, ..)| *known == code).map_or((Destination, ""), |(_, kind, why)| (kind, why))
 }
 
-/// What the client itself says.
+/// The codes that the client generates.
 #[rustfmt::skip]
 const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
-    (Code::BadMessage, Destination, "an answer of the brokers cannot be read"),
-    (Code::BadCompression, Destination, "an answer of the brokers cannot be read"),
+    (Code::BadMessage, Destination, "a response from the brokers cannot be parsed"),
+    (Code::BadCompression, Destination, "a response from the brokers cannot be parsed"),
     (Code::BrokerDestroy, Transient, ""),
     (Code::Fail, Destination, ""),
     (Code::BrokerTransportFailure, Transient, ""),
-    (Code::CriticalSystemResource, Transient, "this machine lacks memory or threads"),
-    (Code::Resolve, Transient, "the name of a broker is not known to this machine"),
+    (Code::CriticalSystemResource, Transient, "this machine is out of memory or threads"),
+    (Code::Resolve, Transient, "the host name of a broker cannot be resolved"),
     (Code::MessageTimedOut, Transient, ""),
     (Code::PartitionEOF, Transient, ""),
-    (Code::UnknownPartition, Destination, "brokers that start do not know all partitions yet"),
+    (Code::UnknownPartition, Destination, "brokers that are starting up may not know all partitions yet"),
     (Code::FileSystem, Destination, "a file of the client cannot be read"),
-    (Code::UnknownTopic, Destination, "brokers that start do not know all topics yet"),
+    (Code::UnknownTopic, Destination, "brokers that are starting up may not know all topics yet"),
     (Code::AllBrokersDown, Transient, ""),
     (Code::InvalidArgument, Destination, ""),
     (Code::OperationTimedOut, Transient, ""),
     (Code::QueueFull, Transient, ""),
     (Code::ISRInsufficient, Destination, "too few replicas are in sync"),
     (Code::NodeUpdate, Transient, ""),
-    (Code::SSL, Destination, "the TLS handshake failed: look at the certificates of both sides"),
+    (Code::SSL, Destination, "the TLS handshake failed: check the certificates on both sides"),
     (Code::WaitingForCoordinator, Transient, ""),
     (Code::UnknownGroup, Destination, ""),
     (Code::InProgress, Transient, ""),
@@ -51,10 +51,10 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::AssignPartitions, Transient, ""),
     (Code::RevokePartitions, Transient, ""),
     (Code::Conflict, Transient, ""),
-    (Code::State, Transient, "the client cannot go on; the next one can"),
-    (Code::UnknownProtocol, Destination, "what answers at `brokers` is no Kafka broker"),
-    (Code::NotImplemented, Config, "this build of the client cannot do that"),
-    (Code::Authentication, Config, "the brokers refuse the login: mend `security`"),
+    (Code::State, Transient, "the client must be replaced"),
+    (Code::UnknownProtocol, Destination, "the server at `brokers` is not a Kafka broker"),
+    (Code::NotImplemented, Config, "this build of the client does not support the operation"),
+    (Code::Authentication, Config, "the brokers refuse the login: check `security`"),
     (Code::NoOffset, Destination, ""),
     (Code::Outdated, Transient, ""),
     (Code::TimedOutQueue, Transient, ""),
@@ -68,18 +68,18 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::Partial, Transient, ""),
     (Code::ReadOnly, Destination, ""),
     (Code::NoEnt, Destination, ""),
-    (Code::Underflow, Destination, "an answer of the brokers cannot be read"),
+    (Code::Underflow, Destination, "a response from the brokers cannot be parsed"),
     (Code::InvalidType, Destination, ""),
     (Code::Retry, Transient, ""),
     (Code::PurgeQueue, Transient, ""),
     (Code::PurgeInflight, Transient, ""),
-    (Code::Fatal, Transient, "the client cannot go on; the next one can"),
-    (Code::Inconsistent, Transient, "the client cannot go on; the next one can"),
+    (Code::Fatal, Transient, "the client must be replaced"),
+    (Code::Inconsistent, Transient, "the client must be replaced"),
     (Code::GaplessGuarantee, Transient, "a message before this one was refused"),
     (Code::PollExceeded, Transient, ""),
     (Code::UnknownBroker, Transient, ""),
     (Code::NotConfigured, Config, "a setting of the client is missing"),
-    (Code::Fenced, Transient, "the next client gets a producer id of its own"),
+    (Code::Fenced, Transient, "the next client gets a new producer id"),
     (Code::Application, Destination, ""),
     (Code::AssignmentLost, Transient, ""),
     (Code::Noop, Transient, ""),
@@ -89,14 +89,14 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::DestroyBroker, Transient, ""),
 ];
 
-/// What a broker answers.
+/// The codes that a broker returns.
 #[rustfmt::skip]
 const BROKER: &[(Code, SinkErrorKind, &str)] = &[
-    (Code::Unknown, Destination, "the logs of the brokers say more"),
+    (Code::Unknown, Destination, "see the brokers' logs for details"),
     (Code::NoError, Transient, ""),
     (Code::OffsetOutOfRange, Destination, ""),
-    (Code::InvalidMessage, Destination, "it was damaged on its way"),
-    (Code::UnknownTopicOrPartition, Destination, "brokers that start do not know all topics yet"),
+    (Code::InvalidMessage, Destination, "the message was corrupted in transit"),
+    (Code::UnknownTopicOrPartition, Destination, "brokers that are starting up may not know all topics yet"),
     (Code::InvalidMessageSize, Destination, ""),
     (Code::LeaderNotAvailable, Destination, "the partition has no leader yet"),
     (Code::NotLeaderForPartition, Transient, ""),
@@ -107,10 +107,10 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::StaleControllerEpoch, Transient, ""),
     (Code::OffsetMetadataTooLarge, Destination, ""),
     (Code::NetworkException, Transient, ""),
-    (Code::CoordinatorLoadInProgress, Destination, "the brokers start"),
-    (Code::CoordinatorNotAvailable, Destination, "the brokers start"),
+    (Code::CoordinatorLoadInProgress, Destination, "the brokers are starting up"),
+    (Code::CoordinatorNotAvailable, Destination, "the brokers are starting up"),
     (Code::NotCoordinator, Transient, ""),
-    (Code::InvalidTopic, Config, "the name of the topic is not allowed, or the topic belongs to the brokers"),
+    (Code::InvalidTopic, Config, "the name of the topic is not allowed, or the topic is internal to the brokers"),
     (Code::MessageBatchTooLarge, Record, "raise segment.bytes of the topic"),
     (Code::NotEnoughReplicas, Destination, "too few replicas are in sync"),
     (Code::NotEnoughReplicasAfterAppend, Destination, "too few replicas are in sync"),
@@ -122,25 +122,27 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::InvalidSessionTimeout, Destination, ""),
     (Code::RebalanceInProgress, Transient, ""),
     (Code::InvalidCommitOffsetSize, Destination, ""),
-    (Code::TopicAuthorizationFailed, Config, "the login lacks a right to the topic: write, describe, or create"),
+    (Code::TopicAuthorizationFailed, Config, "the user lacks the Write, Describe or Create permission on the topic"),
     (Code::GroupAuthorizationFailed, Config, ""),
-    (Code::ClusterAuthorizationFailed, Config, "the login lacks a right: IdempotentWrite, or to create topics"),
-    (Code::InvalidTimestamp, Destination, "the clock of this machine or of the brokers is wrong, or the topic allows no time near now (message.timestamp.*)"),
-    (Code::UnsupportedSASLMechanism, Config, "the brokers do not know this `mechanism`"),
-    (Code::IllegalSASLState, Config, "`security` does not fit this port of the brokers"),
+    (Code::ClusterAuthorizationFailed, Config, "the user lacks permission for IdempotentWrite or to create topics"),
+    (Code::InvalidTimestamp, Destination, "the clock of this machine or of the brokers is wrong, or the topic does \
+        not allow the current time (message.timestamp.*)"),
+    (Code::UnsupportedSASLMechanism, Config, "the brokers do not support this `mechanism`"),
+    (Code::IllegalSASLState, Config, "`security` does not match the brokers' listener on this port"),
     (Code::UnsupportedVersion, Destination, "a broker is too old; it may be about to be upgraded"),
     (Code::TopicAlreadyExists, Transient, ""),
-    (Code::InvalidPartitions, Config, "`partitions` is not allowed there"),
-    (Code::InvalidReplicationFactor, Destination, "there are fewer brokers than replicas: lower `replication`, or wait until all have started"),
+    (Code::InvalidPartitions, Config, "the brokers do not allow this value of `partitions`"),
+    (Code::InvalidReplicationFactor, Destination, "there are fewer brokers than replicas: lower `replication`, or \
+        wait until all have started"),
     (Code::InvalidReplicaAssignment, Destination, ""),
     (Code::InvalidConfig, Config, ""),
     (Code::NotController, Transient, ""),
     (Code::InvalidRequest, Destination, ""),
     (Code::UnsupportedForMessageFormat, Config, "the topic has a message format from before Kafka 0.11"),
     (Code::PolicyViolation, Destination, "a policy of the brokers forbids it"),
-    (Code::OutOfOrderSequenceNumber, Transient, "the next client begins a sequence of its own"),
-    (Code::DuplicateSequenceNumber, Transient, "the next client begins a sequence of its own"),
-    (Code::InvalidProducerEpoch, Transient, "the next client gets a producer id of its own"),
+    (Code::OutOfOrderSequenceNumber, Transient, "the next client starts a new sequence"),
+    (Code::DuplicateSequenceNumber, Transient, "the next client starts a new sequence"),
+    (Code::InvalidProducerEpoch, Transient, "the next client gets a new producer id"),
     (Code::InvalidTransactionalState, Transient, ""),
     (Code::InvalidProducerIdMapping, Transient, ""),
     (Code::InvalidTransactionTimeout, Config, ""),
@@ -151,8 +153,8 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::OperationNotAttempted, Transient, ""),
     (Code::KafkaStorageError, Destination, "a disk of a broker failed"),
     (Code::LogDirNotFound, Destination, ""),
-    (Code::SaslAuthenticationFailed, Config, "the brokers refuse the login: mend `security`"),
-    (Code::UnknownProducerId, Transient, "the next client gets a producer id of its own"),
+    (Code::SaslAuthenticationFailed, Config, "the brokers refuse the login: check `security`"),
+    (Code::UnknownProducerId, Transient, "the next client gets a new producer id"),
     (Code::ReassignmentInProgress, Transient, ""),
     (Code::DelegationTokenAuthDisabled, Config, ""),
     (Code::DelegationTokenNotFound, Config, ""),
@@ -169,7 +171,7 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::TopicDeletionDisabled, Destination, ""),
     (Code::FencedLeaderEpoch, Transient, ""),
     (Code::UnknownLeaderEpoch, Transient, ""),
-    (Code::UnsupportedCompressionType, Config, "the brokers do not know this `compression`"),
+    (Code::UnsupportedCompressionType, Config, "the brokers do not support this `compression`"),
     (Code::StaleBrokerEpoch, Transient, ""),
     (Code::OffsetNotAvailable, Transient, ""),
     (Code::MemberIdRequired, Transient, ""),
@@ -180,10 +182,10 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::ElectionNotNeeded, Transient, ""),
     (Code::NoReassignmentInProgress, Transient, ""),
     (Code::GroupSubscribedToTopic, Destination, ""),
-    (Code::InvalidRecord, Record, "a compacted topic takes no message without a key"),
+    (Code::InvalidRecord, Record, "a compacted topic rejects messages without a key"),
     (Code::UnstableOffsetCommit, Transient, ""),
-    (Code::ThrottlingQuotaExceeded, Transient, "a quota of the brokers is used up"),
-    (Code::ProducerFenced, Transient, "the next client gets a producer id of its own"),
+    (Code::ThrottlingQuotaExceeded, Transient, "a quota of the brokers is exceeded"),
+    (Code::ProducerFenced, Transient, "the next client gets a new producer id"),
     (Code::ResourceNotFound, Destination, ""),
     (Code::DuplicateResource, Destination, ""),
     (Code::UnacceptableCredential, Config, ""),
@@ -191,7 +193,7 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::InvalidUpdateVersion, Destination, ""),
     (Code::FeatureUpdateFailed, Destination, ""),
     (Code::PrincipalDeserializationFailure, Destination, ""),
-    (Code::UnknownTopicId, Destination, "brokers that start do not know all topics yet"),
+    (Code::UnknownTopicId, Destination, "brokers that are starting up may not know all topics yet"),
     (Code::FencedMemberEpoch, Transient, ""),
     (Code::UnreleasedInstanceId, Transient, ""),
     (Code::UnsupportedAssignor, Destination, ""),

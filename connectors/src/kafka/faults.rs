@@ -8,12 +8,12 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use super::config::KafkaConfig;
 use super::error_codes::fault_of;
 
-/// Whose fault an error code is.
+/// Returns the kind of error for a code.
 pub(super) fn kind_of(code: RDKafkaErrorCode) -> SinkErrorKind {
     fault_of(code).0
 }
 
-/// Whether a topic refused a batch because it is too large. That says nothing of any message that was not alone in it.
+/// Whether a batch was rejected as too large. A message is at fault only if it was alone in the batch.
 pub(super) fn is_too_large(code: RDKafkaErrorCode) -> bool {
     matches!(code, RDKafkaErrorCode::MessageSizeTooLarge | RDKafkaErrorCode::MessageBatchTooLarge)
 }
@@ -29,9 +29,11 @@ fn advice(code: RDKafkaErrorCode) -> String {
     let (kind, why) = fault_of(code);
     let then = match kind {
         SinkErrorKind::Record => "or set the record aside (on_poison = \"dead_letter\")",
-        SinkErrorKind::Config => "change the settings or the rights at the brokers, then restart the sink",
-        SinkErrorKind::Destination => "look at the brokers; it is tried again",
-        SinkErrorKind::Transient => "it is tried again",
+        SinkErrorKind::Config => {
+            "change the settings or the permissions on the brokers, then restart the sink"
+        }
+        SinkErrorKind::Destination => "check the brokers; retrying",
+        SinkErrorKind::Transient => "retrying",
     };
     if why.is_empty() { then.to_owned() } else { format!("{why}; {then}") }
 }
@@ -41,26 +43,29 @@ pub(super) fn undelivered(topic: &str, code: RDKafkaErrorCode, bytes: usize) -> 
     if matches!(code, RDKafkaErrorCode::Fenced | RDKafkaErrorCode::ProducerFenced) {
         return fenced(&format!("{code:?}"));
     }
-    let said =
-        format!("topic {topic} did not take a message of {bytes} bytes ({code:?}: {code}); {}", advice(code));
+    let said = format!(
+        "topic {topic} did not accept a message of {bytes} bytes ({code:?}: {code}); {}",
+        advice(code)
+    );
     SinkError::new(kind_of(code), said)
 }
 
 /// The error of several messages that a topic refused because they are too large together.
 pub(super) fn batch_too_large(topic: &str, messages: usize, bytes: usize) -> SinkError {
     let said = format!(
-        "topic {topic} did not take {messages} messages of {bytes} bytes at once; they are sent again in smaller batches"
+        "topic {topic} did not accept {messages} messages of {bytes} bytes at once; they are sent again in smaller \
+         batches"
     );
     SinkError::new(SinkErrorKind::Transient, said)
 }
 
-/// The error of a client that gave up: what made it do so, in its own words.
+/// Returns the error for a fatal client failure, with the client's own reason.
 pub(super) fn fatal(topic: &str, cause: RDKafkaErrorCode, reason: &str) -> SinkError {
     if matches!(cause, RDKafkaErrorCode::Fenced | RDKafkaErrorCode::ProducerFenced) {
         return fenced(reason);
     }
     let said = format!("the client for topic {topic} gave up ({cause:?}: {reason}); {}", advice(cause));
-    // No message is blamed here: the one that is guilty has an error of its own.
+    // Do not blame a record here. The message at fault has its own error.
     let kind = match kind_of(cause) {
         SinkErrorKind::Record => SinkErrorKind::Transient,
         kind => kind,
@@ -68,12 +73,12 @@ pub(super) fn fatal(topic: &str, cause: RDKafkaErrorCode, reason: &str) -> SinkE
     SinkError::new(kind, said)
 }
 
-/// How the text of [`fenced`] begins.
+/// The prefix of the message of [`fenced`].
 const FENCED: &str = "fenced by a newer process that writes as this sink";
 
-/// The error of a client after which another one has begun with the same transactional id.
+/// Returns the error for a client that was fenced by a newer one with the same transactional ID.
 pub(super) fn fenced(found: &str) -> SinkError {
-    SinkError::new(SinkErrorKind::Transient, format!("{FENCED} ({found}); it is tried again"))
+    SinkError::new(SinkErrorKind::Transient, format!("{FENCED} ({found}); retrying"))
 }
 
 /// Whether this is [`fenced`].
@@ -83,16 +88,15 @@ pub(super) fn is_fenced(error: &SinkError) -> bool {
 
 /// The error of a transaction that the brokers aborted because it lasted longer than this.
 pub(super) fn outlasted(patience: Duration) -> SinkError {
-    let said =
-        format!("the brokers aborted a transaction that lasted longer than {patience:?}; it is tried again");
+    let said = format!("the brokers aborted a transaction that lasted longer than {patience:?}; retrying");
     SinkError::new(SinkErrorKind::Transient, said)
 }
 
 /// The error of a sink that was fenced more than once though it holds its lease.
 pub(super) fn fenced_again(error: &SinkError) -> SinkError {
     let said = format!(
-        "another process writes as this sink: a copy of the data directory? Stop that one, or give one of the two another \
-         progress_topic, then restart the sink ({error})"
+        "another process writes as this sink: it may be running on a copy of the data directory. Stop it, or give one \
+         of the two a different progress_topic, then restart the sink ({error})."
     );
     SinkError::new(SinkErrorKind::Config, said)
 }
@@ -109,7 +113,8 @@ pub(super) fn transaction(what: &str, id: &str, error: &KafkaError) -> SinkError
         Code::Fenced | Code::ProducerFenced => fenced(&said),
         Code::TransactionalIdAuthorizationFailed => {
             let said = format!(
-                "{said}; the login lacks the right Write on the transactional id {id}: give it that, then restart the sink"
+                "{said}; the user lacks the Write permission on the transactional id {id}: grant it, then restart the \
+                 sink"
             );
             SinkError::new(SinkErrorKind::Config, said)
         }
@@ -123,10 +128,10 @@ pub(super) fn transaction(what: &str, id: &str, error: &KafkaError) -> SinkError
     }
 }
 
-/// The error of a login that the brokers refuse, if that is what the client reports.
+/// Returns the error for a refused login, or `None` if the client reported something else.
 pub(super) fn login(error: &KafkaError, reason: &str) -> Option<SinkError> {
     use RDKafkaErrorCode::{Authentication, SaslAuthenticationFailed};
-    let said = format!("the brokers refuse the login ({reason}); mend `security`, then restart the sink");
+    let said = format!("the brokers refuse the login ({reason}); check `security`, then restart the sink");
     matches!(error.rdkafka_error_code(), Some(Authentication | SaslAuthenticationFailed))
         .then(|| SinkError::new(SinkErrorKind::Config, said))
 }
@@ -134,7 +139,7 @@ pub(super) fn login(error: &KafkaError, reason: &str) -> Option<SinkError> {
 /// The error of a topic that the brokers did not answer for in time.
 pub(super) fn not_found(config: &KafkaConfig, topic: &str, last: &str) -> SinkError {
     let said = format!(
-        "topic {topic} not found at {} within {} ({last}); look at the brokers, it is tried again",
+        "topic {topic} not found at {} within {} ({last}); check the brokers; retrying",
         config.brokers, config.connect_timeout
     );
     SinkError::new(SinkErrorKind::Destination, said)
@@ -142,7 +147,7 @@ pub(super) fn not_found(config: &KafkaConfig, topic: &str, last: &str) -> SinkEr
 
 /// The error of a topic that the brokers do not know during a run. The next run finds out whether it is gone.
 pub(super) fn missing(topic: &str) -> SinkError {
-    let said = format!("the brokers do not know topic {topic} any more; it is looked for again");
+    let said = format!("the brokers do not report topic {topic} any more; the sink will look it up again");
     SinkError::new(SinkErrorKind::Destination, said)
 }
 
@@ -151,14 +156,14 @@ pub(super) fn gone(topic: &str) -> SinkError {
     SinkError::destination_gone(format!("topic {topic} does not exist any more, or is empty"))
 }
 
-/// The error of a topic that was another one when a message arrived.
+/// Returns the error for a topic that was replaced during a run.
 pub(super) fn replaced(topic: &str) -> SinkError {
     SinkError::destination_changed(format!(
-        "topic {topic} was deleted and created again, or has lost messages, while the sink delivered"
+        "topic {topic} was deleted and created again, or has lost messages, while the sink was delivering"
     ))
 }
 
-/// The error of whatever else was asked of the brokers.
+/// Returns the error for any other failed request.
 pub(super) fn refused(what: &str, error: &KafkaError) -> SinkError {
     let Some(code) = error.rdkafka_error_code() else {
         // The client could not be made, unless it went away while it was asked.
@@ -172,7 +177,7 @@ pub(super) fn refused(what: &str, error: &KafkaError) -> SinkError {
     SinkError::new(kind_of(code), format!("{what} failed ({error}); {}", advice(code)))
 }
 
-/// Which of several simultaneous faults is reported: the one that an operator can mend.
+/// Whether `new` should be reported instead of `old`. Errors that an operator can fix take priority.
 pub(super) fn outranks(new: SinkErrorKind, old: SinkErrorKind) -> bool {
     let rank = |kind| match kind {
         SinkErrorKind::Transient => 0,

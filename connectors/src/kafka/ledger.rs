@@ -1,4 +1,4 @@
-//! [`Ledger`]: where groups end among the numbered messages of a run, and which end was answered as durable. Pure.
+//! [`Ledger`]: maps message numbers to log positions, and tracks the last position reported as durable. Does no I/O.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// Notes that everything before `cursor` lies in messages below `number`. Both never go back.
+    /// Records that the messages below `number` cover the log up to `cursor`. Neither ever decreases.
     pub(super) fn end(&mut self, number: u64, cursor: Cursor) {
         match self.ends.back_mut() {
             // Groups without messages need no end of their own.
@@ -30,7 +30,7 @@ impl Ledger {
         self.durable
     }
 
-    /// Does the same, and returns the durable position if it has moved since the last answer.
+    /// Like [`advance`](Self::advance), but returns the position only if it has moved since it was last reported.
     pub(super) fn newly_durable(&mut self, prefix: u64) -> Option<Cursor> {
         self.advance(prefix);
         let newly_durable =
@@ -39,7 +39,7 @@ impl Ledger {
         Some(newly_durable)
     }
 
-    /// Notes that this was said otherwise.
+    /// Records a position that was reported in another way.
     pub(super) fn answer(&mut self, durable: Cursor) {
         self.answered = Some(durable);
     }

@@ -1,17 +1,24 @@
-//! Kafka: every effective change of a tree as a message of a topic. At least once or exactly once, in the order of the log
-//! for each key, and no message left out: `docs/kafka.md` says what that means for consumers of the topic.
+//! A sink that delivers the changes of a tree to a Kafka topic.
 //!
-//! A run numbers its messages from 0 and hands them to the client of librdkafka (`run::KafkaRun`), a thread polls the
-//! client (`producer::Producer`) and notes which numbers have arrived (`delivery_tracker::DeliveryTracker`, `delivered::DeliveredSet`);
-//! a group of the log is durable when every number below its end has arrived (`ledger::Ledger`). A topic that was replaced
-//! under its name is noticed at the start of a run (`topic::state::TopicState`) and during it (`topic::continuity::Continuity`).
+//! Delivery is at least once or exactly once. The messages for each key are in log order, and none is skipped. Writes
+//! that lost a conflict produce no message. `docs/kafka.md` explains what this means for consumers of the topic.
 //!
-//! Exactly once (`transactions::exactly_once::ExactlyOnce`): messages are sent in transactions (`transactions`), and each one ends with the
-//! position of the sink (`progress_topic::record::ProgressRecord`) in a topic of its own (`progress_topic::ProgressTopic`).
+//! # Implementation
 //!
-//! Invariants: a position is durable only after all required brokers have acknowledged its messages; a refused message
-//! ends the run, and no later one of its partition arrives before it is sent again; at the bound of the queue the sink
-//! waits; no call blocks a worker of the runtime.
+//! A run (`KafkaRun`) numbers its messages from 0 and passes them to librdkafka. A thread polls the client (`Producer`)
+//! and records which numbers were delivered (`DeliveryTracker`, `DeliveredSet`). A group of log records is durable once
+//! all of its messages and all earlier ones are delivered (`Ledger`). A topic that was replaced by another with the
+//! same name is detected at the start of a run (`TopicState`) and during it (`Continuity`).
+//!
+//! For exactly-once delivery (`ExactlyOnce`), messages are sent in transactions. Each transaction ends by writing the
+//! sink's position (`ProgressRecord`) to a separate topic (`ProgressTopic`).
+//!
+//! The sink maintains these invariants:
+//!
+//! - A position is durable only after all required brokers have acknowledged its messages.
+//! - A rejected message ends the run, and no later message of its partition arrives before it is sent again.
+//! - The sink waits while the client's queue is full.
+//! - No call blocks a worker thread of the runtime.
 
 mod client;
 mod config;
@@ -35,6 +42,6 @@ mod topic;
 mod transactions;
 
 pub use config::{Compression, KafkaConfig, KafkaDelivery, KafkaSecurity, SecurityProtocol, ValueFormat};
-/// The client library, in the version and with the features of the sink.
+/// The Kafka client library, re-exported with the version and features that the sink uses.
 pub use rdkafka;
 pub use sink::KafkaSink;

@@ -1,5 +1,5 @@
-//! Chooses the partition of a key exactly as the Java client does for records with a key, so that programs that use the
-//! topic with that client find a key where they expect it.
+//! Maps a key to a partition exactly as the Java client does, so that programs that use that client find each key in
+//! the partition where they expect it.
 
 const SEED: u32 = 0x9747_b28c;
 const MIX: u32 = 0x5bd1_e995;

@@ -1,8 +1,8 @@
-//! [`Producer`]: a client of librdkafka with the thread that polls it.
+//! [`Producer`]: a librdkafka client and the thread that polls it.
 //!
-//! librdkafka calls back only while it is polled. Each running sink has one named thread for that, started with the run
-//! and joined at its end. The last handle of the client is dropped there too, because that blocks. Between two polls
-//! the thread looks up the number of partitions.
+//! librdkafka runs callbacks only while it is polled. Each running sink has one named thread for this, which starts
+//! with the run and is joined at its end. The last handle of the client is also dropped on that thread, because
+//! dropping it blocks. Between polls, the thread checks the partition count.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ use super::{client, faults, transactions};
 /// How long one poll waits. A stop and a fault are seen at its end; arrivals are reported at once.
 const ROUND: Duration = Duration::from_millis(10);
 
-/// How long the brokers may take to say where a partition ends. Longer than a slow network needs, shorter than a close may
+/// The timeout for fetching a partition's end offset. It allows for a slow network, but is shorter than a close may
 /// take.
 const END_PATIENCE: Duration = Duration::from_secs(4);
 
@@ -33,12 +33,12 @@ pub(super) type Client = BaseProducer<Callbacks>;
 /// A message on its way to the client's queue: slices of its batch, and its number.
 pub(super) type Record<'a> = BaseRecord<'a, [u8], [u8], usize>;
 
-/// Of a client that writes in transactions.
+/// The settings of a transactional client.
 #[derive(Clone, Debug)]
 pub(super) struct Transactions {
-    /// A later client with the same id ends the transaction of this one, and this one with it.
+    /// The transactional ID. A later client with the same ID fences this one and aborts its transaction.
     pub(super) id: Arc<str>,
-    /// The brokers abort one that is not ended for so long.
+    /// The transaction timeout, after which the brokers abort it.
     pub(super) patience: Duration,
 }
 
@@ -51,8 +51,8 @@ pub(super) struct Producer {
 }
 
 impl Producer {
-    /// Creates the client and starts to poll it. With transactions it ends every earlier client of their id first, and
-    /// what that one has left open.
+    /// Creates the client and starts polling it. A transactional client first fences all earlier clients with its ID
+    /// and ends their open transactions.
     pub(super) async fn start(
         tasks: &Tasks,
         config: &KafkaConfig,
@@ -98,7 +98,7 @@ impl Producer {
         // The polling thread that librdkafka needs; joined by `stop`.
         let thread = std::thread::Builder::new().name("kafka poll".to_owned()).spawn(run);
         let thread = thread.map_err(|error| {
-            SinkError::new(SinkErrorKind::Transient, "no thread for polling; it is tried again")
+            SinkError::new(SinkErrorKind::Transient, "cannot start the polling thread; retrying")
                 .with_source(error)
         })?;
         Ok(Self { client: Some(client), stop, ended: Some(ended), thread: Some(thread) })
@@ -134,7 +134,7 @@ impl Producer {
         self.client().client().fetch_cluster_id(Duration::ZERO)
     }
 
-    /// Drops what is still in the queue, and waits until the thread and the client are gone.
+    /// Drops the queued messages, and waits until the thread and the client are gone.
     pub(super) async fn stop(&mut self) {
         self.signal();
         if let Some(ended) = self.ended.take() {
@@ -164,7 +164,7 @@ pub(super) fn fatal(client: &Client, topic: &str) -> Option<SinkError> {
 }
 
 fn unfinished(error: tidewire_core::error::Error) -> SinkError {
-    SinkError::new(SinkErrorKind::Transient, "the client did not answer").with_source(error)
+    SinkError::new(SinkErrorKind::Transient, "the client did not respond").with_source(error)
 }
 
 /// The work of the thread.
@@ -194,8 +194,8 @@ impl Poller {
         self.progress.end_round(|| fatal(&self.client, &self.topic));
     }
 
-    /// Looks up the number of partitions. Where it is not known now, the next look may say it; a lasting fault shows at the
-    /// next message.
+    /// Refreshes the partition count. Failures are ignored: a later check may succeed, and a lasting error shows up
+    /// with the next message.
     fn look(&self) {
         match topic::look(self.client.client(), &self.topic) {
             Ok(TopicLookup::Partitions(count)) => self.progress.see_partitions(count),

@@ -32,7 +32,7 @@ use crate::format::{Encoder, Message};
 const ROOM_PAUSE: Duration = Duration::from_millis(5);
 const ROOM_PAUSES: u32 = 200;
 
-/// The state from one `resume` to the `close` behind it.
+/// The state of the sink between `resume` and `close`.
 pub(super) struct KafkaRun {
     pub(super) config: KafkaConfig,
     pub(super) ctx: SinkContext,
@@ -53,9 +53,9 @@ pub(super) struct KafkaRun {
     pub(super) ledger: Ledger,
     /// Set if the sink delivers exactly once.
     pub(super) exactly_once: Option<ExactlyOnce>,
-    /// Set if a topic gets the position.
+    /// Set if the sink writes its position to a progress topic.
     pub(super) writer: Option<ProgressWriter>,
-    /// When it got it last, if the sink delivers at least once.
+    /// When an at-least-once sink last wrote its position.
     pub(super) reported: Instant,
     stall: StallDetector,
     encoder: Encoder,
@@ -123,7 +123,7 @@ impl KafkaRun {
         Ok(())
     }
 
-    /// Ready when more is durable than was answered.
+    /// Completes when the durable position has advanced past the one last returned.
     pub(super) async fn durable(&mut self) -> Result<Cursor, SinkError> {
         loop {
             let arrived = self.progress.look()?;
@@ -189,8 +189,8 @@ impl KafkaRun {
         let (now, waiting) = (Instant::now(), self.next - arrived.total);
         if self.stall.check(now, arrived.total, waiting) {
             let said = format!(
-                "topic {}: {waiting} messages wait and none arrived for {}; the client says: {}; look at the brokers \
-                 {}, it is tried again",
+                "topic {}: {waiting} messages are pending and none was acknowledged for {}; the client says: {}; \
+                 check the brokers {}; retrying",
                 self.topic,
                 self.config.stall_after,
                 self.progress.brokers(),
@@ -219,7 +219,7 @@ impl KafkaRun {
                 topic = %self.topic,
                 before,
                 now,
-                "the topic's partitions changed; keys move to others"
+                "the topic's partition count changed; keys may move to other partitions"
             );
         }
         Ok(())
@@ -295,8 +295,8 @@ impl KafkaRun {
         }
     }
 
-    /// The queue is full: waits until a quarter of its messages has arrived, so that not every arrival wakes it. Counts
-    /// the times when nothing waited.
+    /// Waits until a quarter of the full queue is delivered, so that not every delivery wakes the sink. Returns 1 if no
+    /// message was pending, and 0 otherwise.
     async fn make_room(&mut self) -> Result<u32, SinkError> {
         let arrived = self.progress.look()?;
         let waiting = self.next - arrived.total;

@@ -1,4 +1,4 @@
-//! [`SentVersions`]: the versions of the messages of a run, while somebody may ask for them. Pure.
+//! [`SentVersions`]: maps the numbers of recently sent messages to their versions. Does no I/O.
 
 use std::collections::VecDeque;
 

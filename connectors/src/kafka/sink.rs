@@ -1,4 +1,4 @@
-//! [`KafkaSink`]: the five calls of a sink, for Kafka.
+//! [`KafkaSink`]: the [`Sink`] implementation for Kafka.
 
 use std::time::Duration;
 
@@ -18,11 +18,27 @@ use crate::InvalidSettings;
 /// A sink that is fenced twice within this time halts.
 const FENCED_AGAIN: Duration = Duration::from_mins(1);
 
-/// Delivers each effective change of a tree to a topic, at least once or exactly once.
+/// A sink that delivers the changes of a tree to a Kafka topic, at least once or exactly once.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_connectors::kafka::{KafkaConfig, KafkaDelivery, KafkaSink};
+/// use tidewire_core::sink::Sink;
+///
+/// // `{tree}` is replaced by the name of the tree.
+/// let mut config = KafkaConfig::new("127.0.0.1:9092", "changes.{tree}");
+/// config.delivery = KafkaDelivery::ExactlyOnce;
+///
+/// // Creating the sink validates the settings, but does not connect.
+/// let sink = KafkaSink::new(config)?;
+/// assert_eq!(sink.kind(), "kafka");
+/// # Ok::<(), tidewire_connectors::InvalidSettings>(())
+/// ```
 pub struct KafkaSink {
     config: KafkaConfig,
     run: Option<KafkaRun>,
-    /// When a newer process ended a run last.
+    /// When a newer process last fenced this sink.
     fenced: Option<Instant>,
 }
 
@@ -33,10 +49,10 @@ impl std::fmt::Debug for KafkaSink {
 }
 
 impl KafkaSink {
-    /// A sink with these settings. Reaches no broker and creates nothing until the first change comes.
+    /// Creates a sink. It does not contact the brokers or create a topic until it runs.
     ///
     /// # Errors
-    /// When the settings cannot work.
+    /// Fails if the settings are invalid.
     pub fn new(config: KafkaConfig) -> Result<Self, InvalidSettings> {
         Ok(Self { config: config.validate()?, run: None, fenced: None })
     }
@@ -57,7 +73,7 @@ impl KafkaSink {
         self.run.as_mut().expect("a run begins with resume")
     }
 
-    /// A sink that is fenced again and again though it holds its lease has a double.
+    /// Refines a fencing error. If the sink is fenced repeatedly while it holds its lease, a duplicate is running.
     fn judge<T>(&mut self, answer: Result<T, SinkError>) -> Result<T, SinkError> {
         answer.map_err(|error| {
             if !faults::is_fenced(&error) {
@@ -124,7 +140,7 @@ impl Sink for KafkaSink {
     }
 }
 
-/// Recognises its topic by the last message that it delivered there.
+/// The sink recognizes its topic by the last message that it delivered there.
 #[async_trait]
 impl StatefulSink for KafkaSink {
     fn state(&self) -> Bytes {

@@ -1,10 +1,10 @@
-//! [`StallDetector`]: detects that no message has arrived for too long. Pure.
+//! [`StallDetector`]: detects that no message has been delivered for too long. Does no I/O.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Follows how many messages have arrived: something waits and nothing arrives is a state with a name.
+/// Detects a stall, in which messages are pending but none is delivered.
 #[derive(Debug)]
 pub(super) struct StallDetector {
     limit: Duration,
@@ -19,7 +19,7 @@ impl StallDetector {
         Self { limit, seen: 0, since: now, idle: false }
     }
 
-    /// Takes over how many messages have arrived and how many wait; true when the limit has passed without an arrival.
+    /// Records the delivered and pending counts. Returns `true` if the limit has passed without a delivery.
     pub(super) fn check(&mut self, now: Instant, arrived: u64, waiting: u64) -> bool {
         let was_idle = std::mem::replace(&mut self.idle, waiting == 0);
         if arrived != self.seen || waiting == 0 || was_idle {

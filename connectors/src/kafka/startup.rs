@@ -16,12 +16,12 @@ use super::topic::reader::{CallerHandle, TopicReader};
 use super::topic::state::TopicState;
 use super::topic::{self, TopicLookup};
 
-/// Between two questions that the brokers have not settled.
+/// The pause before a request with an inconclusive response is repeated.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
 /// Bytes of keys that are listed at once.
 const KEYS_BYTES: usize = 32 << 20;
 
-/// Where the list of the topic's keys goes on.
+/// Where the listing of the topic's keys resumes.
 #[derive(Debug, Default)]
 pub(super) struct KeyListPosition {
     partition: u32,
@@ -65,7 +65,7 @@ impl KafkaRun {
         let tasks = self.ctx.tasks.clone();
         // One that had messages of this sink would lack them if it was created again.
         let creates = self.config.create_topic && !self.delivered_before;
-        let (mut created, mut missing, mut last) = (false, false, "no answer yet".to_owned());
+        let (mut created, mut missing, mut last) = (false, false, "no response yet".to_owned());
         let end = Instant::now() + self.config.connect_timeout.get();
         while Instant::now() < end {
             let seen = self.producer().look(&tasks, &self.topic).await?;
@@ -78,11 +78,12 @@ impl KafkaRun {
                     let (config, topic) = (self.config.clone(), self.topic.clone());
                     let creation = tasks.blocking(move || topic::create(&config, &topic)).await;
                     creation.map_err(|error| {
-                        SinkError::new(SinkErrorKind::Transient, "no answer").with_source(error)
+                        SinkError::new(SinkErrorKind::Transient, "creating the topic did not complete")
+                            .with_source(error)
                     })??;
                     created = true;
                 }
-                TopicLookup::Missing => last = "it was created and does not show yet".to_owned(),
+                TopicLookup::Missing => last = "it was created but is not visible yet".to_owned(),
                 TopicLookup::Unsettled(code) => last = code.to_string(),
             }
             self.progress.look()?;
@@ -93,21 +94,21 @@ impl KafkaRun {
             return Err(faults::gone(topic));
         }
         if missing {
-            let said =
-                format!("topic {topic} does not exist and create_topic is false; create it, or allow that");
+            let said = format!(
+                "topic {topic} does not exist and create_topic is false; create it, or set create_topic = true"
+            );
             return Err(SinkError::new(SinkErrorKind::Config, said));
         }
         let said = format!("{last}; the client says: {}", self.progress.brokers());
         Err(faults::not_found(config, topic, &said))
     }
 
-    /// By what a later run recognises the topic.
+    /// Returns the state by which a later run recognizes the topic.
     pub(super) fn state(&self) -> Bytes {
         self.committed_state().unwrap_or_else(|| self.newest_message(None))
     }
 
-    /// The newest message that has arrived, or that of an earlier run, as a later one reads it; with the position that is
-    /// committed with it.
+    /// Encodes the newest delivered message, from this run or an earlier one, with the position committed with it.
     pub(super) fn newest_message(&self, committed: Option<Cursor>) -> Bytes {
         let committed = committed.map(|committed| committed.to_string());
         let newest = self.progress.newest();

@@ -10,16 +10,17 @@ use x509_cert::der::{Decode, Error};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
-/// What the certificate says that the far side of a connection has shown.
+/// Returns the identity in the certificate that the remote side presented.
 pub(crate) fn peer_identity(connection: &CommonState) -> io::Result<PeerIdentity> {
     let unfit =
         |error: Box<dyn std::error::Error + Send + Sync>| io::Error::new(io::ErrorKind::InvalidData, error);
     let chain = connection.peer_certificates().unwrap_or_default();
-    let certificate = chain.first().ok_or_else(|| unfit("the far side has shown no certificate".into()))?;
+    let certificate =
+        chain.first().ok_or_else(|| unfit("the remote side presented no certificate".into()))?;
     identity_of(certificate).map_err(|error| unfit(error.into()))
 }
 
-/// What a certificate says of its holder.
+/// Returns the names and the expiry time in a certificate.
 pub(super) fn identity_of(certificate: &CertificateDer<'_>) -> Result<PeerIdentity, Error> {
     let body = Certificate::from_der(certificate)?.tbs_certificate;
     let expires = body.validity.not_after.to_unix_duration().as_millis();

@@ -1,4 +1,4 @@
-//! [`Credentials`]: the certificate of this cluster, its key, and the authorities that it trusts, as their files are now.
+//! [`Credentials`]: this site's certificate, its private key, and the certificate authorities that it trusts.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,18 +21,19 @@ use super::renewal::Renewable;
 /// The protocol that links speak above TLS.
 const HTTP2: &[u8] = b"h2";
 
-/// Files in PEM.
+/// The paths of the PEM files for mutual TLS.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The certificate of this cluster, for server and client use, and those between it and its authority.
+    /// The certificate of this site, followed by any intermediate certificates. It must be valid for both server and
+    /// client authentication.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The private key of the certificate.
     pub key: PathBuf,
-    /// The authorities that issue the certificates of peers. Several serve for the time of a change.
+    /// The certificate authorities that issue the certificates of peers. List several while you rotate them.
     pub ca: PathBuf,
 }
 
-/// What the files held when they were read last.
+/// The contents of the files when they were last read.
 struct Loaded {
     texts: [Vec<u8>; 3],
     chain: Vec<CertificateDer<'static>>,
@@ -43,7 +44,7 @@ struct Loaded {
     client: Arc<ClientConfig>,
 }
 
-/// The certificate of this cluster, and whom it trusts. Connections that are made use what is current then.
+/// This site's certificate and the authorities that it trusts. Each new connection uses the most recently loaded files.
 pub struct Credentials {
     files: TlsFiles,
     loaded: Mutex<Arc<Loaded>>,
@@ -56,20 +57,22 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads the files.
+    /// Loads the credentials from their files.
     ///
     /// # Errors
-    /// `Config` with the file that cannot be used, and why.
+    /// Returns a `Config` error that names the unusable file and the reason.
     pub fn read(files: TlsFiles) -> Result<Self, LinkError> {
         let loaded = Loaded::of(&files, files.texts()?)?;
         Ok(Self { files, loaded: Mutex::new(Arc::new(loaded)) })
     }
 
-    /// Reads the files again, and says whether they have changed. What is open stays as it is. A new
-    /// certificate that would not be accepted here does not take the place of one that is.
+    /// Reloads the files and returns `true` if they have changed. Open connections are not affected.
+    ///
+    /// If the current certificate passes [`check_issuer`](Self::check_issuer), a new one must pass it too.
     ///
     /// # Errors
-    /// As [`read`](Self::read): then what was read before stays in use.
+    /// Fails like [`read`](Self::read), or if the new certificate is rejected. The previous credentials then stay in
+    /// use.
     pub fn refresh(&self) -> Result<bool, LinkError> {
         let texts = self.files.texts()?;
         if self.loaded.lock().texts == texts {
@@ -84,34 +87,33 @@ impl Credentials {
         Ok(true)
     }
 
-    /// The names of the own certificate, and when it expires.
+    /// Returns the names in this site's certificate and its expiry time.
     pub fn identity(&self) -> PeerIdentity {
         self.loaded.lock().identity.clone()
     }
 
-    /// Checks that the own certificate would be accepted here: that one of the trusted authorities has issued it, and that it
-    /// is valid now.
+    /// Checks that this site's certificate was issued by a trusted authority and is currently valid.
     ///
     /// # Errors
-    /// `Config` with the reason.
+    /// Returns a `Config` error with the reason.
     pub fn check_issuer(&self) -> Result<(), LinkError> {
         let loaded = self.loaded.lock().clone();
         loaded.check_issuer(&self.files)
     }
 
-    /// Checks a caller's certificate again, against the authorities and the time of now.
+    /// Verifies a client's certificate again, against the current authorities and the current time.
     pub(crate) fn check_caller(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let [own, others @ ..] = chain else { return Err(rustls::Error::NoCertificatesPresented) };
         let callers = self.loaded.lock().callers.clone();
         callers.verify_client_cert(own, others, UnixTime::now()).map(|_| ())
     }
 
-    /// For connections that are accepted: the caller has to show a certificate.
+    /// Returns the configuration for incoming connections, which requires a client certificate.
     pub(crate) fn server(&self) -> Arc<ServerConfig> {
         self.loaded.lock().server.clone()
     }
 
-    /// For connections that are dialled. Another one after each change of the files.
+    /// Returns the configuration for outgoing connections. It is a new `Arc` after each change to the files.
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
         self.loaded.lock().client.clone()
     }
@@ -171,7 +173,7 @@ impl Loaded {
     }
 }
 
-/// The one provider of cryptography.
+/// Returns the cryptography provider that Tidewire uses for all rustls connections.
 #[expect(
     deprecated,
     reason = "the provider that also resists quantum computers builds for minutes, with cmake"

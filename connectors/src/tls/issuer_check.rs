@@ -1,4 +1,4 @@
-//! [`IssuerCheck`]: whether a server that was dialled has a valid certificate of a trusted authority, whatever its name.
+//! [`IssuerCheck`]: verifies that a server has a valid certificate from a trusted authority, without checking its name.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-/// The name is compared by the session that dials, which knows the cluster that it means to reach: a host has several names
-/// and addresses, and several clusters may answer at one of them.
+/// A certificate verifier that ignores the server name. The dialling session checks the name, because it knows which
+/// site it wants to reach. A host can have several names and addresses, and several sites can share one.
 #[derive(Debug)]
 pub(super) struct IssuerCheck {
     pub(super) roots: Arc<RootCertStore>,
@@ -18,7 +18,7 @@ pub(super) struct IssuerCheck {
 }
 
 impl IssuerCheck {
-    /// Checks a certificate, with those between it and its authority.
+    /// Verifies a certificate and its intermediates.
     pub(super) fn check(
         &self,
         certificate: &CertificateDer<'_>,

@@ -1,9 +1,9 @@
-//! TLS: the certificate of this cluster, those of its callers, and what HTTP clients are shown.
+//! TLS certificates for replication links and for the HTTP API.
 //!
-//! A certificate is read from files, and again when they change. Both ends of a link show one, issued by an authority that
-//! the other side trusts; which names it has to have is decided where the name of the cluster is known
-//! ([`CertificateNames`](tidewire_core::transport::CertificateNames)). No session is resumed: a resumed one would not look
-//! at the certificate again.
+//! Certificates are loaded from files and reloaded when the files change. Both ends of a link present a certificate
+//! from an authority that the other end trusts. The names that it must contain are checked by the code that knows which
+//! site to expect (see [`CertificateNames`](tidewire_core::transport::CertificateNames)). TLS session resumption is
+//! disabled, because a resumed session does not verify the certificate again.
 
 mod certificate;
 mod credentials;

@@ -8,24 +8,26 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::PeerIdentity;
 use tokio::time::sleep;
 
-/// How often the files are read. Secrets that are mounted change by a new link to their folder, which no watch on a file sees.
+/// How often the files are read. They are polled because a mounted secret is updated by replacing a link to its
+/// directory, which a file watch does not notice.
 const READ_AGAIN: Duration = Duration::from_secs(10);
-/// So many times in a row files may fit neither each other nor their use, because they are replaced one after the other.
+/// The number of consecutive failed reloads at which an error is logged. The files are replaced one at a time, so they
+/// may briefly not match.
 const MISFITS: u32 = 3;
 
-/// A certificate from files.
+/// A certificate that can be reloaded from its files.
 pub trait Renewable: Send + Sync {
-    /// Reads the files again, and says whether they have changed. What is open stays as it is.
+    /// Reloads the files and returns `true` if they have changed. Open connections are not affected.
     ///
     /// # Errors
-    /// When they cannot be used: then what was read before stays in use.
+    /// Fails if the files cannot be used. Implementations must then keep the previous certificate.
     fn refresh(&self) -> Result<bool, LinkError>;
 
-    /// The names in it, and when it expires.
+    /// Returns the names in the certificate and its expiry time.
     fn identity(&self) -> PeerIdentity;
 }
 
-/// Reads a certificate again when its files change, until `tasks` stop.
+/// Reloads a certificate whenever its files change, until `tasks` is stopped. The files are checked every 10 seconds.
 pub async fn keep_current(certificate: Arc<dyn Renewable>, tasks: Tasks) {
     let (stop, mut misfits) = (tasks.stop_token(), 0);
     while stop.run_until_cancelled(sleep(READ_AGAIN)).await.is_some() {
@@ -35,12 +37,15 @@ pub async fn keep_current(certificate: Arc<dyn Renewable>, tasks: Tasks) {
             Ok(false) => misfits = 0,
             Ok(true) => {
                 misfits = 0;
-                tracing::info!(names = %certificate.identity(), "the certificate was read again; new connections use it");
+                tracing::info!(
+                    names = %certificate.identity(),
+                    "the certificate was read again; new connections use it"
+                );
             }
             Err(error) => {
                 misfits += 1;
                 if misfits == MISFITS {
-                    tracing::error!(%error, "the new certificate cannot be used; the old one stays");
+                    tracing::error!(%error, "the new certificate cannot be used; the old one remains in use");
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! [`ServerCertificate`]: what a server shows to clients that show nothing themselves, as its files are now.
+//! [`ServerCertificate`]: the certificate of a server that does not ask its clients for certificates.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ struct Loaded {
     server: Arc<ServerConfig>,
 }
 
-/// The certificate of a server for HTTP/1.1, and its key. Connections that are accepted use what is current then.
+/// The certificate and private key of an HTTP/1.1 server. Each new connection uses the most recently loaded files.
 pub struct ServerCertificate {
     certificate: PathBuf,
     key: PathBuf,
@@ -37,20 +37,20 @@ impl std::fmt::Debug for ServerCertificate {
 }
 
 impl ServerCertificate {
-    /// Reads the files, in PEM: the certificate with those between it and its authority, and its private key.
+    /// Loads two PEM files: the certificate, followed by any intermediate certificates, and its private key.
     ///
     /// # Errors
-    /// `Config` with the file that cannot be used, and why.
+    /// Returns a `Config` error that names the unusable file and the reason.
     pub fn read(certificate: PathBuf, key: PathBuf) -> Result<Self, LinkError> {
         let texts = [pem::read(&certificate)?, pem::read(&key)?];
         let loaded = Mutex::new(Arc::new(Loaded::of(&certificate, &key, texts)?));
         Ok(Self { certificate, key, loaded })
     }
 
-    /// Shakes hands with a client. Dropping it half way drops the connection.
+    /// Performs the TLS handshake with a client. Cancelling the future closes the connection.
     ///
     /// # Errors
-    /// When the client breaks off, or speaks no TLS that is spoken here.
+    /// Fails if the client disconnects or does not support a compatible version of TLS.
     #[doc(hidden)]
     pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(&self, stream: S) -> io::Result<TlsStream<S>> {
         let server = self.loaded.lock().server.clone();

@@ -1,5 +1,4 @@
-//! Transports: ways to carry frames between clusters, implementations of
-//! [`Transport`](tidewire_core::transport::Transport).
+//! Implementations of [`Transport`](tidewire_core::transport::Transport), which carry frames between sites.
 
 #[cfg(feature = "grpc")]
 pub mod grpc;

@@ -1,4 +1,4 @@
-//! Links over gRPC on loopback.
+//! Tests links over gRPC on the loopback interface.
 
 use std::sync::Arc;
 use std::time::Duration;

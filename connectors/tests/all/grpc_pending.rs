@@ -1,4 +1,4 @@
-//! Claims about unknown clients on the replication port: what they cost is bounded by a constant.
+//! Tests that unknown clients on the replication port use only a bounded amount of resources.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Claims about links under mutual TLS.
+//! Tests links with mutual TLS.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -271,10 +271,10 @@ fn files_that_cannot_be_used_are_named_with_the_reason() {
     let said = |files: TlsFiles| Credentials::read(files).unwrap_err().to_string();
     for (files, words) in [
         (TlsFiles { certificate: "/missing".into(), ..good.clone() }, ["/missing", "No such file"]),
-        (TlsFiles { certificate: no_pem.clone(), ..good.clone() }, ["text", "no certificate in PEM"]),
-        (TlsFiles { ca: no_pem.clone(), ..good.clone() }, ["text", "no certificate in PEM"]),
-        (TlsFiles { key: no_pem, ..good.clone() }, ["text", "no private key in PEM"]),
-        (TlsFiles { key: other.key, ..good.clone() }, ["a.crt", "does not go with the key"]),
+        (TlsFiles { certificate: no_pem.clone(), ..good.clone() }, ["text", "no PEM certificate"]),
+        (TlsFiles { ca: no_pem.clone(), ..good.clone() }, ["text", "no PEM certificate"]),
+        (TlsFiles { key: no_pem, ..good.clone() }, ["text", "no PEM private key"]),
+        (TlsFiles { key: other.key, ..good.clone() }, ["a.crt", "does not match the key"]),
     ] {
         let error = said(files);
         assert!(words.iter().all(|word| error.contains(word)), "{error}");

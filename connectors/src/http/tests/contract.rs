@@ -1,4 +1,4 @@
-//! The HTTP sink passes the conformance suite of sinks, and its requests say what the specification wants.
+//! Tests that the HTTP sink passes the sink conformance suite, and that its requests follow Standard Webhooks.
 
 use async_trait::async_trait;
 use bytes::Bytes;

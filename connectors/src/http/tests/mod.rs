@@ -1,4 +1,4 @@
-//! The sink against receivers on the loopback interface, whose answers each test chooses.
+//! Tests the HTTP sink against receivers on the loopback interface, with scripted responses.
 
 mod contract;
 mod receiver;

@@ -1,4 +1,4 @@
-//! [`Receiver`]: a receiver of webhooks that a test tells what to answer.
+//! [`Receiver`]: a webhook receiver whose responses a test controls.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -1,4 +1,4 @@
-//! Claims about receivers under TLS.
+//! Tests delivery to receivers over TLS.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Claims about receivers that fail, refuse, hang, or want something else.
+//! Tests receivers that fail, reject requests, hang, or ask the sink to change its requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,7 +154,7 @@ async fn silence_ends_after_the_timeout_and_a_closed_port_at_once() {
     let config = HttpConfig { timeout: Duration::from_secs(1).into(), ..receiver.config() };
     let error = failure(&receiver, config.clone(), &log).await;
     assert_eq!(error.kind(), SinkErrorKind::Destination);
-    assert!(error.to_string().contains("does not answer within 1 s"), "{error}");
+    assert!(error.to_string().contains("did not respond within 1 s"), "{error}");
     receiver.tasks.abort_and_join().await;
     let error = failure(&receiver, config, &log).await;
     assert_eq!(error.kind(), SinkErrorKind::Destination);

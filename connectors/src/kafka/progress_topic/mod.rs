@@ -15,7 +15,7 @@ use super::config::KafkaConfig;
 use super::topic;
 use super::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 
-/// The only partition: one for each sink, so that no open transaction of another one hides a position.
+/// The only partition. Each sink has its own topic, so that another sink's open transaction cannot hide a position.
 pub(super) const PARTITION: i32 = 0;
 /// How many offsets are read first. Every transaction takes two: the record and its mark.
 const TAIL: i64 = 100;
@@ -47,8 +47,8 @@ impl<'a> ProgressTopic<'a> {
         }
         if !config.create_topic {
             let said = format!(
-                "topic {}, which is to keep the position, does not exist and create_topic is false; create it with one \
-                 partition and cleanup.policy=compact, or allow that",
+                "the progress topic {} does not exist and create_topic is false; create it with one \
+                 partition and cleanup.policy=compact, or set create_topic = true",
                 self.name
             );
             return Err(SinkError::new(SinkErrorKind::Config, said));
@@ -57,14 +57,14 @@ impl<'a> ProgressTopic<'a> {
         match self.reader.has(PARTITION, true)? {
             true => Ok(()),
             false => {
-                let said = format!("topic {} was created and does not show; it is tried again", self.name);
+                let said = format!("topic {} was created but is not visible yet; retrying", self.name);
                 Err(SinkError::new(SinkErrorKind::Destination, said))
             }
         }
     }
 
-    /// The last committed record, of all that lie below `end`; None without a topic, or in an empty one. If the topic is
-    /// known to exist, brokers that start have time to find it.
+    /// Returns the last committed record, after waiting for the transactions below `end`. Returns `None` if the topic
+    /// is missing or empty. If `is_known` is set, brokers that are starting up get time to find the topic.
     pub(super) fn last(&self, end: i64, is_known: bool) -> Result<Option<ProgressRecord>, SinkError> {
         if !self.reader.has(PARTITION, is_known)? {
             return Ok(None);
@@ -98,8 +98,8 @@ impl<'a> ProgressTopic<'a> {
                 Err(ReadFailure::Failed(error)) => return Err(error),
                 Err(ReadFailure::Forbidden) => {
                     let said = format!(
-                        "the login may not read topic {}, which keeps the position; give it the right Read, then restart \
-                         the sink",
+                        "the user is not allowed to read the progress topic {}; grant the Read permission, then \
+                         restart the sink",
                         self.name
                     );
                     return Err(SinkError::new(SinkErrorKind::Config, said));

@@ -12,12 +12,12 @@ use tidewire_core::sink::{KeptPosition, SinkContext};
 
 use super::newest_write::NewestWrite;
 
-/// The only form so far.
+/// The version of the record format.
 const VERSION: u8 = 1;
-/// A record of a sink with messages in more partitions does not list them.
+/// The maximum number of partitions that a record lists in `ends`. Above it, the field is omitted.
 pub(super) const MOST_ENDS: usize = 1_000;
 
-/// What a consumer of the topic relies on: every write up to `resolved` lies below `ends`.
+/// A record of the progress topic. It promises that every write up to `resolved` is at an offset below `ends`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::kafka) struct ProgressRecord {
     v: u8,
@@ -30,7 +30,7 @@ pub(in crate::kafka) struct ProgressRecord {
     /// Where the messages of the sink end in each partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::kafka) ends: Option<BTreeMap<i32, i64>>,
-    /// Up to which clock reading everything of a cluster is there.
+    /// For each site, the timestamp up to which all of its writes are in the topic.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::kafka) resolved: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -50,7 +50,7 @@ struct Snapshot {
 }
 
 impl ProgressRecord {
-    /// What a sink has to say at a position.
+    /// Creates the record for a position.
     pub(in crate::kafka) fn new(
         ctx: &SinkContext,
         position: Cursor,
@@ -78,7 +78,7 @@ impl ProgressRecord {
         }
     }
 
-    /// The same, with what its headers say.
+    /// Adds the newest write, which is stored in the record's headers.
     pub(super) fn with_newest(self, newest: Option<NewestWrite>) -> Self {
         Self { newest, ..self }
     }
@@ -87,13 +87,13 @@ impl ProgressRecord {
         serde_json::to_vec(self).expect("texts and numbers have a form in JSON")
     }
 
-    /// None for what no sink has written, or one of a later version.
+    /// Parses a record. Returns `None` if no sink wrote it or it has a later version.
     pub(in crate::kafka) fn decode(bytes: &[u8]) -> Option<Self> {
         let record: Self = serde_json::from_slice(bytes).ok()?;
         (record.v == VERSION && record.kept().is_some()).then_some(record)
     }
 
-    /// Whose position it is.
+    /// Returns the site, tree and sink that the position belongs to.
     pub(in crate::kafka) fn owner(&self) -> [&str; 3] {
         [&self.cluster, &self.tree, &self.sink]
     }
@@ -108,7 +108,7 @@ impl ProgressRecord {
         })
     }
 
-    /// Which rows of the state the topic has.
+    /// Returns how far the delivery of snapshot rows has progressed.
     pub(in crate::kafka) fn snapshot(&self) -> Option<SnapshotPosition> {
         let Snapshot { seed, after_base64, complete } = self.snapshot.as_ref()?;
         let after = after_base64.as_ref().and_then(|key| STANDARD.decode(key).ok()).map(Bytes::from);

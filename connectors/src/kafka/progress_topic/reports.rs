@@ -17,7 +17,7 @@ use crate::kafka::topic::reader::CallerHandle;
 use crate::kafka::{faults, transactions};
 
 impl KafkaRun {
-    /// Asks once where all partitions end, if no earlier record says it. Records do not list very many.
+    /// Fetches the end offsets of all partitions once, unless an earlier record has them or there are too many to list.
     pub(in crate::kafka) async fn ask_for_ends(&mut self) -> Result<(), SinkError> {
         let is_known = self.writer.as_ref().is_none_or(ProgressWriter::knows_ends);
         let count = i32::try_from(self.partitions).unwrap_or(i32::MAX);
@@ -38,7 +38,7 @@ impl KafkaRun {
         Ok(())
     }
 
-    /// The record of what was handed over or is durable now, and in how many partitions there is more than in the last one.
+    /// Returns the record for the current position, and the number of partitions that have grown since the last one.
     pub(in crate::kafka) async fn next_record(&mut self) -> Result<(ProgressRecord, usize), SinkError> {
         let standing = self.ctx.log.outlook().await;
         let ends = self.progress.ends();
@@ -61,7 +61,7 @@ impl KafkaRun {
         Ok(())
     }
 
-    /// A sink that delivers at least once has made more durable.
+    /// Records that an at-least-once sink has a new durable position to report.
     pub(in crate::kafka) fn owe_report(&mut self, durable: Cursor) {
         if self.exactly_once.is_none()
             && self.producer.is_some()
@@ -71,7 +71,7 @@ impl KafkaRun {
         }
     }
 
-    /// When such a sink is to say where it is; None: it has, or never does.
+    /// Returns when an at-least-once sink should next write its position, or `None` if there is nothing to write.
     pub(in crate::kafka) fn report_at(&self) -> Option<Instant> {
         let is_owed = self.exactly_once.is_none()
             && self.producer.is_some()
@@ -79,12 +79,12 @@ impl KafkaRun {
         is_owed.then(|| self.reported + self.config.transaction_interval.get())
     }
 
-    /// Says it.
+    /// Writes the position to the progress topic.
     pub(in crate::kafka) async fn report(&mut self) -> Result<(), SinkError> {
         let (record, _) = self.next_record().await?;
         self.reported = Instant::now();
         match self.send_record(&record) {
-            // The next one says it, too.
+            // If the queue is full, the next record covers this position too.
             Ok(()) | Err(KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull)) => Ok(()),
             Err(error) => {
                 let what = format!("sending the position to topic {}", self.progress_topic());

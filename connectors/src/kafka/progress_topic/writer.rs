@@ -16,36 +16,36 @@ use crate::kafka::config::KafkaConfig;
 use crate::kafka::topic;
 use crate::kafka::topic::state::TopicState;
 
-/// Follows what is handed to the client.
+/// Tracks the messages that are passed to the client, to build progress records from them.
 pub(in crate::kafka) struct ProgressWriter {
     /// The progress topic.
     pub(in crate::kafka) topic: Arc<str>,
     /// Everything before it was handed over; or is durable, if the sink delivers at least once.
     reached: Cursor,
-    /// Which rows of the state were handed over.
+    /// How far the snapshot rows have been passed to the client.
     snapshot: Option<SnapshotPosition>,
-    /// No record has said that yet.
+    /// The position has changed since the last record.
     is_new: bool,
     /// Rows are still to come, so nothing is resolved.
     owes_rows: bool,
-    /// Below what was handed over.
+    /// The newest local write that was passed to the client.
     newest: Option<NewestWrite>,
     /// Where the messages of the sink end in the partitions.
     ends: BTreeMap<i32, i64>,
-    /// These are all partitions that have any.
+    /// `ends` covers every partition that has messages.
     knows_ends: bool,
-    /// Up to which clock reading each origin was complete at a position that is reached.
+    /// For each origin, the timestamp up to which its writes were complete at a position that has been reached.
     frontier: VersionVector,
-    /// The same, as the last record of an earlier run says it.
+    /// The resolved timestamps in the last record of an earlier run.
     before: BTreeMap<String, String>,
-    /// Holds once its end is reached.
+    /// A later frontier, which applies once its log position is reached.
     ahead: Option<Standing>,
-    /// Of the records that the topic refuses, the earliest of each origin; and how many there were at that time.
+    /// The earliest dead letter of each origin, and the number of dead letters when they were last read.
     refused: (BTreeMap<OriginTag, Hlc>, u64),
 }
 
 impl ProgressWriter {
-    /// None for a sink that writes no position, nor has it before.
+    /// Returns `None` if the sink does not use a progress topic and did not before.
     pub(in crate::kafka) fn new(config: &KafkaConfig, ctx: &SinkContext) -> Option<Self> {
         let template = config.progress_topic.as_deref();
         let was_committed = TopicState::is_committed(ctx.state.as_deref());
@@ -67,8 +67,8 @@ impl ProgressWriter {
         })
     }
 
-    /// Goes on behind the last record of the same beginning. `is_whole`: no messages came after it, as they do from a sink
-    /// that delivers at least once.
+    /// Resumes after the last record of the same sink instance. `is_whole` means that no messages followed that record,
+    /// which at-least-once delivery cannot promise.
     pub(in crate::kafka) fn follow(&mut self, record: &ProgressRecord, from: Cursor, is_whole: bool) {
         self.reached = from;
         (self.snapshot, self.newest) = (record.snapshot(), record.newest);
@@ -82,13 +82,13 @@ impl ProgressWriter {
         self.knows_ends
     }
 
-    /// Takes over where all partitions end: there may be messages that no record has counted.
+    /// Sets the end offsets of all partitions, which may include messages that no record has counted.
     pub(in crate::kafka) fn begin_at(&mut self, ends: impl IntoIterator<Item = (i32, i64)>) {
         self.ends = ends.into_iter().filter(|(_, end)| *end > 0).collect();
         self.knows_ends = true;
     }
 
-    /// Which rows of the state the topic has.
+    /// Returns how far the delivery of snapshot rows has progressed.
     pub(in crate::kafka) fn snapshot(&self) -> Option<SnapshotPosition> {
         self.snapshot.clone()
     }
@@ -103,7 +103,8 @@ impl ProgressWriter {
         self.newest = NewestWrite::of(own, changes).or(self.newest);
     }
 
-    /// Rows of the state were handed over. If the sink delivers at least once, only all of them count.
+    /// Records that snapshot rows were passed to the client. With at-least-once delivery, only a complete snapshot
+    /// counts.
     pub(in crate::kafka) fn hand_over(&mut self, batch: &Batch, exactly_once: bool) {
         if let Some(snapshot) = batch.snapshot().filter(|snapshot| exactly_once || snapshot.complete) {
             self.owes_rows &= !snapshot.complete;
@@ -123,10 +124,10 @@ impl ProgressWriter {
         }
     }
 
-    /// Looks again at the records that the topic refuses, if there are others than before.
+    /// Rereads the dead letters if their number has changed.
     ///
     /// # Errors
-    /// When they cannot be read.
+    /// Fails if they cannot be read.
     pub(super) async fn look_at_refused(&mut self, ctx: &SinkContext) -> Result<(), Error> {
         let Some(letters) = ctx.dead_letters.as_ref().filter(|letters| letters.count() != self.refused.1)
         else {
@@ -143,8 +144,8 @@ impl ProgressWriter {
         Ok(())
     }
 
-    /// The record that follows, and in how many partitions the messages before it lie. `ends`: where those of this run end;
-    /// `standing`: what holds at the end of the log now.
+    /// Returns the next record, and the number of partitions that have grown since the last one. `ends` holds the end
+    /// offsets of this run's messages, and `standing` is the current state at the end of the log.
     pub(in crate::kafka) fn next(
         &mut self,
         ctx: &SinkContext,
@@ -158,7 +159,8 @@ impl ProgressWriter {
         if standing.end.lsn <= reached {
             (self.frontier, self.ahead) = (standing.progress.frontier, None);
         } else {
-            // While writes go on, what held at the end of the log holds here a little later.
+            // Under continuous writes, a frontier taken at the end of the log applies once the sink reaches that
+            // position.
             if let Some(ahead) = self.ahead.take_if(|ahead| ahead.end.lsn <= reached) {
                 self.frontier = ahead.progress.frontier;
             }
@@ -173,7 +175,7 @@ impl ProgressWriter {
         (record.with_newest(self.newest), touched)
     }
 
-    /// Up to where everything is there.
+    /// Returns the timestamp up to which each origin's writes are all in the topic.
     fn resolved(&self, ctx: &SinkContext) -> BTreeMap<String, String> {
         if self.owes_rows {
             return BTreeMap::new();

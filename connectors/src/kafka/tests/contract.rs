@@ -1,4 +1,4 @@
-//! The Kafka sink passes the conformance suite of sinks.
+//! Tests that the Kafka sink passes the sink conformance suite.
 
 use std::cell::Cell;
 

@@ -1,4 +1,4 @@
-//! Claims about delivered messages: keys, values, headers, partitions, order, and the positions answered as durable.
+//! Tests the keys, values, headers, partitions and order of delivered messages, and the positions reported as durable.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Claims about what a run waits for and says of itself, without brokers.
+//! Tests what a run waits for and reports, without brokers.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Claims about delivery in transactions, which only a real Kafka shows: `scripts/test services` starts one.
+//! Tests transactional delivery. These tests need a real Kafka, which `scripts/test services` starts.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

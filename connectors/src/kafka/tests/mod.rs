@@ -1,4 +1,4 @@
-//! The sink against the mock cluster of librdkafka: real sockets and the real client, brokers with scripted faults.
+//! Tests the Kafka sink against librdkafka's mock cluster, with the real client, real sockets and scripted faults.
 
 mod contract;
 mod delivery;

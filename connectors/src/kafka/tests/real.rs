@@ -1,4 +1,4 @@
-//! Claims that only a real Kafka can show: `scripts/test services` starts one.
+//! Tests that need a real Kafka, which `scripts/test services` starts.
 
 use std::time::Duration;
 

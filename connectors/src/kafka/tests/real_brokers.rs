@@ -1,4 +1,4 @@
-//! [`Brokers`]: the real Kafka that `scripts/test services` starts, and orders to it.
+//! [`Brokers`]: controls the real Kafka that `scripts/test services` starts.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Claims about a sink that recognises its topic.
+//! Tests how a sink recognizes its topic.
 
 use std::time::Duration;
 
@@ -57,12 +57,12 @@ async fn a_sink_recognises_its_topic_and_refuses_another_one() {
     assert_eq!(again, state, "nothing new was delivered");
     let later = deliver(&world, &world.config(), "d", state.clone()).await.unwrap();
     assert_ne!(later, state);
-    changed(deliver(&world, &other.config(), "e", later.clone()).await, "has nothing there");
+    changed(deliver(&world, &other.config(), "e", later.clone()).await, "missing or empty");
     let config = KafkaConfig { topic: "other".into(), ..world.config() };
-    changed(deliver(&world, &config, "f", later).await, "now it is to deliver to other");
+    changed(deliver(&world, &config, "f", later).await, "now configured for other");
     other.log.put("undelivered", 1); // from here on the versions differ
     deliver(&other, &other.config(), "a b c d e f g h", Bytes::new()).await.unwrap();
-    changed(deliver(&world, &other.config(), "g", state).await, "another message");
+    changed(deliver(&world, &other.config(), "g", state).await, "a different message");
     assert_eq!((world.read().len(), other.read().len()), (4, 8), "nothing was sent to the wrong ones");
 }
 

@@ -1,4 +1,4 @@
-//! Claims about the record of the progress topic.
+//! Tests the record format of the progress topic.
 
 use std::collections::BTreeMap;
 

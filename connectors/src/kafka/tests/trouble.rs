@@ -1,4 +1,4 @@
-//! Claims about brokers that are away, refuse, or change the topic.
+//! Tests brokers that are unavailable, reject messages, or change the topic.
 
 use std::time::Duration;
 
@@ -152,7 +152,7 @@ async fn f42_a_stall_has_a_name_and_says_what_the_brokers_are_like() {
     };
     assert_eq!(said.kind(), SinkErrorKind::Transient);
     let text = said.to_string();
-    assert!(text.contains("none arrived for 5s") && text.contains("messages wait"), "{text}");
+    assert!(text.contains("none was acknowledged for 5s") && text.contains("messages are pending"), "{text}");
     assert!((Duration::from_millis(4_900)..Duration::from_secs(15)).contains(&before.elapsed()));
     sink.close().await.unwrap();
 }

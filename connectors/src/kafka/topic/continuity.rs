@@ -14,7 +14,7 @@ pub(in crate::kafka) struct Arrival {
     pub(in crate::kafka) offset: i64,
 }
 
-/// What the place of a message says of the topic.
+/// Whether the offset of a message shows that the topic is still the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::kafka) enum ContinuityVerdict {
     /// It is the same topic.
@@ -28,7 +28,7 @@ pub(in crate::kafka) enum ContinuityVerdict {
 /// The places of a run's messages.
 #[derive(Debug, Default)]
 pub(in crate::kafka) struct Continuity {
-    /// For each partition with a known message: the offset behind the last one.
+    /// For each partition with a known message, the offset after the last one.
     ends: Vec<Option<i64>>,
     /// A message of an earlier run that the topic had when this one began.
     earlier: Option<(i32, i64)>,
@@ -50,7 +50,7 @@ impl Continuity {
         self.newest
     }
 
-    /// For each partition with a known message: the offset behind the last one.
+    /// Returns the offset after the last known message of each partition that has one.
     pub(in crate::kafka) fn ends(&self) -> Vec<(i32, i64)> {
         (0..).zip(&self.ends).filter_map(|(partition, end)| Some((partition, (*end)?))).collect()
     }
@@ -76,13 +76,13 @@ impl Continuity {
         ContinuityVerdict::Same
     }
 
-    /// The partition whose end the brokers are to be asked for, if a message depends on it or it is time to look.
+    /// Returns the partition whose end offset must be fetched, if a message depends on it or a check is due.
     pub(in crate::kafka) fn question(&self, is_time: bool) -> Option<i32> {
         let (partition, _) = self.known()?;
         (is_time || !self.open.is_empty()).then_some(partition)
     }
 
-    /// Takes over that end, and returns the messages that count by it; None if the topic was replaced.
+    /// Records that end offset, and returns the messages that it confirms. Returns `None` if the topic was replaced.
     pub(in crate::kafka) fn answer(&mut self, end: i64) -> Option<Vec<Arrival>> {
         if self.known().is_some_and(|(_, offset)| end <= offset) {
             return None;

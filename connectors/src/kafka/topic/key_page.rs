@@ -10,7 +10,7 @@ use tidewire_core::id::Version;
 use super::reader::{PartitionRead, ReadFailure, TopicReader};
 use crate::kafka::headers;
 
-/// The approximate memory of an entry beside its key.
+/// The approximate memory of an entry, in addition to its key.
 const BESIDE: usize = 100;
 
 /// The lowest keys from a given one on that fit into a number of bytes. A page costs a reading of the whole partition.
@@ -45,8 +45,8 @@ impl KeyPage {
                 Ok(PartitionRead::End) => return Ok(()),
                 Err(ReadFailure::Failed(error)) => return Err(error),
                 Err(ReadFailure::Forbidden) => {
-                    let said =
-                        "the login may not read the topic: keys that were deleted meanwhile stay there";
+                    let said = "the user is not allowed to read the topic, so keys that were deleted in the meantime \
+                        remain in it";
                     return Err(SinkError::new(SinkErrorKind::Config, said));
                 }
             };

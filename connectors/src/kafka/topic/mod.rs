@@ -18,10 +18,10 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use super::config::KafkaConfig;
 use super::{client, faults};
 
-/// One question to the brokers; a question that is not answered can be put again, the connection goes on meanwhile.
+/// The timeout of one request to the brokers. It can be repeated, and connecting continues in the meantime.
 pub(super) const SLICE: Duration = Duration::from_secs(1);
 
-/// Of the topic for positions: 16 MiB, so that it is compacted soon.
+/// The segment size of the progress topic: 16 MiB, so that it is compacted soon.
 const SEGMENT_BYTES: &str = "16777216";
 
 /// How long to wait for the settings of a topic.
@@ -30,7 +30,7 @@ const SETTINGS_TIME: Duration = Duration::from_secs(5);
 /// The brokers' answer about a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TopicLookup {
-    /// It has so many partitions.
+    /// The topic exists and has this many partitions.
     Partitions(u32),
     /// It does not exist.
     Missing,
@@ -48,7 +48,7 @@ pub(super) fn look<C: ClientContext>(client: &Client<C>, topic: &str) -> Result<
         Err(error) => {
             let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
             let hopeless = faults::kind_of(code) == SinkErrorKind::Config;
-            let asked = format!("asking for topic {topic}");
+            let asked = format!("looking up topic {topic}");
             return if hopeless {
                 Err(faults::refused(&asked, &error))
             } else {
@@ -65,7 +65,7 @@ pub(super) fn look<C: ClientContext>(client: &Client<C>, topic: &str) -> Result<
             return Ok(TopicLookup::Missing);
         }
         Some(code) if faults::kind_of(code) == SinkErrorKind::Config => {
-            let asked = format!("asking for topic {topic}");
+            let asked = format!("looking up topic {topic}");
             return Err(faults::refused(&asked, &KafkaError::MetadataFetch(code)));
         }
         Some(code) => return Ok(TopicLookup::Unsettled(code)),

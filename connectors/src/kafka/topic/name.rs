@@ -19,18 +19,18 @@ pub(in crate::kafka) fn of_progress(template: Option<&str>, names: [&str; 3]) ->
     OF_PROGRESS.into_iter().zip(names).fold(template.unwrap_or(PROGRESS).to_owned(), fill)
 }
 
-/// Refuses what can be the topic of no tree.
+/// Checks that a template expands to a valid topic name.
 ///
 /// # Errors
-/// The error says what is allowed.
+/// Returns a message that lists the allowed characters.
 pub(in crate::kafka) fn check(template: &str) -> Result<(), String> {
     check_filled(template, &of(template, "t"), &[TREE])
 }
 
-/// Refuses what can be the topic of no position.
+/// Checks that a template expands to a valid name for the progress topic.
 ///
 /// # Errors
-/// The error says what is allowed.
+/// Returns a message that lists the allowed characters.
 pub(in crate::kafka) fn check_progress(template: &str) -> Result<(), String> {
     check_filled(template, &of_progress(Some(template), ["c", "t", "s"]), &OF_PROGRESS)
 }
@@ -42,7 +42,8 @@ fn check_filled(template: &str, filled: &str, places: &[&str]) -> Result<(), Str
         return Ok(());
     }
     Err(format!(
-        "{template:?} can be no topic; allowed: at most {LONGEST} letters, digits, '.', '_' and '-', and {} for names",
+        "{template:?} is not a valid topic name; allowed: at most {LONGEST} letters, digits, '.', '_' and '-', and \
+         the placeholders {}",
         places.join(", ")
     ))
 }

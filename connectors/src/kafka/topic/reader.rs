@@ -23,10 +23,10 @@ use crate::kafka::{client, faults, headers};
 
 /// How long one look for a message waits.
 const ROUND: Duration = Duration::from_millis(100);
-/// Between two looks whether transactions have ended.
+/// The pause between checks for whether transactions have ended.
 const SETTLING: Duration = Duration::from_millis(10);
 
-/// Keeps what the client says of its connections. It repairs by itself what can be repaired.
+/// Stores the client's connection errors. The client reconnects by itself where it can.
 #[derive(Default)]
 struct ConnectionReports {
     last: Mutex<String>,
@@ -53,7 +53,7 @@ impl ConsumerContext for ConnectionReports {}
 pub(in crate::kafka) struct CallerHandle(std::sync::Weak<()>);
 
 impl CallerHandle {
-    /// Runs blocking work, and says whose it is.
+    /// Runs blocking work, and passes it a handle that shows whether the caller is still waiting.
     pub(in crate::kafka) async fn run<T: Send + 'static>(
         tasks: &Tasks,
         work: impl FnOnce(&Self) -> Result<T, SinkError> + Send + 'static,
@@ -63,7 +63,7 @@ impl CallerHandle {
         let done = tasks.blocking(move || work(&caller)).await;
         drop(present);
         done.map_err(|error| {
-            SinkError::new(SinkErrorKind::Transient, "the topic was not read").with_source(error)
+            SinkError::new(SinkErrorKind::Transient, "reading the topic did not complete").with_source(error)
         })?
     }
 
@@ -72,7 +72,7 @@ impl CallerHandle {
     }
 }
 
-/// What the next look at a partition found.
+/// The result of reading from a partition.
 pub(in crate::kafka) enum PartitionRead<'a> {
     Message(BorrowedMessage<'a>),
     /// The end of the partition, for now.
@@ -133,7 +133,7 @@ impl<'a> TopicReader<'a> {
         self.consumer.client().fetch_cluster_id(Duration::ZERO)
     }
 
-    /// What the topic has at the place of a message, which was written at a time in milliseconds since 1970.
+    /// Returns what the topic contains at the offset of a message that was written at `written_ms` (Unix time).
     pub(in crate::kafka) fn place(
         &self,
         partition: i32,
@@ -210,7 +210,7 @@ impl<'a> TopicReader<'a> {
         }
     }
 
-    /// The offset of the first message of a partition, and the one behind the last.
+    /// Returns the offset of a partition's first message, and the offset after its last.
     pub(super) fn bounds(&self, partition: i32) -> Result<(i64, i64), SinkError> {
         let end = self.deadline();
         loop {
@@ -220,13 +220,16 @@ impl<'a> TopicReader<'a> {
             };
             let code = error.rdkafka_error_code().unwrap_or(Code::Unknown);
             if faults::kind_of(code) == SinkErrorKind::Config || self.gives_up(end) {
-                return Err(faults::refused(&format!("asking for the ends of topic {}", self.topic), &error));
+                return Err(faults::refused(
+                    &format!("fetching the offsets of topic {}", self.topic),
+                    &error,
+                ));
             }
             drop(self.consumer.poll(ROUND));
         }
     }
 
-    /// The same once nothing below an offset is undecided, for a reader of committed messages.
+    /// Like [`bounds`](Self::bounds), but waits until all transactions below the offset `below` have ended.
     pub(in crate::kafka) fn stable_bounds(
         &self,
         partition: i32,
@@ -240,8 +243,8 @@ impl<'a> TopicReader<'a> {
             }
             if self.gives_up(end) {
                 let said = format!(
-                    "topic {} has an open transaction at offset {stable}, and ends at {below}; look at the brokers, it is \
-                     tried again",
+                    "topic {} has an open transaction at offset {stable}, and ends at {below}; check the brokers; \
+                     retrying",
                     self.topic
                 );
                 return Err(SinkError::new(SinkErrorKind::Destination, said));
@@ -276,7 +279,7 @@ impl<'a> TopicReader<'a> {
             }
             if self.gives_up(end) {
                 let said = format!(
-                    "topic {} gives no message within {}; look at the brokers, it is tried again",
+                    "topic {} returned no message within {}; check the brokers; retrying",
                     self.topic, self.config.connect_timeout
                 );
                 return Err(ReadFailure::Failed(SinkError::new(SinkErrorKind::Destination, said)));

@@ -8,7 +8,7 @@ use tidewire_core::id::{Hlc, OriginTag, Version};
 
 use crate::kafka::faults;
 
-/// Stored beside the position of the sink, as JSON.
+/// The state that is stored with the sink's position, as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::kafka) struct TopicState {
     /// The id of the brokers' cluster, if they have one.
@@ -25,12 +25,12 @@ pub(in crate::kafka) struct TopicState {
     pub(in crate::kafka) committed: Option<String>,
 }
 
-/// What a topic has at the place of the last delivered message.
+/// The content of a topic at the offset of the last delivered message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::kafka) enum OffsetContent {
     /// A message, and its version if a sink wrote it.
     Message(Option<Version>),
-    /// Nothing, and the partition goes on behind it: the message has expired, or was compacted away.
+    /// The message has expired or was compacted away, and the partition continues after it.
     Gone,
     /// The login may not read the topic.
     Unreadable,
@@ -43,7 +43,7 @@ pub(in crate::kafka) enum OffsetContent {
 }
 
 impl TopicState {
-    /// Reads what was stored; None if there was nothing.
+    /// Parses the stored state. Returns `None` if it is empty.
     ///
     /// # Errors
     /// When it is the state of another type of sink, or of another topic.
@@ -51,10 +51,12 @@ impl TopicState {
         if stored.is_empty() {
             return Ok(None);
         }
-        let state: Self = serde_json::from_slice(stored)
-            .map_err(|_| SinkError::destination_changed("its position is not that of a Kafka topic"))?;
+        let state: Self = serde_json::from_slice(stored).map_err(|_| {
+            SinkError::destination_changed("the stored position does not belong to a Kafka topic")
+        })?;
         if state.topic != topic {
-            let said = format!("it delivered to topic {}, and now it is to deliver to {topic}", state.topic);
+            let said =
+                format!("the sink delivered to topic {}, but is now configured for {topic}", state.topic);
             return Err(SinkError::destination_changed(said));
         }
         Ok(Some(state))
@@ -80,11 +82,11 @@ impl TopicState {
         Version { hlc: Hlc::new(self.hlc), origin: OriginTag::new(self.origin) }
     }
 
-    /// Whether a topic is the one that has the message, by what stands in its place. What expired or was compacted away
-    /// counts as present, unless the brokers are others.
+    /// Checks that the topic is the same, from what it contains at the message's offset. A message that expired or was
+    /// compacted away counts as present, unless the Kafka cluster has changed.
     ///
     /// # Errors
-    /// When it is another topic, or has lost messages.
+    /// Fails if it is a different topic or has lost messages.
     pub(in crate::kafka) fn recognise(
         &self,
         cluster: Option<&str>,
@@ -95,19 +97,23 @@ impl TopicState {
         let found = match place {
             OffsetContent::Message(Some(version)) if version == self.version() => return Ok(()),
             OffsetContent::Message(_) => format!(
-                "topic {topic} has another message at offset {offset} of partition {partition} than the one delivered last"
+                "topic {topic} has a different message at offset {offset} of partition {partition} than the one \
+                 delivered last"
             ),
             OffsetContent::Gone | OffsetContent::Unreadable if other_brokers => {
-                format!("topic {topic} belongs to other brokers, and the message delivered last is not there")
+                format!(
+                    "topic {topic} is on a different Kafka cluster, and the message delivered last is not there"
+                )
             }
             OffsetContent::Gone | OffsetContent::Unreadable => return Ok(()),
             OffsetContent::Nothing if other_brokers => {
-                format!("topic {topic} belongs to other brokers, and has nothing there")
+                format!("topic {topic} is on a different Kafka cluster, where it is missing or empty")
             }
             OffsetContent::Nothing => return Err(faults::gone(topic)),
             OffsetContent::Missing => format!("topic {topic} has no partition {partition}"),
             OffsetContent::Ends(end) => format!(
-                "partition {partition} of topic {topic} ends at offset {end}, and the message delivered last had {offset}: the topic was deleted and created again, or has lost messages"
+                "partition {partition} of topic {topic} ends at offset {end}, but the message delivered last had \
+                 offset {offset}: the topic was deleted and created again, or has lost messages"
             ),
         };
         Err(SinkError::destination_changed(found))
@@ -147,9 +153,9 @@ mod tests {
             state.recognise(cluster, OffsetContent::Message(Some(version(u64::MAX - 1)))).unwrap();
             changed(
                 state.recognise(cluster, OffsetContent::Message(Some(version(7)))),
-                "has another message",
+                "has a different message",
             );
-            changed(state.recognise(cluster, OffsetContent::Message(None)), "has another message");
+            changed(state.recognise(cluster, OffsetContent::Message(None)), "has a different message");
             changed(state.recognise(cluster, OffsetContent::Ends(57)), "ends at offset 57");
         }
         for (cluster, gone) in [(None, true), (Some("one"), true), (Some("another"), false)] {
@@ -170,7 +176,7 @@ mod tests {
             state.recognise(Some("one"), place).unwrap();
             state.recognise(None, place).unwrap();
             TopicState { cluster: None, ..state.clone() }.recognise(Some("another"), place).unwrap();
-            changed(state.recognise(Some("another"), place), "other brokers");
+            changed(state.recognise(Some("another"), place), "a different Kafka cluster");
         }
     }
 

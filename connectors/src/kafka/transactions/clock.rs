@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// So long after the last message the transaction ends: more are not to be expected soon.
+/// A transaction is committed this long after its last message, since no more are expected soon.
 const QUIET: Duration = Duration::from_millis(5);
-/// The brokers need so long to end a transaction for each partition that it touched.
+/// The time that the brokers need to commit a transaction, for each partition that it touched.
 const PARTITION_TIME: Duration = Duration::from_millis(10);
-/// No transaction is to last longer.
+/// The maximum duration of a transaction.
 const LONGEST: Duration = Duration::from_secs(10);
 
-/// The time of one transaction after the other.
+/// Times successive transactions.
 #[derive(Debug)]
 pub(in crate::kafka) struct TransactionClock {
-    /// As it is set.
+    /// The configured `transaction_interval`.
     interval: Duration,
     /// How long the present one may last.
     most: Duration,
@@ -43,13 +43,13 @@ impl TransactionClock {
         self.sent.map(|(first, last)| (first + self.most).min(last + QUIET))
     }
 
-    /// The transaction has ended, and had messages in so many partitions.
+    /// Records the end of a transaction that touched this number of partitions.
     pub(super) fn ended(&mut self, partitions: usize) {
         self.most = Self::longest(self.interval, u32::try_from(partitions).unwrap_or(u32::MAX));
         self.sent = None;
     }
 
-    /// How long a transaction may last that has messages in so many partitions.
+    /// Returns the maximum duration of a transaction that touches this number of partitions.
     pub(super) fn longest(interval: Duration, partitions: u32) -> Duration {
         interval.max(PARTITION_TIME.saturating_mul(partitions).min(LONGEST))
     }

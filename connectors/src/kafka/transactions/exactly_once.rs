@@ -25,7 +25,7 @@ use crate::kafka::topic::reader::CallerHandle;
 use crate::kafka::topic::state::TopicState;
 use crate::kafka::{faults, transactions};
 
-/// So many intervals may pass until the brokers abort a transaction.
+/// The transaction timeout, as a multiple of the longest planned transaction.
 const INTERVALS: u32 = 4;
 
 /// Where the present transaction is.
@@ -54,13 +54,14 @@ pub(in crate::kafka) struct ExactlyOnce {
     found: Option<ProgressRecord>,
     /// The partitions of the topic at that time; 0: not known.
     partitions: u32,
-    /// By what the next run recognises the topic: with the present transaction, and with the last committed one.
+    /// The state by which the next run recognizes the topic: `sealed` as of the current transaction, and `state` as of
+    /// the last committed one.
     sealed: Bytes,
     state: Option<Bytes>,
 }
 
 impl KafkaRun {
-    /// Where the topic itself says that the sink is. None: it says nothing, or does not count.
+    /// Returns the position in the progress topic, or `None` if there is none or it does not apply.
     pub(in crate::kafka) async fn find_position(&mut self) -> Result<Option<Cursor>, SinkError> {
         let stored = TopicState::decode(self.ctx.state.as_deref().unwrap_or_default(), &self.topic)?;
         let committed = stored.and_then(|stored| stored.committed());
@@ -91,14 +92,14 @@ impl KafkaRun {
         self.ctx.checkpoint = position;
         match &mut self.exactly_once {
             Some(exactly_once) => (exactly_once.found, exactly_once.partitions) = (found, partitions),
-            // It was only needed to come back from another delivery.
+            // The writer was only needed to switch back from exactly-once delivery.
             None if self.config.progress_topic.is_none() => self.writer = None,
             None => {}
         }
         Ok(answer)
     }
 
-    /// Fails if the log does not have the newest write that lies below the position in the topic.
+    /// Fails if the log does not have the newest write before the position in the topic.
     async fn demand_history(&self, found: Option<&ProgressRecord>) -> Result<(), SinkError> {
         let SinkContext { instance, checkpoint, .. } = &self.ctx;
         let is_own = |kept: KeptPosition| {
@@ -112,15 +113,15 @@ impl KafkaRun {
         if lost { Err(SinkError::log_went_back()) } else { Ok(()) }
     }
 
-    /// Whether the position that was found is the one to go on at.
+    /// Validates the position that was found, and returns the position to resume from.
     fn check(&self, committed: Option<Cursor>, found: Option<&ProgressRecord>) -> Result<Cursor, SinkError> {
         let ctx = &self.ctx;
         let name = self.progress_topic();
         let own = [ctx.cluster.as_str(), ctx.tree.as_str(), &ctx.sink];
         if let Some([cluster, tree, sink]) = found.map(ProgressRecord::owner).filter(|owner| *owner != own) {
             let said = format!(
-                "topic {name} keeps the position of sink {sink} of tree {tree} on cluster {cluster}; give this sink \
-                 another progress_topic"
+                "topic {name} holds the position of sink {sink} of tree {tree} on cluster {cluster}; give this sink \
+                 a different progress_topic"
             );
             return Err(SinkError::new(SinkErrorKind::Config, said));
         }
@@ -129,7 +130,10 @@ impl KafkaRun {
         match PositionCheck::new(StoredPosition::of(ctx, committed), kept) {
             PositionCheck::Continue(position) => Ok(position),
             PositionCheck::Fenced(epoch) => {
-                let said = format!("topic {name} has a position of lease {epoch}, this one is {}", ctx.epoch);
+                let said = format!(
+                    "topic {name} has a position from lease {epoch}, but this sink holds lease {}",
+                    ctx.epoch
+                );
                 Err(faults::fenced(&said))
             }
             PositionCheck::LogWentBack => Err(SinkError::log_went_back()),
@@ -137,7 +141,7 @@ impl KafkaRun {
                 "topic {name} does not have the position {position} any more: it was deleted or emptied"
             )),
             PositionCheck::Behind(position) => changed(format!(
-                "topic {name} is behind the position {position}, which it had: it has lost data"
+                "topic {name} is behind the position {position} that was committed to it, so it has lost data"
             )),
             PositionCheck::OtherLog => {
                 changed(format!("the position in topic {name} belongs to another log of this tree"))
@@ -149,7 +153,7 @@ impl KafkaRun {
         self.writer.as_ref().map_or_else(|| self.topic.clone(), |writer| writer.topic.clone())
     }
 
-    /// Which rows of the state the topic has.
+    /// Returns how far the delivery of snapshot rows has progressed.
     pub(in crate::kafka) fn snapshot_position(&self) -> Option<SnapshotPosition> {
         self.exactly_once.as_ref().and(self.writer.as_ref()?.snapshot())
     }
@@ -178,7 +182,9 @@ impl KafkaRun {
             ProgressTopic::open(&config, &name, caller)?.last(end, true)
         };
         if CallerHandle::run(&tasks, read).await? != exactly_once.found {
-            return Err(SinkError::new_run("an earlier process has committed since this one began"));
+            return Err(SinkError::new_run(
+                "an earlier process has committed a transaction since this one started",
+            ));
         }
         Ok(())
     }
@@ -188,7 +194,7 @@ impl KafkaRun {
         self.exactly_once.is_some() && batch.snapshot().is_some()
     }
 
-    /// Before messages are sent: a transaction that is about to end does so, and so does one that has lasted long enough.
+    /// Prepares for sending. Ends the current transaction if it is already ending or has lasted long enough.
     pub(in crate::kafka) async fn make_way(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
         let is_over = !exactly_once.within_group && exactly_once.clock.is_over(Instant::now());
@@ -211,8 +217,8 @@ impl KafkaRun {
         }
     }
 
-    /// Within a range delete: one that removed very many keys is cut before the brokers abort the transaction. After a crash
-    /// before its end the whole group comes again.
+    /// Splits a very large range delete across transactions before the brokers would abort it. If the sink crashes
+    /// before its end, the whole group is delivered again.
     pub(in crate::kafka) async fn keep_alive(&mut self) -> Result<(), SinkError> {
         let is_old = self.exactly_once.as_ref().is_some_and(|exactly_once| {
             exactly_once.since.is_some_and(|since| since.elapsed() >= exactly_once.patience / 2)
@@ -242,8 +248,8 @@ impl KafkaRun {
         }
     }
 
-    /// The brokers have aborted the transaction because it lasted too long; a client cannot tell that from another one that
-    /// has taken its place.
+    /// Returns the transaction timeout if it has been exceeded. The client cannot tell the resulting abort from being
+    /// fenced.
     pub(in crate::kafka) fn has_outlasted(&self) -> Option<Duration> {
         let exactly_once = self.exactly_once.as_ref()?;
         exactly_once
@@ -265,7 +271,7 @@ impl KafkaRun {
         })
     }
 
-    /// What has to arrive before more is durable, when no commit is due.
+    /// Returns the condition under which more becomes durable, when no commit is due.
     pub(in crate::kafka) fn awaited(&self) -> WakeCondition {
         match &self.exactly_once {
             // What has arrived is committed with the rest of the group, which the next batch brings.
@@ -274,7 +280,7 @@ impl KafkaRun {
         }
     }
 
-    /// Ends the transaction when it is time to. When this is dropped, the next call goes on.
+    /// Ends the transaction when it is due. If this is cancelled, the next call resumes it.
     pub(in crate::kafka) async fn end_in_time(&mut self) -> Result<(), SinkError> {
         let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
         if let (TransactionStage::Open, Some(end)) = (&exactly_once.stage, exactly_once.clock.end()) {
@@ -287,8 +293,8 @@ impl KafkaRun {
         self.end_transaction().await
     }
 
-    /// Ends the transaction: everything has arrived, then the position, then it is committed. When this is dropped, the next
-    /// call goes on.
+    /// Ends the transaction: waits for its messages, writes the position, and commits. If this is cancelled, the next
+    /// call resumes it.
     pub(in crate::kafka) async fn end_transaction(&mut self) -> Result<(), SinkError> {
         loop {
             let Some(exactly_once) = &mut self.exactly_once else { return Ok(()) };
@@ -338,13 +344,13 @@ impl KafkaRun {
         }
     }
 
-    /// By what a later run recognises the topic, with what is committed.
+    /// Returns the committed state by which a later run recognizes the topic.
     pub(in crate::kafka) fn committed_state(&self) -> Option<Bytes> {
         let stored = || self.ctx.state.clone().unwrap_or_default();
         self.exactly_once.as_ref().map(|exactly_once| exactly_once.state.clone().unwrap_or_else(stored))
     }
 
-    /// Aborts what is not committed, so that no consumer waits for it.
+    /// Aborts the open transaction, so that no consumer waits for it.
     pub(in crate::kafka) async fn abandon_transaction(&mut self) {
         let (Some(exactly_once), Some(producer)) = (&mut self.exactly_once, &self.producer) else { return };
         match std::mem::replace(&mut exactly_once.stage, TransactionStage::Open) {

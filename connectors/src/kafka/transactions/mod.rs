@@ -23,7 +23,7 @@ use super::topic::reader::CallerHandle;
 
 /// How long one look for reports of the client takes.
 const LOOK: Duration = Duration::from_millis(1);
-/// How long the brokers may take to abort a transaction. What they do not abort by then, the next client does, or time.
+/// How long to wait for an abort. After that, the next client or the transaction timeout aborts the transaction.
 const ABORT_PATIENCE: Duration = Duration::from_millis(1_500);
 
 /// Ends every earlier client with this id and its transaction, and begins the first one.
@@ -44,8 +44,8 @@ pub(super) fn begin(
         }
         if caller.is_gone() || Instant::now() >= end {
             let said = format!(
-                "no transaction can begin at {} within {} ({error}; the client says: {}); look at the brokers, it is tried \
-                 again",
+                "cannot begin a transaction at {} within {} ({error}; the client says: {}); check the brokers; \
+                 retrying",
                 config.brokers,
                 config.connect_timeout,
                 progress.brokers()
@@ -56,7 +56,7 @@ pub(super) fn begin(
     client.begin_transaction().map_err(|error| faults::transaction("beginning", id, &error))
 }
 
-/// Where a partition ends, with what is undecided there.
+/// Returns the end offset of a partition, including open transactions.
 pub(super) fn end_of(
     client: &Client,
     config: &KafkaConfig,
@@ -68,7 +68,7 @@ pub(super) fn end_of(
         match client.client().fetch_watermarks(topic, partition, SLICE) {
             Ok((_, end)) => return Ok(end),
             Err(error) if caller.is_gone() || Instant::now() >= deadline => {
-                return Err(faults::refused(&format!("asking for the end of topic {topic}"), &error));
+                return Err(faults::refused(&format!("fetching the end offset of topic {topic}"), &error));
             }
             Err(_) => client.poll(LOOK),
         }
@@ -101,7 +101,7 @@ impl PendingCommit {
         Self { answer: tasks.begin_blocking(work), given_up }
     }
 
-    /// Waits for the answer. When this is dropped, the next call goes on.
+    /// Waits for the result of the commit. If this is cancelled, the next call resumes it.
     pub(super) async fn answer(&mut self) -> Result<(), SinkError> {
         (&mut self.answer).await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "a transaction was not committed").with_source(error)
@@ -134,10 +134,11 @@ fn commit(
     }
     client.poll(Duration::ZERO);
     if progress.reports() != reports {
-        // The client repeats the order on another connection, and one that was delayed on the way could end a later
-        // transaction. The next client makes it void.
+        // The client repeats the commit request on another connection, and a delayed copy could end a later
+        // transaction. Starting a new client invalidates that copy.
         let said = format!(
-            "a connection broke while a transaction was committed ({}); the next run finds out whether it was",
+            "a connection broke while a transaction was being committed ({}); the next run checks whether the commit \
+             succeeded",
             progress.brokers()
         );
         return Err(SinkError::new(SinkErrorKind::Transient, said));
@@ -149,7 +150,7 @@ fn commit(
 pub(super) async fn abort(tasks: &Tasks, client: Arc<Client>) {
     let aborted = tasks.blocking(move || client.abort_transaction(ABORT_PATIENCE)).await;
     if let Ok(Err(error)) = aborted {
-        tracing::debug!(%error, "a transaction is left open; the next run aborts it, or the brokers after its time");
+        tracing::debug!(%error, "a transaction remains open; the next run or the transaction timeout will abort it");
     }
 }
 

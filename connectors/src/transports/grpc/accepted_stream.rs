@@ -1,4 +1,4 @@
-//! [`AcceptedStream`]: the bytes of an accepted connection, under TLS or as they are.
+//! [`AcceptedStream`]: the byte stream of an accepted connection, with or without TLS.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
@@ -17,19 +17,19 @@ use crate::tls::{Credentials, peer_identity};
 /// The first byte of a TLS connection: the type of a handshake record.
 const HANDSHAKE: u8 = 0x16;
 
-/// How callers may come.
+/// The TLS settings of the transport.
 #[derive(Clone, Debug)]
 pub(super) struct TlsTerms {
     pub(super) credentials: Arc<Credentials>,
-    /// Without TLS as well.
+    /// Whether clients may also connect without TLS.
     pub(super) plaintext: bool,
-    /// How old a dialled connection may get.
+    /// The maximum age of an outgoing connection.
     pub(super) max_age: Duration,
 }
 
-/// One port takes both kinds while sites change from one to the other, so the first byte decides.
+/// An accepted connection. One port serves both TLS and plaintext while sites migrate, so the first byte decides.
 pub(super) enum AcceptedStream {
-    /// Nothing has come yet.
+    /// No bytes have arrived yet.
     New(TcpStream, TlsTerms),
     Handshake(Box<Accept<TcpStream>>, Arc<Credentials>),
     Tls(Box<TlsStream<TcpStream>>, Arc<Credentials>),
@@ -46,7 +46,7 @@ impl AcceptedStream {
         }
     }
 
-    /// Ready when it can be read and written; with the names that the caller has proven, once.
+    /// Completes when the stream is ready for I/O. Returns the client's identity once, right after a TLS handshake.
     pub(super) fn poll_open(&mut self, context: &mut Context<'_>) -> Poll<io::Result<Option<PeerIdentity>>> {
         loop {
             match self {
@@ -79,7 +79,7 @@ impl AcceptedStream {
         credentials.check_caller(chain).map_err(|error| io::Error::new(ErrorKind::ConnectionAborted, error))
     }
 
-    /// Goes on as the first byte says; None: the caller has closed.
+    /// Chooses TLS or plaintext from the first byte, which is `None` if the client has closed the connection.
     fn begin(self, first: Option<u8>) -> io::Result<Self> {
         let Self::New(stream, terms) = self else { return Ok(self) };
         match first {
@@ -89,7 +89,7 @@ impl AcceptedStream {
             }
             Some(_) if !terms.plaintext => Err(io::Error::new(
                 ErrorKind::InvalidData,
-                "a caller without TLS: its url has to begin with https",
+                "the client connected without TLS; its url for this site must begin with https",
             )),
             _ => Ok(Self::Plain(stream)),
         }

@@ -1,4 +1,4 @@
-//! The dialling side: a stream for each link, on a TCP connection that links to the same url share.
+//! The dialling side. Each link is a stream, and links to the same URL share a TCP connection.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use super::error::from_status;
 use super::halves::{Out, Side, link};
 use super::tls_dialer::{TlsDialer, TlsLease};
 
-/// Opens a link to a url like `http://us-east.example:7400`. `lingering` owns what outlives the link for a moment.
+/// Opens a link to a URL such as `http://us-east.example:7400`. `lingering` owns tasks that briefly outlive the link.
 pub(super) async fn dial(
     url: &str,
     message_bytes: usize,
@@ -42,7 +42,7 @@ pub(super) async fn dial(
         let path = PathAndQuery::from_static(REPLICATE);
         client.streaming(request, path, FrameCodec).await.map_err(|status| from_status(url, &status))
     };
-    // Names are looked up inside, which the connect timeout does not cover.
+    // This includes the DNS lookup, which the connect timeout does not cover.
     let answer = timeout(CONNECT_TIMEOUT, answer).await;
     let frames = match answer.map_err(|_| no_answer(url)).and_then(|answer| answer) {
         Ok(answer) => answer.into_inner(),
@@ -54,16 +54,16 @@ pub(super) async fn dial(
     Ok(link(url.to_owned(), out, frames, None, message_bytes, Side::Dialling(lingering.clone(), seat)))
 }
 
-/// Refuses what cannot work before anything is tried.
+/// Validates the URL before connecting.
 fn check(url: &str, has_certificate: bool) -> Result<Uri, LinkError> {
     let refuse = |why: &str| Err(LinkError::new(LinkErrorKind::Config, format!("peer url {url:?}: {why}")));
     let Ok(uri) = url.parse::<Uri>() else {
-        return refuse("not a url; it looks like http://us-east.example:7400");
+        return refuse("not a valid URL; use the form http://us-east.example:7400");
     };
     match uri.scheme_str() {
         Some("http") => {}
         Some("https") if has_certificate => {}
-        Some("https") => return refuse("this cluster has no certificate; set those of the section [tls]"),
+        Some("https") => return refuse("this site has no certificate; set the files in [tls]"),
         _ => return refuse("it must begin with https:// or http://"),
     }
     if uri.port_u16().is_none_or(|port| port == 0) {
@@ -96,7 +96,7 @@ fn connect(uri: Uri, tls: Option<&TlsTerms>) -> (Channel, Option<Arc<TlsLease>>)
 }
 
 fn no_answer(url: &str) -> LinkError {
-    LinkError::new(LinkErrorKind::Unreachable, format!("{url}: no answer in {CONNECT_TIMEOUT:?}"))
+    LinkError::new(LinkErrorKind::Unreachable, format!("{url}: no response within {CONNECT_TIMEOUT:?}"))
 }
 
 fn unreachable(url: &str, error: &tonic::transport::Error) -> LinkError {
@@ -120,7 +120,7 @@ mod tests {
             ("http://a", "must name a port"),
             ("http://a:0", "must name a port"),
             ("http://a:7400/path", "end after the port"),
-            ("no address at all", "not a url"),
+            ("no address at all", "not a valid URL"),
         ] {
             let error = check(url, false).expect_err(url);
             assert_eq!(error.kind(), LinkErrorKind::Config);

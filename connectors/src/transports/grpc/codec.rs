@@ -1,4 +1,4 @@
-//! Frames to bytes and back: one allocation of the exact length, one copy out, none in.
+//! Encodes and decodes frames. Encoding makes one exact allocation and one copy, and decoding copies nothing.
 
 use prost::Message;
 use tidewire_core::transport::wire::Frame;

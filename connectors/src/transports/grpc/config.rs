@@ -1,4 +1,4 @@
-//! The settings of the gRPC transport and its fixed bounds, each with its reason.
+//! The settings of the gRPC transport, and its fixed limits with the reason for each.
 
 use std::time::Duration;
 
@@ -6,57 +6,63 @@ use serde::Deserialize;
 use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::limits::{Limits, MAX_RECORD_BYTES_CEILING};
 
-/// Unread bytes that a peer may send on one stream: 8 MiB fill 160 MB/s at 50 ms of distance.
+/// The flow-control window of one stream, in bytes. 8 MiB sustains 160 MB/s at a round-trip time of 50 ms.
 pub const STREAM_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// Unread bytes that a peer may send on one connection: all its streams full, so that no tree that is not read holds back
-/// another one.
+/// The flow-control window of one connection, in bytes. It is the sum of the windows of all its streams, so that a tree
+/// that is not being read cannot block another.
 pub const CONNECTION_WINDOW_BYTES: u32 = MAX_STREAMS * STREAM_WINDOW_BYTES;
-/// Largest HTTP/2 frame: a quarter of a page part, so that big pages cost few frame headers.
+/// The maximum size of an HTTP/2 frame. It is a quarter of a page part, so that large pages need few frame headers.
 pub const FRAME_BYTES: u32 = 64 * 1024;
-/// Largest list of headers of one request; gRPC needs a few hundred bytes.
+/// The maximum size of the headers of one request. gRPC needs a few hundred bytes.
 pub const HEADER_BYTES: u32 = 8 * 1024;
-/// Streams that one connection may have open at once.
+/// The maximum number of concurrent streams on one connection.
 pub const MAX_STREAMS: u32 = 8;
-/// Connections on which no peer was let in (or that have no link any more). At the bound the oldest of them is closed for
-/// the newest, so that they cannot keep a peer out, whether they are idle or say a `Hello` that is refused.
+/// The maximum number of pending connections, which are those without an admitted link.
+///
+/// At the limit, the oldest is closed to make room for the newest. Clients that are idle or send a `Hello` that is
+/// refused therefore cannot lock a peer out.
 pub const MAX_STRANGERS: usize = 64;
-/// How long a connection may stay without a link, and a stream without its `Hello`. Refused links do not prolong it.
+/// How long a connection may remain without a link, and a stream without its `Hello`. Refused links do not extend it.
 pub const HELLO_DEADLINE: Duration = Duration::from_secs(5);
-/// Largest first frame of a stream: a `Hello` that knows 256 names of 63 bytes and forwards as many has 37 KiB.
+/// The maximum size of a stream's first frame. A `Hello` that knows and forwards 256 names of 63 bytes takes 37 KiB.
 pub const HELLO_BYTES: usize = 48 * 1024;
-/// Bytes that a connection may bring before a peer is let in on it, in all: a request and a `Hello` on each stream. With one
-/// more it is closed.
+/// The total number of bytes that a connection may send before a peer is admitted on it. This allows a request and a
+/// `Hello` on each stream. A connection that sends more is closed.
 pub const STRANGER_BUDGET: usize = MAX_STREAMS as usize * (HEADER_BYTES as usize + HELLO_BYTES);
-/// What TLS holds of such a connection: the largest message of a handshake, and a record each way.
+/// The memory that TLS uses for a pending connection: the largest handshake message, and one record in each direction.
 const HANDSHAKE_BYTES: usize = 64 * 1024 + 2 * 18 * 1024;
-/// The most memory that all connections on which no peer was let in can make this process hold: for each of them a handshake,
-/// a frame being read, one that goes beyond what it may bring, and what it has brought, read or not. (Room for a message
-/// whose bytes have not come is reserved, and not touched.)
+/// The maximum memory that all pending connections together can make this process use.
+///
+/// Each connection accounts for a handshake, the frame being read, one frame that exceeds its budget, and the bytes
+/// that it has sent, whether or not they were read. Space for a message that has not arrived is reserved but not
+/// touched.
 pub const STRANGER_BYTES: usize =
     MAX_STRANGERS * (HANDSHAKE_BYTES + 2 * FRAME_BYTES as usize + STRANGER_BUDGET);
-/// A silent connection is asked for a sign of life after this time, and given up on after the same time again.
+/// How long a connection may be silent before it is pinged. It is closed if no reply arrives within the same time.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(10);
-/// How old a dialled connection under TLS may get: certificates are looked at when one is made.
+/// The default maximum age of an outgoing TLS connection. Certificates are verified when a new connection is made.
 pub const MAX_CONNECTION_AGE: Duration = Duration::from_hours(1);
-/// How long a dial may take to connect, and then to be answered.
+/// The time limit for connecting to a peer and receiving its response.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a closing listener lets its links close cleanly before it breaks them, and how long a dialled link that was
-/// closed and dropped lives on for its last frames.
+/// How long a closing listener waits for its links to close cleanly before it aborts them. An outgoing link that was
+/// closed and dropped also gets this long to send its last frames.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(1);
 
-/// Part of a message that is not one record: headers of block, group, page and frame.
+/// The allowance for the headers of block, group, page and frame in a message, in addition to one record.
 const MESSAGE_OVERHEAD: usize = 64 * 1024;
-/// Smallest limit of a message, however small the records: parts of pages aim at 256 KiB.
+/// The lower bound of the message size limit. Page parts aim at 256 KiB, however small the records are.
 const MESSAGE_BYTES_MIN: usize = 1024 * 1024;
 
 /// The settings of the gRPC transport.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GrpcConfig {
-    /// Host and port to listen on. Port 0 picks a free one. Default `127.0.0.1:7400`.
+    /// The host and port to listen on. Port 0 picks a free port. Defaults to `127.0.0.1:7400`.
     pub listen: String,
-    /// The largest record of any tree, in bytes: a message must hold one. Default 1 MiB, at most 16 MiB. A peer whose
-    /// limit is lower refuses what is larger, so clusters that replicate a tree agree on it.
+    /// The size of the largest record of any tree, in bytes, which must fit in one message. Defaults to 1 MiB, and can
+    /// be at most 16 MiB.
+    ///
+    /// Use the same value on all sites that replicate a tree, because a peer with a lower limit refuses larger records.
     pub max_record_bytes: usize,
 }
 
@@ -67,10 +73,10 @@ impl Default for GrpcConfig {
 }
 
 impl GrpcConfig {
-    /// Checks the settings.
+    /// Validates the settings and returns them unchanged.
     ///
     /// # Errors
-    /// `Config` with the setting, what it is and what it may be.
+    /// Returns a `Config` error that names the setting, its value and the allowed range.
     pub fn validate(self) -> Result<Self, LinkError> {
         if self.max_record_bytes == 0 || self.max_record_bytes > MAX_RECORD_BYTES_CEILING {
             let (is, most) = (self.max_record_bytes, MAX_RECORD_BYTES_CEILING);
@@ -80,7 +86,7 @@ impl GrpcConfig {
         Ok(self)
     }
 
-    /// The limit of one message, both ways.
+    /// Returns the maximum size of a message, in either direction.
     pub(super) fn message_bytes(&self) -> usize {
         self.max_record_bytes.max(MESSAGE_BYTES_MIN) + MESSAGE_OVERHEAD
     }

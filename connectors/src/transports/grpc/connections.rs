@@ -1,12 +1,12 @@
-//! [`Connections`]: the TCP connections that this cluster has dialled, each shared by several links to the same url.
+//! [`Connections`]: the outgoing TCP connections of this site, each shared by several links to the same URL.
 //!
-//! HTTP/2 sends the streams of a connection frame by frame in turn, each with a window of its own, and the window of
-//! the connection is as large as all of them together. So trees share a connection fairly, and one that is not read
-//! does not block the others. When a connection is full, a second one is dialled. A connection closes with its last
-//! link.
+//! HTTP/2 interleaves the streams of a connection frame by frame. Each stream has its own window, and the connection's
+//! window is the sum of them. Trees therefore share a connection fairly, and one that is not being read does not block
+//! the others. When a connection is full, another is opened. A connection closes with its last link.
 //!
-//! A link joins a connection only once the far side has let another one in on it: until then the far side counts it as
-//! pending. A link that is opened meanwhile waits for that, for a second at most, and then dials a connection of its own.
+//! A link joins a connection only after the remote side has admitted another link on it, because the remote side treats
+//! the connection as pending until then. A link that is opened in the meantime waits up to a second, and then opens its
+//! own connection.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,23 +21,23 @@ use tonic::transport::Channel;
 use super::config::MAX_STREAMS;
 use super::tls_dialer::TlsLease;
 
-/// How long a link waits for the answer on a connection that another one has dialled.
+/// How long a link waits for the first response on a connection that another link has opened.
 const FIRST_ANSWER: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ConnectionState {
-    /// The far side has let in no link yet.
+    /// The remote side has not admitted a link yet.
     Fresh,
-    /// It has, and the connection may be joined.
+    /// The remote side has admitted a link, so other links may join.
     Known,
-    /// A link on it broke, or ended before the connection was known: no link joins it any more.
+    /// A link on it broke, or ended before any was admitted. No more links may join.
     Left,
 }
 
 #[derive(Debug)]
 struct Connection {
     channel: Channel,
-    /// Of a connection under TLS.
+    /// Set if the connection uses TLS.
     lease: Option<Arc<TlsLease>>,
     seats: Arc<Semaphore>,
     state: Mutex<ConnectionState>,
@@ -86,7 +86,7 @@ impl Connection {
 /// A link's place on a connection.
 pub(super) struct Seat {
     connection: Arc<Connection>,
-    /// The far side has said anything.
+    /// The remote side has sent a frame.
     answered: AtomicBool,
     taken_at: Instant,
     _permit: OwnedSemaphorePermit,
@@ -103,17 +103,17 @@ impl Seat {
         self.connection.lease.as_ref()?.identity()
     }
 
-    /// Whether links are to leave the connection for a new one.
+    /// Whether links should move to a new connection.
     pub(super) fn is_outdated(&self) -> bool {
         self.connection.is_outdated()
     }
 
-    /// The far side has answered, be it with a refusal.
+    /// Records that the remote side has responded, even if with a refusal.
     pub(super) fn answered(&self) {
         self.answered.store(true, Ordering::Relaxed);
     }
 
-    /// The far side has let the link in.
+    /// Records that the remote side has admitted the link.
     pub(super) fn heard(&self) {
         self.connection.turn(Some(ConnectionState::Fresh), ConnectionState::Known);
     }
@@ -126,7 +126,7 @@ impl Seat {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        // Given up while it waited for long: the connection may be dead.
+        // The link was dropped after a long wait without a response, so the connection may be dead.
         if !*self.answered.get_mut() && self.taken_at.elapsed() >= FIRST_ANSWER {
             self.broke();
         }
@@ -146,7 +146,7 @@ enum Found {
 pub(super) struct Connections(Arc<Mutex<BTreeMap<String, Vec<Weak<Connection>>>>>);
 
 impl Connections {
-    /// A place on a connection to a url: on one that is there, or on one that `dial` makes.
+    /// Reserves a place on a connection to `url`. Calls `dial` if no existing connection can be used.
     pub(super) async fn seat(
         &self,
         url: &str,

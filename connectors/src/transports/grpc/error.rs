@@ -17,7 +17,7 @@ pub(super) fn from_status(remote: &str, status: &Status) -> LinkError {
     LinkError::new(kind, format!("{remote}: {}", describe(status)))
 }
 
-/// The status with the deepest cause that it carries: "transport error" alone helps nobody.
+/// Returns the status message with its root cause, because "transport error" alone is not useful.
 fn describe(status: &Status) -> String {
     let mut deepest = std::error::Error::source(status);
     while let Some(cause) = deepest.and_then(|error| error.source()) {

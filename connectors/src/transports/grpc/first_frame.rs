@@ -12,8 +12,8 @@ use super::config::HELLO_BYTES;
 /// A gRPC message starts with one byte of flags and four of length.
 const PREFIX: usize = 5;
 
-/// Passes a body through, and ends it with an error if the first message states a length above [`HELLO_BYTES`]: before
-/// anything is reserved for it.
+/// Passes a body through, but fails if the first message declares a length above [`HELLO_BYTES`]. The check happens
+/// before any memory is reserved for the message.
 pub(super) struct FirstFrameLimit {
     body: tonic::body::Body,
     prefix: [u8; PREFIX],
@@ -32,8 +32,9 @@ impl FirstFrameLimit {
         let [_, length @ ..] = self.prefix;
         let length = u32::from_be_bytes(length);
         if self.seen == PREFIX && length as usize > HELLO_BYTES {
-            let message =
-                format!("the first frame has {length} bytes; it must be a Hello, at most {HELLO_BYTES}");
+            let message = format!(
+                "the first frame has {length} bytes; it must be a Hello of at most {HELLO_BYTES} bytes"
+            );
             return Err(Status::out_of_range(message));
         }
         Ok(())

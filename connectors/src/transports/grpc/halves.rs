@@ -23,7 +23,7 @@ use super::pending_connections::Presence;
 /// Frames that wait in this process for the stream to take them.
 const WAITING_FRAMES: usize = 1;
 
-/// The near end of a path for frames into a request or a response.
+/// The sending end of the channel that feeds frames into a request or response body.
 pub(super) struct Out<T> {
     frames: mpsc::Sender<T>,
     /// Makes a frame an item of the request or response.
@@ -31,7 +31,7 @@ pub(super) struct Out<T> {
 }
 
 impl<T> Out<T> {
-    /// A path, and its far end.
+    /// Creates the channel, and returns both ends.
     pub(super) fn new(wrap: fn(Frame) -> T) -> (Self, ReceiverStream<T>) {
         let (frames, far_end) = mpsc::channel(WAITING_FRAMES);
         (Self { frames, wrap }, ReceiverStream::new(far_end))
@@ -46,7 +46,7 @@ impl<T> Out<T> {
 
 /// Which side of the link this is.
 pub(super) enum Side {
-    /// Owns what lingers after a link was closed and dropped; and the link's place on a connection.
+    /// Holds the tasks that outlive a dropped link, and the link's place on its connection.
     Dialling(Tasks, Seat),
     /// The connection has a link while this lives.
     Accepting(Presence),
@@ -61,7 +61,7 @@ struct Ends {
 }
 
 impl Ends {
-    /// The session has let the caller in.
+    /// Records that the session has admitted the client.
     fn admitted(&self) {
         if let Side::Accepting(presence) = &self.side {
             presence.admitted();
@@ -106,7 +106,7 @@ impl<T: Send + 'static> LinkSender for GrpcSender<T> {
             let message = format!("{remote}: a frame of {size} bytes is above the limit of {most}");
             return Err(LinkError::new(LinkErrorKind::Protocol, message));
         }
-        // Programs and wrappers that do not know of `admitted` let a caller in by answering it.
+        // Programs and wrappers that never call `admitted` admit a client by responding to it.
         if !matches!(frame.body, Some(Body::Refusal(_) | Body::Goodbye(_))) {
             self.ends.admitted();
         }
@@ -143,7 +143,7 @@ impl LinkReceiver for GrpcReceiver {
         if let Some(first) = self.first.take() {
             return Ok(Some(first));
         }
-        // Or by reading on: a session that refuses its caller closes its own direction first.
+        // Reading past the first frame also admits the client. A session that refuses it closes its sender first.
         if !self.ends.closed.load(Ordering::Relaxed) {
             self.ends.admitted();
         }
@@ -154,7 +154,7 @@ impl LinkReceiver for GrpcReceiver {
             Ok(Some(frame)) => {
                 if let Side::Dialling(_, seat) = &self.ends.side {
                     seat.answered();
-                    // The far side does not know a caller that it refuses, nor the connection.
+                    // After a refusal, the remote side still treats the connection as pending.
                     if !matches!(frame.body, Some(Body::Refusal(_))) {
                         seat.heard();
                     }
@@ -194,8 +194,9 @@ impl LinkReceiver for GrpcReceiver {
 }
 
 impl Drop for GrpcReceiver {
-    /// Dropping the answers resets a dialled stream, and a reset overtakes frames that HTTP/2 has not written yet. After an
-    /// orderly close they get a moment first. (On the accepting side a reset waits for them by itself.)
+    /// Dropping the response stream resets an outgoing stream, and the reset overtakes frames that HTTP/2 has not
+    /// written yet. After a clean close, those frames get a grace period. On the accepting side, a reset already waits
+    /// for them.
     fn drop(&mut self) {
         let Some(mut frames) = self.frames.take() else { return };
         if let Side::Dialling(tasks, _) = &self.ends.side
@@ -207,7 +208,7 @@ impl Drop for GrpcReceiver {
                 // Keeps the place, and with it the connection.
                 let _ends = ends;
                 let rest = async { while let Ok(Some(_)) = frames.message().await {} };
-                // At the bound the stream is reset; the far side did not read.
+                // If the remote side does not read in time, the stream is reset.
                 let _ = timeout(CLOSE_GRACE, rest).await;
             });
         }

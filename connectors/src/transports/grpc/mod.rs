@@ -1,13 +1,15 @@
-//! Links over gRPC: the service `tidewire.replication.v1.Replication` on HTTP/2, under mutual TLS or without.
+//! The gRPC transport, which serves `tidewire.replication.v1.Replication` over HTTP/2, with or without mutual TLS.
 //!
-//! Links to one url share a TCP connection, a stream each, up to [`MAX_STREAMS`]; they take turns frame by frame. A
-//! tree that is not read does not block the others, because the window of a connection is as large as those of all its
-//! streams together. Back-pressure is that of HTTP/2: one frame waits in this process, the rest in flow-control windows
-//! of a fixed size. The transport knows nothing of sessions. It checks only that the first frame of an accepted stream
-//! is a `Hello` and arrives in time.
+//! Each link is one stream. Up to [`MAX_STREAMS`] links to the same URL share a TCP connection and are interleaved
+//! frame by frame. A tree that is not being read does not block the others, because a connection's window is the sum of
+//! its streams' windows. HTTP/2 provides the backpressure: one frame is queued in this process, and the rest wait in
+//! flow-control windows of a fixed size.
 //!
-//! The memory that unknown clients can make this process hold is bounded by a constant, [`STRANGER_BYTES`]; a client is
-//! unknown until a session lets it in, whatever it says. A known peer can make it hold [`CONNECTION_WINDOW_BYTES`] and one
+//! The transport does not know about sessions. It only checks that the first frame of an accepted stream is a `Hello`
+//! and arrives in time.
+//!
+//! A client is unknown until a session admits it, regardless of what it sends. All unknown clients together can make
+//! this process use at most [`STRANGER_BYTES`] of memory. An admitted peer can use [`CONNECTION_WINDOW_BYTES`] plus one
 //! message for each connection.
 
 mod accepted_stream;
@@ -42,7 +44,26 @@ pub use config::{
     STRANGER_BYTES, STREAM_WINDOW_BYTES,
 };
 
-/// The transport over gRPC.
+/// A [`Transport`] that carries replication links over gRPC.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
+/// use tidewire_core::transport::Transport;
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// // Port 0 picks a free port.
+/// let config = GrpcConfig { listen: "127.0.0.1:0".to_owned(), ..GrpcConfig::default() };
+/// let transport = GrpcTransport::new(config)?;
+///
+/// let mut listener = transport.listen().await?;
+/// assert_ne!(listener.address(), "127.0.0.1:0");
+/// listener.close().await;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 pub struct GrpcTransport {
     config: GrpcConfig,
@@ -53,32 +74,36 @@ pub struct GrpcTransport {
 }
 
 impl GrpcTransport {
-    /// A transport with these settings. Nothing is bound until [`listen`](Transport::listen).
+    /// Creates a transport. It does not bind a port until [`listen`](Transport::listen) is called.
     ///
     /// # Errors
-    /// `Config` when a setting is out of its bounds.
+    /// Returns a `Config` error if a setting is out of range.
     pub fn new(config: GrpcConfig) -> Result<Self, LinkError> {
         let connections = connections::Connections::default();
         let (config, lingering) = (config.validate()?, Tasks::new(Threads::Spawn));
         Ok(Self { config, lingering, connections, pending: Arc::default(), tls: None })
     }
 
-    /// Both ends of a link prove their names with certificates: where a url begins with `https`, and for every caller unless
-    /// `plaintext` lets in those without TLS too.
+    /// Enables mutual TLS, in which both ends of a link authenticate with certificates.
+    ///
+    /// Outgoing links use TLS if their URL begins with `https`. Incoming connections must use TLS unless `plaintext` is
+    /// `true`.
     #[must_use]
     pub fn with_tls(self, credentials: Arc<Credentials>, plaintext: bool) -> Self {
         Self { tls: Some(TlsTerms { credentials, plaintext, max_age: MAX_CONNECTION_AGE }), ..self }
     }
 
-    /// How old a dialled connection may get under TLS, before links leave it for a new one. Default
+    /// Sets the maximum age of an outgoing TLS connection, after which its links move to a new one. Defaults to
     /// [`MAX_CONNECTION_AGE`].
+    ///
+    /// This has no effect unless [`with_tls`](Self::with_tls) was called first.
     #[must_use]
     pub fn renewing_after(mut self, max_age: Duration) -> Self {
         self.tls.iter_mut().for_each(|terms| terms.max_age = max_age);
         self
     }
 
-    /// How many connections to other clusters are open; links to one share them.
+    /// Returns the number of open outgoing connections. Links to the same site share connections.
     pub fn connections(&self) -> usize {
         self.connections.open()
     }

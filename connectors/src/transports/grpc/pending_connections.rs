@@ -1,8 +1,8 @@
-//! Accepted connections on which no peer was let in: how many there may be, for how long, and how much they may bring.
+//! Limits the number and lifetime of accepted connections on which no peer has been admitted.
 //!
-//! A connection is pending until a session has let in one of its links, whatever it says before, and again when the last
-//! such link has ended. Pending connections are few and short-lived. At the bound the oldest is closed, so that clients
-//! that are idle or refused cannot keep a peer out.
+//! A connection is pending until a session admits one of its links, regardless of what it sends, and becomes pending
+//! again when its last admitted link ends. When there are too many, the oldest is closed, so that idle or refused
+//! clients cannot lock a peer out.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -32,7 +32,7 @@ struct Register {
 pub(super) struct PendingConnections(Mutex<Register>);
 
 impl PendingConnections {
-    /// Enters a connection that was just accepted. `kill` ends it.
+    /// Registers a newly accepted connection. Cancelling `kill` closes it.
     pub(super) fn admit(self: &Arc<Self>, remote: SocketAddr, kill: CancellationToken) -> Arc<Visitor> {
         let visitor = Arc::new(Visitor {
             pending: self.clone(),
@@ -46,7 +46,7 @@ impl PendingConnections {
         visitor
     }
 
-    /// How many there are.
+    /// Returns the number of pending connections.
     pub(super) fn len(&self) -> usize {
         self.0.lock().waiting.len()
     }
@@ -75,23 +75,28 @@ impl PendingConnections {
 
     /// Counts a pending connection that was turned away, and logs the count now and then.
     pub(super) fn refused(&self, remote: SocketAddr, reason: &str) {
-        tracing::debug!(%remote, reason, "connection without a Hello turned away");
+        tracing::debug!(%remote, reason, "rejected a connection that sent no Hello");
         let mut register = self.0.lock();
         register.refused += 1;
         if register.reported.is_none_or(|last| last.elapsed() >= REPORT_EVERY) {
             register.reported = Some(Instant::now());
-            tracing::warn!(%remote, reason, count = register.refused, "connections without a Hello turned away from the replication port");
+            tracing::warn!(
+                %remote,
+                reason,
+                count = register.refused,
+                "the replication port rejected connections that sent no Hello"
+            );
         }
     }
 }
 
 #[derive(Debug, Default)]
 struct Standing {
-    /// Number in the register and since when, while no link was let in.
+    /// The number in the register and the time of entry, while the connection is pending.
     pending: Option<(u64, Instant)>,
-    /// Streams that have said `Hello`, let in or not.
+    /// The number of streams that have sent a `Hello`, admitted or not.
     links: usize,
-    /// Those of them that were let in.
+    /// The number of admitted streams.
     admitted: usize,
     hello_pending: bool,
     said_hello: bool,
@@ -114,23 +119,23 @@ pub(super) struct Visitor {
 }
 
 impl Visitor {
-    /// Its certificate was checked.
+    /// Records the identity from the client's verified certificate.
     pub(super) fn has_proven(&self, identity: PeerIdentity) {
         // There is one handshake.
         let _ = self.identity.set(identity);
     }
 
-    /// It cannot be read or written.
+    /// Records the first I/O error.
     pub(super) fn fails(&self, error: &std::io::Error) {
         self.standing.lock().failure.get_or_insert_with(|| error.to_string());
     }
 
-    /// When the connection must be looked at again, or `None` if its time is over.
+    /// Returns when to check the connection again, or `None` if its deadline has passed.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let now = Instant::now();
         let standing = self.standing.lock();
         match standing.pending {
-            // A session decides about a link, in its own time.
+            // There is no deadline while a session is deciding whether to admit a link.
             Some((_, since)) if standing.links == 0 => {
                 Some(since + HELLO_DEADLINE).filter(|deadline| *deadline > now)
             }
@@ -138,7 +143,7 @@ impl Visitor {
         }
     }
 
-    /// Whether a peer was ever let in on it: then it may bring any number of bytes.
+    /// Whether a peer was ever admitted on this connection. If so, the byte budget does not apply.
     pub(super) fn was_admitted(&self) -> bool {
         self.standing.lock().was_admitted
     }
@@ -151,7 +156,7 @@ impl Visitor {
         allowed
     }
 
-    /// A stream has said `Hello`, and is a link while the result lives.
+    /// Records that a stream has sent a `Hello`. It counts as a link until the result is dropped.
     pub(super) fn said_hello(self: &Arc<Self>) -> Presence {
         let mut standing = self.standing.lock();
         standing.links += 1;
@@ -160,7 +165,7 @@ impl Visitor {
         Presence { visitor: self.clone(), admitted: AtomicBool::new(false) }
     }
 
-    /// A link was let in: the connection is known until the last such link has ended.
+    /// Records an admitted link. The connection is not pending until the last such link has ended.
     fn link_admitted(&self) {
         let pending = {
             let mut standing = self.standing.lock();
@@ -221,7 +226,7 @@ impl Presence {
         self.visitor.identity.get()
     }
 
-    /// The link was let in. May be repeated.
+    /// Records that the link was admitted. Idempotent.
     pub(super) fn admitted(&self) {
         if !self.admitted.load(Ordering::Relaxed) && !self.admitted.swap(true, Ordering::Relaxed) {
             self.visitor.link_admitted();

@@ -40,7 +40,7 @@ fn advice(kind: std::io::ErrorKind) -> &'static str {
         }
         std::io::ErrorKind::AddrNotAvailable => "set listen.replication to an address of this machine",
         std::io::ErrorKind::PermissionDenied => {
-            "set listen.replication to a port from 1024 up, or allow this one"
+            "set listen.replication to a port from 1024 up, or give the process permission to bind this one"
         }
         _ => "check listen.replication",
     }
@@ -109,7 +109,7 @@ fn incoming(
     pending: Arc<PendingConnections>,
 ) -> impl Stream<Item = Result<Socket, std::io::Error>> {
     let connections = futures::stream::unfold(listener, async |listener| {
-        let log = |error: &std::io::Error| tracing::warn!(%error, "replication port cannot accept");
+        let log = |error: &std::io::Error| tracing::warn!(%error, "the replication port cannot accept a connection");
         Some((next_connection(&listener, ACCEPT_RETRY, log).await, listener))
     });
     // Small frames must be sent without delay, and the server's own setting does not reach these sockets.

@@ -1,4 +1,4 @@
-//! The service behind the port: takes requests, waits for the `Hello`, and hands links to the listener.
+//! The gRPC service. It accepts requests, waits for each stream's `Hello`, and passes the links to the listener.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -38,11 +38,11 @@ impl Replication {
         let visitor = visitor.ok_or_else(|| Status::internal("a connection without its visitor"))?;
         if request.uri().path() != REPLICATE {
             visitor.turned_away("not a method of this service");
-            return Err(Status::unimplemented(format!("there is only {REPLICATE}")));
+            return Err(Status::unimplemented(format!("unknown method; the only method is {REPLICATE}")));
         }
         if !visitor.may_say_hello() {
             return Err(Status::resource_exhausted(
-                "another stream of this connection has not said Hello yet",
+                "another stream of this connection has not sent its Hello yet",
             ));
         }
         let body = FirstFrameLimit::new(request.into_body());
@@ -59,7 +59,7 @@ impl Replication {
         Ok(response)
     }
 
-    /// Makes a link of a stream that says `Hello` in time; ends any other with a status that says why.
+    /// Turns a stream into a link if it sends a `Hello` in time. Otherwise ends it with a status that gives the reason.
     async fn meet(
         self,
         visitor: Arc<Visitor>,
@@ -73,7 +73,7 @@ impl Replication {
                 let link =
                     link(remote, out, frames, Some(frame), self.message_bytes, Side::Accepting(presence));
                 if timeout(HELLO_DEADLINE, self.accepted.send(link)).await.is_err() {
-                    tracing::warn!(remote = %visitor.remote, "link dropped: too many wait to be accepted");
+                    tracing::warn!(remote = %visitor.remote, "link dropped: too many links are waiting to be accepted");
                 }
                 return;
             }
@@ -87,7 +87,7 @@ impl Replication {
     }
 }
 
-/// Whether a frame says who calls. A question has its Hello inside.
+/// Whether a frame identifies the client. Digest and append requests embed their `Hello`.
 fn says_hello(frame: &Frame) -> bool {
     match &frame.body {
         Some(FrameBody::Hello(_)) => true,

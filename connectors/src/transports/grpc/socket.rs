@@ -1,5 +1,5 @@
-//! An accepted TCP connection that can be closed from outside, and closes itself when it stays without a link for too
-//! long, or brings too much before a peer is let in on it.
+//! An accepted TCP connection that the listener can close. It also closes itself if it has no link for too long, or
+//! sends too many bytes before a peer is admitted on it.
 
 use std::io;
 use std::pin::Pin;
@@ -21,7 +21,7 @@ pub(super) struct Socket {
     visitor: Arc<Visitor>,
     killed: Pin<Box<WaitForCancellationFutureOwned>>,
     check: Pin<Box<Sleep>>,
-    /// Bytes that it may still bring; None once a peer was let in.
+    /// The number of bytes that the client may still send, or `None` once a peer was admitted.
     budget: Option<usize>,
 }
 
@@ -32,7 +32,8 @@ impl Socket {
         Self { stream, visitor, killed, check, budget: Some(STRANGER_BUDGET) }
     }
 
-    /// Fails once the connection is over. Called first by everything that may wait for the client, so that it wakes for it.
+    /// Fails if the connection must close. Every operation that may wait for the client calls this first, to register
+    /// for the wakeup.
     fn alive(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         let over = |why| Err(io::Error::new(io::ErrorKind::ConnectionAborted, why));
         if self.killed.as_mut().poll(context).is_ready() {
@@ -50,7 +51,7 @@ impl Socket {
         Ok(())
     }
 
-    /// Ready once the connection stands, under TLS if it has to be.
+    /// Completes when the connection is established, including any TLS handshake.
     fn poll_open(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.alive(context)?;
         match ready!(self.stream.poll_open(context)) {
@@ -63,7 +64,7 @@ impl Socket {
         Poll::Ready(Ok(()))
     }
 
-    /// Counts bytes that came. Fails if an unknown client has brought too many.
+    /// Counts received bytes. Fails if an unknown client has exceeded its budget.
     fn count(&mut self, bytes: usize) -> io::Result<()> {
         let Some(left) = self.budget else { return Ok(()) };
         self.budget = left.checked_sub(bytes);
@@ -71,7 +72,10 @@ impl Socket {
             return Ok(());
         }
         self.budget = Some(0);
-        Err(io::Error::new(io::ErrorKind::ConnectionAborted, "too much before a Hello was accepted"))
+        Err(io::Error::new(
+            io::ErrorKind::ConnectionAborted,
+            "the client sent too many bytes before a Hello was accepted",
+        ))
     }
 }
 
@@ -132,7 +136,7 @@ impl AsyncWrite for Socket {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.alive(context)?;
-        // What was never opened has nothing to say.
+        // A stream that was never opened needs no shutdown.
         self.stream.open().map_or(Poll::Ready(Ok(())), |stream| stream.poll_shutdown(context))
     }
 }

@@ -1,4 +1,4 @@
-//! [`TlsDialer`]: makes the connections to `https` urls, and learns who answers there.
+//! [`TlsDialer`]: connects to `https` URLs and records the server's identity.
 
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
@@ -21,11 +21,11 @@ use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
 use crate::tls::{Credentials, peer_identity};
 
-/// A dialled connection under TLS: who answers on it, and until when links use it.
+/// The server identity and the lifetime of an outgoing TLS connection.
 #[derive(Debug)]
 pub(super) struct TlsLease {
     credentials: Arc<Credentials>,
-    /// Set once: a connection that is made anew behind the same links may not change hands.
+    /// Set once. If the channel reconnects under the same links, the server must have the same identity.
     identity: OnceLock<PeerIdentity>,
     /// With the certificate that was current when it was dialled.
     client: Arc<ClientConfig>,
@@ -33,7 +33,8 @@ pub(super) struct TlsLease {
 }
 
 impl TlsLease {
-    /// For a connection that is made now. Up to a tenth is taken off its age by chance, so that not all are replaced at once.
+    /// Creates the lease for a new connection. Its lifetime is shortened by up to 10% at random, so that connections
+    /// are not all replaced at once.
     pub(super) fn new(terms: &TlsTerms) -> Self {
         let tenth = u64::try_from(terms.max_age.as_millis() / 10).unwrap_or(u64::MAX);
         let off = Duration::from_millis(Random::from_os().below(tenth.max(1)));
@@ -50,7 +51,7 @@ impl TlsLease {
         self.identity.get()
     }
 
-    /// Whether a new connection is due: for its age, for a certificate that has changed here, or one that has expired there.
+    /// Whether the connection must be replaced: it is too old, the local certificate changed, or the server's expired.
     pub(super) fn is_over(&self) -> bool {
         let expired = |identity: &PeerIdentity| identity.expires_ms / 1_000 < UnixTime::now().as_secs();
         Instant::now() >= self.until
@@ -80,7 +81,7 @@ impl TlsDialer {
         let stream = TlsConnector::from(self.lease.client.clone()).connect(name, tcp).await?;
         let identity = peer_identity(stream.get_ref().1)?;
         if *self.lease.identity.get_or_init(|| identity.clone()) != identity {
-            return Err("the server has another certificate now".into());
+            return Err("the server presented a different certificate after reconnecting".into());
         }
         Ok(stream)
     }
