@@ -13,11 +13,12 @@ RUN groupadd --gid 10001 tidewire && \
 COPY --from=build /built/tidewire /usr/local/bin/tidewire
 COPY --from=build /built/tidewire.toml /etc/tidewire/tidewire.toml
 USER tidewire
-# A relative cluster.data_dir counts from here.
+# A relative cluster.data_dir is resolved against this directory.
 WORKDIR /var/lib/tidewire
 VOLUME /var/lib/tidewire
 EXPOSE 7400 7401
-# Alive, also while the trees are being opened. With listen.http_tls or another port, give a check of your own.
+# A liveness check, which also passes while the trees are being opened. Override it if you set listen.http_tls or
+# use another port.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s \
     CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/7401 && printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3 && grep -q '^HTTP/1.1 200' <&3"]
 ENTRYPOINT ["tidewire"]

@@ -1,9 +1,9 @@
-# Two sites that exchange writes, and Kafka, into which the first one delivers:
+# Two sites that replicate with each other, and a Kafka broker that receives the changes of eu-west:
 #
 #   docker compose -f container/compose.yaml up --build
 #
-# The dashboards are at http://127.0.0.1:7401/ and http://127.0.0.1:7411/. The network between the containers is plain:
-# for sites on several machines see docs/peers.md.
+# The dashboards are at http://127.0.0.1:7401/ and http://127.0.0.1:7411/. Traffic between the containers is not
+# encrypted. To run sites on several machines, see docs/peers.md.
 name: tidewire
 services:
   eu-west:
@@ -18,7 +18,7 @@ services:
     stop_grace_period: 3m
   us-east:
     image: tidewire
-    # Built once, with the other one.
+    # Uses the image that is built for eu-west.
     depends_on: [eu-west]
     volumes:
       - ./us-east.toml:/etc/tidewire/tidewire.toml:ro
