@@ -1,25 +1,25 @@
-//! [`LogBounds`]: how old and how large a log may get. Can change while it is kept.
+//! [`LogBounds`]: the age and size limits of a log. They can change while the tree is open.
 
 use std::time::Duration;
 
 use crate::limits::Limits;
 
-/// The bounds of one log.
+/// The age and size limits of one log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogBounds {
-    /// Older entries may be trimmed though a consumer needs them; zero: none may.
+    /// Records older than this may be trimmed even if a consumer still needs them. Zero means no age limit.
     pub wal_retention: Duration,
-    /// A log that retains more raises an alarm; zero: no bound.
+    /// The size in bytes above which the log raises an alarm. Zero means no size limit.
     pub wal_max_bytes: u64,
 }
 
 impl LogBounds {
-    /// Those that the limits name for every log.
+    /// Returns the default bounds, which `limits` sets for every log.
     pub fn new(limits: &Limits) -> Self {
         Self { wal_retention: limits.wal_retention, wal_max_bytes: limits.wal_max_bytes }
     }
 
-    /// The age from which on entries may go though they are needed, if there is one.
+    /// Returns the age after which records may be trimmed even if they are needed, or `None` if there is no age limit.
     pub fn age(&self) -> Option<Duration> {
         Some(self.wal_retention).filter(|age| *age > Duration::ZERO)
     }

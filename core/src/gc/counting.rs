@@ -1,4 +1,4 @@
-//! Counts the passes of the collector, by outcome and by what stopped them.
+//! Counts garbage collection passes, by outcome and by the reason that they could not trim further.
 
 use super::report::GcReport;
 use super::retention::Holder;
@@ -7,14 +7,14 @@ use crate::tree::Tree;
 const OUTCOMES: [&str; 3] = ["trimmed", "unchanged", "failed"];
 const REASONS: [&str; 5] = ["none", "snapshot", "age", "dead_letters", "consumer"];
 
-/// Shows every series as zero: a rate does not see the first step of a series that begins with it.
+/// Initializes every series to zero. Otherwise a rate would miss the first increment of a series.
 pub(super) fn show_zeros(tree: &Tree) {
     let (metrics, name) = (tree.gc_metrics(), &tree.identity().tree);
     OUTCOMES.iter().for_each(|outcome| drop(metrics.passes(name, outcome)));
     REASONS.iter().for_each(|reason| drop(metrics.stops(name, reason)));
 }
 
-/// Counts a pass; one that failed has no report.
+/// Counts one pass. `report` is `None` if the pass failed.
 pub(super) fn count_pass(tree: &Tree, report: Option<&GcReport>) {
     let (metrics, name) = (tree.gc_metrics(), &tree.identity().tree);
     let ([trimmed, unchanged, failed], [none, snapshot, age, dead_letters, consumer]) = (OUTCOMES, REASONS);

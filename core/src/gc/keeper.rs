@@ -1,4 +1,4 @@
-//! [`Keeper`]: runs the garbage collection of one log on its schedule.
+//! [`Keeper`]: runs garbage collection for one log on a schedule.
 
 use std::sync::Arc;
 
@@ -20,19 +20,19 @@ use crate::tree::Tree;
 
 /// Runs garbage collection passes over one log.
 pub struct Keeper {
-    /// The log.
+    /// The tree whose log is collected.
     pub tree: Tree,
-    /// Its consumers.
+    /// The consumers of the log: peers, sinks and named readers.
     pub registry: Arc<Registry>,
-    /// One pass at a time.
+    /// Held during a pass, so that only one pass runs at a time.
     pub turn: Arc<tokio::sync::Mutex<()>>,
-    /// The alarm of the log.
+    /// The alarm that is raised when the log exceeds its size limit.
     pub pressure: Arc<Pressure>,
-    /// The pace.
+    /// The limits that determine the interval between passes.
     pub limits: Limits,
-    /// The bounds as they are now; another look follows when they change.
+    /// The current age and size limits. A change triggers a pass.
     pub bounds: Arc<Latest<LogBounds>>,
-    /// For the first wait.
+    /// Randomizes the delay before the first pass.
     pub random: Random,
 }
 
@@ -43,7 +43,7 @@ impl std::fmt::Debug for Keeper {
 }
 
 impl Keeper {
-    /// Makes passes until dropped.
+    /// Runs passes until the future is dropped.
     pub async fn run(self) {
         let mut schedule = Schedule::new(&self.limits);
         let mut wait = schedule.first(&self.random);
@@ -52,7 +52,7 @@ impl Keeper {
         show_zeros(&self.tree);
         loop {
             self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
-            // A snapshot frees segments: it ends the long wait of a log that was quiet.
+            // A snapshot frees segments, so it cuts short the long interval of an idle log.
             let freed = join(snapshots.changed(), sleep(self.limits.gc_floor));
             tokio::select! {
                 biased;
@@ -75,7 +75,7 @@ impl Keeper {
             Ok(report) => report,
             Err(error) => {
                 let tree = &self.tree.identity().tree;
-                tracing::warn!(%tree, %error, "the log is not collected, tried again later");
+                tracing::warn!(%tree, %error, "log collection failed and will be retried");
                 return PassOutcome { trimmed: false, blocked: true };
             }
         };
@@ -97,6 +97,6 @@ fn alarm(report: &GcReport, wal_max_bytes: u64) {
         wal_max_bytes,
         held_by = report.held_by(),
         held = report.held_bytes,
-        "the log is over its bound of bytes: mend or remove the consumer that holds it"
+        "the log is larger than wal_max_bytes; fix or remove the consumer that prevents trimming"
     );
 }

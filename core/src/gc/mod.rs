@@ -1,10 +1,11 @@
-//! Garbage collection: which part of a log can be trimmed, which consumer holds it, and when tombstones are removed
-//! from the state.
+//! Garbage collection: trims the log of a tree and removes tombstones from its state.
 //!
-//! [`Retention`] decides from stored positions and nothing else. [`collect`] makes one pass: it stores the positions
-//! that consumers have reported, asks the tree for snapshots if only the tree's own recovery holds the log back, trims,
-//! and reports who holds the rest. [`Keeper`] makes passes at the pace of a [`Schedule`]; a caller can also ask for
-//! one.
+//! In this module, a *consumer* is anything that has a stored position in the log: a peer, a sink or a named reader.
+//!
+//! [`Retention`] decides how much of the log to keep, using only stored positions. [`collect`] runs one pass. It stores
+//! the positions that consumers have reported, takes snapshots if only the tree's own recovery still needs the log,
+//! trims the log, and reports what prevents further trimming. [`Keeper`] runs passes on a [`Schedule`], and callers can
+//! also run a pass on demand.
 
 mod bounds;
 mod counting;

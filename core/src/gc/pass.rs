@@ -10,25 +10,25 @@ use crate::error::Error;
 use crate::id::Lsn;
 use crate::tree::{ChangeView, LogView, ReapTerms, Tree};
 
-/// How a pass is made.
+/// The options of a garbage collection pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PassOptions {
-    /// Changes nothing.
+    /// Whether to only report the expected result, without changing anything.
     pub dry_run: bool,
-    /// Takes snapshots where only the tree's own recovery holds the log.
+    /// Whether to take snapshots if only the tree's own recovery prevents trimming.
     pub may_snapshot: bool,
-    /// Entries older than this may be trimmed though a consumer needs them.
+    /// Records older than this may be trimmed even if a consumer still needs them.
     pub wal_retention: Option<Duration>,
 }
 
-/// Trims the part of a tree's log that no consumer needs, removes tombstones from its state, and reports both. A dry
-/// run changes nothing.
+/// Trims the part of a tree's log that no consumer needs, removes tombstones from its state, and reports both.
 ///
-/// One pass of a tree at a time.
+/// A dry run changes nothing. The caller must run only one pass per tree at a time.
 ///
 /// # Errors
-/// When positions cannot be stored or read: then nothing is trimmed. When the log cannot be trimmed. When a snapshot cannot
-/// be written: what the present ones allow is trimmed all the same, for it may be room that is missing.
+/// Fails without trimming if the consumers' positions cannot be stored or read. Also fails if the log cannot be trimmed
+/// or a snapshot cannot be written. After a failed snapshot, the log is still trimmed as far as the existing snapshots
+/// allow, because the cause may be a full disk.
 pub async fn collect(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<GcReport, Error> {
     let report = pass(tree, registry, options).await;
     if !options.dry_run {
@@ -54,13 +54,13 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let wanted = decide(&consumers, before.next);
     let (snapshots, failed) =
         if may_snapshot { take_snapshots(tree, wanted.keep, dry_run).await } else { (0, None) };
-    // Snapshots take a while, and consumers that registered meanwhile count. From here on none can register until the
-    // log is trimmed.
+    // Snapshots take time, so include the consumers that registered in the meantime. No more can register until the log
+    // has been trimmed.
     let _nobody_comes = registry.begin_pass().await;
     let consumers = registry.read_stored().await?;
     let least = registry.least_filled();
     let checkpoint = tree.checkpoint();
-    // A dry run that would take snapshots reports what is left after them.
+    // A dry run that would take snapshots reports the state after those snapshots.
     let retention = if dry_run && snapshots > 0 { wanted } else { decide(&consumers, checkpoint) };
     let after =
         if dry_run { tree.bounds_after_trim(retention.keep) } else { tree.trim(retention.keep).await? };
@@ -79,7 +79,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let reaping = tree.reap(&terms).await?;
     let bytes_after = |lsn: Lsn| LogView::bytes_after(tree, lsn);
     let (trimmed_records, trimmed_bytes) = if dry_run {
-        // Writes may have come in between.
+        // The log may have grown between the two measurements.
         let gone = |before: u64, after: u64| before.saturating_sub(after);
         (gone(before.records, after.records), gone(before.retained_bytes, after.retained_bytes))
     } else {
@@ -104,9 +104,10 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     failed.map_or(Ok(report), Err)
 }
 
-/// Takes as many as let something go; a dry run counts one. Says how many, and what kept the last from being written.
+/// Takes snapshots for as long as they free segments. A dry run counts at most one. Returns the number of snapshots,
+/// and the error if the last attempt failed.
 async fn take_snapshots(tree: &Tree, wanted: Lsn, dry_run: bool) -> (u32, Option<Error>) {
-    // Two snapshots are kept, and opening must be possible by the older one.
+    // Two snapshots are kept, and the tree must be able to open from the older one.
     for taken in 0..2 {
         if !snapshot_frees_something(tree, wanted) {
             return (taken, None);
@@ -121,7 +122,7 @@ async fn take_snapshots(tree: &Tree, wanted: Lsn, dry_run: bool) -> (u32, Option
     (2, None)
 }
 
-/// Whether the next snapshot would let whole segments go that consumers do not need.
+/// Returns whether another snapshot would allow trimming whole segments that no consumer needs.
 fn snapshot_frees_something(tree: &Tree, wanted: Lsn) -> bool {
     let checkpoint = tree.checkpoint();
     checkpoint < wanted && tree.bounds_after_trim(wanted).first > tree.bounds_after_trim(checkpoint).first
@@ -142,6 +143,10 @@ fn tell(report: &GcReport) {
         "log collected"
     );
     for consumer in report.fell_off() {
-        tracing::warn!(tree = %report.tree, consumer, "a consumer has fallen off the log: seed it anew");
+        tracing::warn!(
+            tree = %report.tree,
+            consumer,
+            "a consumer's position was trimmed from the log; it must start over from a snapshot"
+        );
     }
 }

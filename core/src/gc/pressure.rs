@@ -1,18 +1,19 @@
-//! [`Pressure`]: whether a log is over its bound of bytes, with a gap between the sizes that raise and end the alarm.
-//! Pure.
+//! [`Pressure`]: tracks whether a log exceeds its size limit. The alarm clears at a smaller size than the one that
+//! raises it, so that it does not flap. Does no I/O.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The alarm ends when the log is down to so many hundredths of its bound.
+/// The alarm clears when the log has shrunk to this percentage of its limit.
 const RECLAIM_TARGET: u64 = 80;
 
-/// The alarm of one log.
+/// The size alarm of one log.
 #[derive(Debug, Default)]
 pub struct Pressure(AtomicBool);
 
 impl Pressure {
-    /// Looks at what the log retains; `bound` is `wal_max_bytes`, zero for none. Says whether the log is to be brought down
-    /// with urgency.
+    /// Updates the alarm from the `retained` size of the log, and returns whether the log urgently needs trimming.
+    ///
+    /// `bound` is `wal_max_bytes`, where zero means no limit.
     pub fn look(&self, retained: u64, bound: u64) -> bool {
         let target = bound / 100 * RECLAIM_TARGET + bound % 100 * RECLAIM_TARGET / 100;
         let alarmed = bound > 0 && if self.is_high() { retained > target } else { retained > bound };
@@ -20,7 +21,7 @@ impl Pressure {
         alarmed
     }
 
-    /// Whether the alarm is raised.
+    /// Returns whether the alarm is raised.
     pub fn is_high(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }

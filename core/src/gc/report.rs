@@ -1,65 +1,65 @@
-//! [`GcReport`]: what a pass found and did.
+//! [`GcReport`]: the result of a garbage collection pass.
 
 use super::retention::{Claim, Holder, Retention};
 use crate::id::{Lsn, TreeName};
 use crate::tree::ReapReport;
 use crate::wal::Bounds;
 
-/// A consumer as a pass saw it.
+/// The state of one consumer at the end of a pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerReport {
-    /// Its name.
+    /// The name of the consumer.
     pub name: String,
-    /// Its claim on the log.
+    /// The part of the log that the consumer still needs.
     pub claim: Claim,
-    /// Bytes of the log, as it is after the pass, from what it asks for to the end.
+    /// The number of bytes from the consumer's position to the end of the log, after the pass.
     pub bytes: u64,
 }
 
-/// The result of one pass over the log of a tree; of a dry run, the expected result.
+/// The result of one pass over the log of a tree. For a dry run, this is the expected result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GcReport {
-    /// The tree.
+    /// The name of the tree.
     pub tree: TreeName,
-    /// Nothing was changed: `after` is what a pass would leave.
+    /// Whether this was a dry run. If so, nothing changed, and `after` is the expected result of a real pass.
     pub dry_run: bool,
     /// The bounds of the log before the pass.
     pub before: Bounds,
-    /// The bounds after it. The log may have grown meanwhile.
+    /// The bounds of the log after the pass. The log may have grown during the pass.
     pub after: Bounds,
-    /// How many records went.
+    /// The number of records trimmed.
     pub trimmed_records: u64,
-    /// How many bytes of groups went.
+    /// The total size of the trimmed groups, in bytes.
     pub trimmed_bytes: u64,
-    /// Everything from here on was asked for; the segment that it lies in stays whole.
+    /// The first position that had to be kept. The segment that contains it is kept in full.
     pub keep: Lsn,
-    /// The reason for that.
+    /// The reason why the log is kept from `keep` onward.
     pub holder: Holder,
-    /// Bytes from there to the end of the log.
+    /// The number of bytes from `keep` to the end of the log.
     pub held_bytes: u64,
-    /// The tree's own checkpoint.
+    /// The first position that the tree itself needs for recovery.
     pub checkpoint: Lsn,
-    /// How many snapshots were taken so that more could go; in a dry run, whether one would be.
+    /// The number of snapshots taken to allow more trimming. A dry run reports 1 if it would take any.
     pub snapshots: u32,
-    /// Every consumer, by name.
+    /// All consumers, sorted by name.
     pub consumers: Vec<ConsumerReport>,
     /// The tombstones that were removed from the state.
     pub reaping: ReapReport,
 }
 
 impl GcReport {
-    /// The reason why the rest is kept, for people.
+    /// Returns a human-readable description of what prevents further trimming.
     pub fn held_by(&self) -> &str {
         match &self.holder {
             Holder::Nobody => "nobody",
             Holder::Checkpoint => "the tree's own checkpoint",
-            Holder::Age => "nobody, only its age",
+            Holder::Age => "the age limit (wal_retention)",
             Holder::DeadLetters => "dead letters",
             Holder::Consumer(name) => name,
         }
     }
 
-    /// Names of the consumers that have fallen off: they are to be seeded anew.
+    /// Returns the names of the consumers whose position has been trimmed. They must start over from a snapshot.
     pub fn fell_off(&self) -> impl Iterator<Item = &str> {
         self.consumers
             .iter()

@@ -1,59 +1,61 @@
-//! [`Retention`]: the rule that decides how much of a log to keep, and for which consumer. Pure.
+//! [`Retention`]: decides how much of a log to keep, and for which consumer. Does no I/O.
 
 use crate::cursors::Consumer;
 use crate::id::{Incarnation, Lsn};
 use crate::wal::Bounds;
 
-/// The claim of a consumer on the log.
+/// The part of the log that a consumer still needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Claim {
-    /// Everything from a position on.
+    /// The consumer needs all records from this position onward.
     From(Lsn),
-    /// Everything: it has reported no position of this log yet.
+    /// The consumer needs the whole log, because it has not reported a position in this log yet.
     Everything,
-    /// Nothing: what it needs next is gone already. It is to be seeded anew.
+    /// The consumer retains nothing, because its position has already been trimmed. It must start over from a snapshot.
     FellOff,
 }
 
 /// A consumer and its claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerClaim {
-    /// Its name.
+    /// The name of the consumer.
     pub consumer: String,
-    /// Its claim.
+    /// The part of the log that the consumer still needs.
     pub claim: Claim,
 }
 
-/// The reason why the log is kept from its first position on.
+/// The reason why a log cannot be trimmed further.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Holder {
-    /// No reason: everything is acknowledged and in snapshots.
+    /// Nothing retains the log. All records are acknowledged and covered by snapshots.
     Nobody,
-    /// The tree itself: opening it needs the log from there on.
+    /// The tree needs the rest of the log for its own recovery.
     Checkpoint,
-    /// The age limit: everything older than `wal_retention` is trimmed, though a consumer needs it.
+    /// The log is trimmed up to its age limit. Records older than `wal_retention` are trimmed even though a consumer
+    /// needs them.
     Age,
-    /// Dead letters: records that cannot be applied here, until an operator decides about them.
+    /// The log contains dead letters, which are kept until an operator replays or drops them.
     DeadLetters,
-    /// A consumer that has not acknowledged more.
+    /// The named consumer has not acknowledged the rest of the log.
     Consumer(String),
 }
 
 /// The part of a log that has to be kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Retention {
-    /// Everything from here on stays.
+    /// The first position that must be kept.
     pub keep: Lsn,
-    /// The reason for that.
+    /// The reason why the log is kept from `keep` onward.
     pub holder: Holder,
-    /// Every consumer, by name.
+    /// The claims of all consumers, sorted by name.
     pub standings: Vec<ConsumerClaim>,
 }
 
 impl Retention {
-    /// Decides what a log keeps: everything from the lowest position that the tree or a consumer needs. A consumer
-    /// whose position was trimmed needs nothing any more; one whose position cannot belong to this log needs
-    /// everything.
+    /// Computes the lowest position that the tree or any consumer needs.
+    ///
+    /// A consumer whose position has been trimmed needs nothing. A consumer whose position cannot belong to this log
+    /// needs the whole log.
     pub fn decide(
         consumers: Vec<Consumer>,
         checkpoint: Lsn,
@@ -73,7 +75,7 @@ impl Retention {
         }
         for standing in &standings {
             let Some(from) = standing.claim.lowest(bounds) else { continue };
-            // At the same position the consumer is named: a snapshot would change nothing.
+            // On a tie, report the consumer, because a snapshot would not free anything.
             if from < keep || from == keep && holder == Holder::Checkpoint {
                 (keep, holder) = (from, Holder::Consumer(standing.consumer.clone()));
             }
@@ -81,8 +83,10 @@ impl Retention {
         Self { keep, holder, standings }
     }
 
-    /// The same, but that what lies below `aged` may go though a consumer needs it: the one bound that passes a consumer
-    /// by, which learns it by falling off. It never passes the checkpoint.
+    /// Applies the age limit: records below `aged` may be trimmed even if a consumer needs them.
+    ///
+    /// This is the only limit that overrides a consumer, which then finds that its position has been trimmed. The
+    /// result never goes beyond `checkpoint`.
     #[must_use]
     pub fn aged(self, aged: Lsn, bounds: &Bounds, checkpoint: Lsn) -> Self {
         let aged = aged.min(bounds.next);
@@ -97,7 +101,8 @@ impl Retention {
         Self { keep, holder, ..self }
     }
 
-    /// The same, but the log from the first dead letter on stays, whatever its age.
+    /// Keeps the log from the first dead letter onward, regardless of its age. `from` is the position of that dead
+    /// letter.
     #[must_use]
     pub fn blocked(self, from: Option<Lsn>, bounds: &Bounds) -> Self {
         match from {
@@ -108,12 +113,12 @@ impl Retention {
         }
     }
 
-    /// The part that the consumers alone need.
+    /// Computes the part of the log that the consumers need, ignoring the tree's checkpoint.
     pub fn of_consumers(consumers: Vec<Consumer>, incarnation: Incarnation, bounds: &Bounds) -> Self {
         Self::decide(consumers, bounds.next, incarnation, bounds)
     }
 
-    /// Names of the consumers that have fallen off.
+    /// Returns the names of the consumers whose position has been trimmed.
     pub fn fell_off(&self) -> Vec<String> {
         let fell_off = self.standings.iter().filter(|standing| standing.claim == Claim::FellOff);
         fell_off.map(|standing| standing.consumer.clone()).collect()
@@ -121,7 +126,7 @@ impl Retention {
 }
 
 impl Claim {
-    /// What it is worth once the log holds this.
+    /// Returns the claim as it stands once the log has been trimmed to `bounds`.
     #[must_use]
     pub fn after(self, bounds: &Bounds) -> Self {
         match self {
@@ -130,7 +135,7 @@ impl Claim {
         }
     }
 
-    /// The lowest position that it holds in a log.
+    /// Returns the lowest position that the claim retains in a log with these bounds, or `None` if it retains nothing.
     pub fn lowest(self, bounds: &Bounds) -> Option<Lsn> {
         match self {
             Self::From(lsn) => Some(lsn),
@@ -147,7 +152,7 @@ fn claim(consumer: &Consumer, incarnation: Incarnation, bounds: &Bounds) -> Clai
         Some(cursor) if cursor.incarnation == incarnation && cursor.lsn <= bounds.next => {
             Claim::From(cursor.lsn)
         }
-        // Of another life of this log, or above its end: where the consumer stands in this one is not known.
+        // The position belongs to another incarnation or is beyond the end, so the position in this log is unknown.
         _ => Claim::Everything,
     }
 }

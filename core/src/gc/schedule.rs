@@ -1,21 +1,23 @@
-//! [`Schedule`]: when the next pass over a log is due. Pure.
+//! [`Schedule`]: decides when the next pass over a log is due. Does no I/O.
 
 use std::time::Duration;
 
 use crate::limits::Limits;
 use crate::random::Random;
 
-/// The result of a pass, as far as the next one depends on it.
+/// The results of a pass that determine when the next one runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PassOutcome {
-    /// Something went.
+    /// Whether the pass removed any records or tombstones.
     pub trimmed: bool,
-    /// A consumer, or the bound on bytes, asks for another look soon.
+    /// Whether another pass should follow soon, because a consumer prevents trimming or the log exceeds its size limit.
     pub blocked: bool,
 }
 
-/// The pace of one log's passes: fast while there is something to trim or a consumer prevents it, slower and slower
-/// otherwise.
+/// The interval between the passes over one log.
+///
+/// The interval is short while passes find something to trim or a consumer prevents trimming. Otherwise it doubles
+/// after each pass, up to a maximum.
 #[derive(Clone, Debug)]
 pub struct Schedule {
     floor: Duration,
@@ -24,20 +26,22 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// The pace that the limits ask for.
+    /// Creates a schedule whose interval ranges from `limits.gc_floor` to `limits.gc_ceiling`.
     pub fn new(limits: &Limits) -> Self {
         let floor = limits.gc_floor;
         Self { floor, ceiling: limits.gc_ceiling.max(floor), pace: floor }
     }
 
-    /// How long the first pass waits: anything up to twice the floor, so that the trees of a cluster do not all come at
-    /// once after a start.
+    /// Returns the delay before the first pass.
+    ///
+    /// The delay is random, between one and two times the shortest interval, so that the trees of a site are not all
+    /// collected at once after startup.
     pub fn first(&self, random: &Random) -> Duration {
         let floor = u64::try_from(self.floor.as_millis()).unwrap_or(u64::MAX);
         self.floor + Duration::from_millis(random.below(floor.max(1)))
     }
 
-    /// How long the next pass waits.
+    /// Records the outcome of a pass and returns the delay before the next one.
     pub fn after(&mut self, outcome: PassOutcome) -> Duration {
         let busy = outcome.trimmed || outcome.blocked;
         self.pace = if busy { self.floor } else { (self.pace * 2).min(self.ceiling) };

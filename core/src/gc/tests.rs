@@ -1,4 +1,4 @@
-//! Claims about the retention rule: how much of the log is kept, and which consumer is named as the reason.
+//! Tests the retention rule: how much of the log is kept, and which consumer is reported as the reason.
 
 use super::{Claim, Holder, Retention};
 use crate::cursors::Consumer;
