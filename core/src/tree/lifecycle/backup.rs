@@ -1,5 +1,7 @@
-//! The files of a tree as they are at one moment, for a backup: a snapshot, the log, and the record of seeds. And what keeps a
-//! restored copy from writing, and its readers from missing something.
+//! Backup and restore of a tree.
+//!
+//! A backup copies a consistent set of files: a snapshot, the log and the seed record. After a restore, this module
+//! keeps the copy from accepting writes too early and keeps its readers from missing changes.
 
 use std::io;
 use std::path::Path;
@@ -14,14 +16,17 @@ use crate::tree::handle::Tree;
 use crate::tree::replication::seed::SeedRecord;
 use crate::wal::{Conditional, CopiedFile};
 
-/// Settles the files of a tree that were copied into a directory, before the tree is opened. `end` is where its log ends, which
-/// is of this incarnation; `now_ms` is the time of day in milliseconds since 1970. Blocks.
+/// Prepares the restored files of a tree, before the tree is opened. Blocks the calling thread.
 ///
-/// A reader may keep a cursor of the history that was lost, and the log grows past it with other changes. So the restore
-/// counts as a seed, each anew: a reader that comes with a cursor from before it gets the state first.
+/// `incarnation` and `end` identify the restored log and its end. `now_ms` is the current time in milliseconds since
+/// the Unix epoch.
+///
+/// A reader may have a cursor into the history that was lost, and the log will grow past that cursor with different
+/// changes. Each restore therefore counts as a new seed, so a reader with an earlier cursor first receives snapshot
+/// rows.
 ///
 /// # Errors
-/// When the files cannot be read, or the record of seeds cannot be written.
+/// Fails if the files cannot be read or the seed record cannot be written.
 pub fn settle_restored(
     disk: &Arc<dyn Disk>,
     dir: &Path,
@@ -31,19 +36,21 @@ pub fn settle_restored(
 ) -> Result<RestoredTree, StorageError> {
     let mut record = SeedRecord::load(disk.as_ref(), dir, incarnation)?;
     let before = record.number();
-    // Higher than before, also by a clock that went back.
+    // The number must increase, even if the clock has gone backward.
     record.restored_ms = now_ms.max(before.get() + 1);
     record.store(disk.as_ref(), dir, incarnation)?;
     Ok(RestoredTree { end, seeds: (before, record.number()) })
 }
 
 impl Tree {
-    /// The files from which the tree opens as it is now. Writes a snapshot first if the newest one is old. Nothing may be trimmed
-    /// until they are copied.
+    /// Returns the files needed to open the tree in its current state.
+    ///
+    /// Writes a snapshot first if the newest one is too old. The caller must prevent trimming until the files have been
+    /// copied.
     ///
     /// # Errors
-    /// `Unavailable` while the tree is seeded, and when a file cannot be written or read. `Refused` for a log that is not in
-    /// files.
+    /// Returns `Unavailable` while the tree is being seeded or if a file cannot be read or written, and `Refused` if
+    /// the log is not stored in files.
     #[doc(hidden)]
     pub async fn files(&self) -> Result<Vec<CopiedFile>, Error> {
         let era = self.era()?;
@@ -53,20 +60,21 @@ impl Tree {
         }
         let tree = self.clone();
         let files = self.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
-            let said = format!("the files of tree {} cannot be read", self.0.identity.tree);
+            let said = format!("cannot read the files of tree {}", self.0.identity.tree);
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
         self.check_era(&era)?;
         files.ok_or_else(|| {
             let tree = &self.0.identity.tree;
             let said = format!(
-                "the log of tree {tree} is not in files: back it up where it is kept, together with data_dir"
+                "the log of tree {tree} is not stored in files; back it up in its own storage, \
+                 together with data_dir"
             );
             Error::new(ErrorKind::Refused, said)
         })
     }
 
-    /// None if the log is not in files.
+    /// Opens the files to copy. Returns `None` if the log is not stored in files.
     fn open_files(&self) -> io::Result<Option<Vec<CopiedFile>>> {
         let open = |path: &Path, place: String, is_fixed| {
             let file = self.0.seeds.disk().open(path, OpenMode::Read)?;
@@ -78,7 +86,7 @@ impl Tree {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
             files.push(open(&path, format!("snapshots/{name}"), true)?);
         }
-        // The log reaches at least as far as the snapshot, because it is looked at later.
+        // The log is listed after the snapshot, so it reaches at least as far.
         let Some(log) = self.0.storage.files()? else { return Ok(None) };
         files.extend(log);
         let seeds = self.0.seeds.dir().join("SEED");
@@ -88,24 +96,25 @@ impl Tree {
         Ok(Some(files))
     }
 
-    /// Takes no writes of callers from now on, and says why; None: takes them again. What peers send is applied all the same.
+    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`. Writes from peers are
+    /// still applied.
     #[doc(hidden)]
     pub fn refuse_writes(&self, why: Option<String>) {
         self.0.seeds.refuse_writes(why);
     }
 
-    /// Checks that this cluster may write, for callers or by itself.
+    /// Checks that this site may write, either for a client or on its own behalf.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
         self.0.seeds.check_writable()
     }
 
-    /// Writes to the log what belongs to streams and consumers, unless writes are refused.
+    /// Appends the mutations of streams and consumers to the log, unless writes are being rejected.
     pub(in crate::tree) async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
         self.check_writable()?;
         self.0.writer.append(mutations).await
     }
 
-    /// As [`append`](Self::append), if what is found allows it.
+    /// Like [`append`](Self::append), but only if the conditions of the write hold.
     pub(in crate::tree) async fn append_if(&self, write: &Conditional) -> Result<Hlc, Error> {
         self.check_writable()?;
         self.0.writer.append_if(write).await

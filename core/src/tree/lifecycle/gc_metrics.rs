@@ -1,4 +1,4 @@
-//! [`GcMetrics`]: how the passes of the collector over a tree end, what stops them, and when the next one comes.
+//! [`GcMetrics`]: the outcomes of garbage collection passes, what limited them, and the interval between them.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 
-/// The families of all trees of a cluster. Passes are rare, so each looks its series up.
+/// The metric families shared by all trees of a site. Passes are rare, so series are looked up on each use.
 #[derive(Clone, Debug)]
 pub(crate) struct GcMetrics {
     passes: Family<Labels, Counter>,
@@ -20,22 +20,24 @@ pub(crate) struct GcMetrics {
 impl GcMetrics {
     pub(crate) fn new(metrics: &Metrics) -> Self {
         Self {
-            passes: metrics.counters("tidewire_gc_passes", "Passes of the collector over a log, by outcome"),
-            stops: metrics
-                .counters("tidewire_gc_stops", "Passes of the collector, by what holds the rest of the log"),
+            passes: metrics.counters("tidewire_gc_passes", "Runs of the log collector, by outcome"),
+            stops: metrics.counters(
+                "tidewire_gc_stops",
+                "Runs of the log collector, by what prevented further trimming",
+            ),
             interval: metrics.gauges(
                 "tidewire_gc_interval_seconds",
-                "From the last scheduled pass of the collector to the next",
+                "Time from the last scheduled run of the log collector to the next",
             ),
         }
     }
 
-    /// The passes with an outcome.
+    /// Returns the counter of passes with this outcome.
     pub(crate) fn passes(&self, tree: &TreeName, outcome: &str) -> Counter {
         self.passes.get_or_create(&vec![("tree", tree.to_string()), ("outcome", outcome.to_owned())]).clone()
     }
 
-    /// The passes that trimmed no further for a reason.
+    /// Returns the counter of passes that could not trim further for this reason.
     pub(crate) fn stops(&self, tree: &TreeName, reason: &str) -> Counter {
         self.stops.get_or_create(&vec![("tree", tree.to_string()), ("reason", reason.to_owned())]).clone()
     }

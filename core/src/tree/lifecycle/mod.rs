@@ -1,4 +1,4 @@
-//! Opening, recovering, backing up and deleting a tree, and its upkeep: snapshots, trimming and tombstone removal.
+//! Opening, recovering, backing up and deleting a tree, and its maintenance: snapshots, trimming and tombstone removal.
 
 pub(super) mod backup;
 mod deletion;

@@ -1,4 +1,4 @@
-//! Opens a tree: recovers its state from the disk, and starts the writer behind the end of its log.
+//! Opens a tree: recovers its state from disk and starts the writer at the end of the log.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -30,42 +30,94 @@ use crate::tree::write::known_origins::KnownOrigins;
 use crate::tree::write::state_applier::StateApplier;
 use crate::wal::{CommitRunner, Log, LogIdentity, LogSource, WalMetrics, Writer, WriterConfig};
 
-/// The bytes that are unpacked under one lock: a tenth of a millisecond.
+/// The number of bytes decompressed each time the state is locked, which takes about 0.1 ms.
 const UNPACKED_BYTES: usize = 64 * 1024;
-/// Between two of these steps writes and reads go on.
+/// The pause between two decompression steps, which lets reads and writes proceed.
 const UNPACKING_PAUSE: Duration = Duration::from_millis(1);
 
-/// The settings and components of a tree.
+/// The settings and components needed to open a tree.
+///
+/// Applications configure trees through the `tidewire` crate, which builds this for them. Use it directly to run a
+/// single tree on your own components, for example to test a disk or a log.
+///
+/// # Examples
+///
+/// This opens a tree on an in-memory disk, which needs the `test-util` feature:
+///
+/// ```
+/// use std::{path::PathBuf, sync::Arc, time::Duration};
+///
+/// use tidewire_core::clock::{HybridClock, SystemClock};
+/// use tidewire_core::id::{ClusterId, TreeName};
+/// use tidewire_core::meta::{MemMeta, StoredCeiling};
+/// use tidewire_core::record::{Interest, MergeMode};
+/// use tidewire_core::tasks::{Tasks, Threads};
+/// use tidewire_core::tree::{Consistency, Tree, TreeConfig, TreeMetrics};
+/// use tidewire_core::wal::{CommitRunner, WalMetrics, file::FileSource};
+/// use tidewire_core::{disk::MemDisk, limits::Limits, metrics::Metrics, random::Random};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let (disk, dir) = (Arc::new(MemDisk::new()), PathBuf::from("/orders"));
+/// let (limits, metrics, tasks) = (Limits::default(), Metrics::default(), Tasks::new(Threads::Inline));
+/// let ceiling = Arc::new(StoredCeiling::new(Arc::new(MemMeta::new())));
+/// let clock = HybridClock::open(Arc::new(SystemClock), ceiling, Duration::from_secs(30)).await?;
+///
+/// let config = TreeConfig {
+///     cluster: ClusterId::new("eu-west")?,
+///     name: TreeName::new("orders")?,
+///     partitions: 8,
+///     merge: MergeMode::LastWriterWins,
+///     consistency: Consistency::Causal,
+///     interest: Interest::all(),
+///     log: Arc::new(FileSource::new(disk.clone(), &dir, limits.clone(), tasks.clone())),
+///     clock: Arc::new(clock),
+///     letters: None,
+///     runner: CommitRunner::new(tasks.clone()),
+///     random: Random::from_seed(1),
+///     wal_metrics: WalMetrics::new(&metrics),
+///     tree_metrics: TreeMetrics::new(&metrics),
+///     dir,
+///     disk,
+///     limits,
+///     tasks,
+/// };
+/// let tree = Tree::open(config).await?;
+/// assert_eq!(tree.size().entries, 0);
+/// # Ok(())
+/// # }
+/// ```
 pub struct TreeConfig {
-    /// The cluster.
+    /// The ID of this site.
     pub cluster: ClusterId,
-    /// The tree.
+    /// The name of the tree.
     pub name: TreeName,
-    /// The tree's own directory.
+    /// The directory that contains the tree's files.
     pub dir: PathBuf,
-    /// Number of partitions; must be what the tree was created with.
+    /// The number of partitions. Must match the value that the tree was created with.
     pub partitions: u16,
-    /// How concurrent writes are merged; must be what the tree was created with.
+    /// How concurrent writes are merged. Must match the value that the tree was created with.
     pub merge: MergeMode,
-    /// Whether writes wait for their dependencies here.
+    /// Whether writes from peers wait for their causal dependencies on this site.
     pub consistency: Consistency,
-    /// Which keys are held here. Fewer than before are dropped at once; more take a seed, which is asked for.
+    /// The keys that this site stores. If the set has shrunk, the excluded keys are dropped immediately. If it has
+    /// grown, the tree requests a seed.
     pub interest: Interest,
-    /// The bounds.
+    /// The size and time limits.
     pub limits: Limits,
-    /// The files: snapshots, and the log if it is in files.
+    /// The disk that stores the snapshots, and the log if it is stored in files.
     pub disk: Arc<dyn Disk>,
-    /// Where its log is.
+    /// The source that finds and opens the tree's log.
     pub log: Arc<dyn LogSource>,
-    /// The cluster's clock.
+    /// The site's hybrid logical clock.
     pub clock: Arc<HybridClock>,
-    /// Where what can never be applied is kept; None: it is not taken.
+    /// The store for dead letters. With `None`, records that cannot be applied are refused.
     pub letters: Option<Arc<TreeLetters>>,
-    /// Where its tasks run.
+    /// The task set in which the tree's background tasks run.
     pub tasks: Tasks,
-    /// Where it commits.
+    /// Runs the commits of the log.
     pub runner: CommitRunner,
-    /// Gives a new log its incarnation.
+    /// Generates the incarnation of a new log.
     pub random: Random,
     /// The log's metrics.
     pub wal_metrics: WalMetrics,
@@ -74,7 +126,7 @@ pub struct TreeConfig {
 }
 
 impl TreeConfig {
-    /// What peers know the tree by.
+    /// Returns the identity that peers know the tree by.
     fn identity(&self, incarnation: Incarnation) -> TreeIdentity {
         TreeIdentity {
             cluster: self.cluster.clone(),
@@ -88,10 +140,11 @@ impl TreeConfig {
 }
 
 impl Tree {
-    /// Opens a tree, or creates it, and replays its log.
+    /// Opens a tree and replays its log, or creates the tree if it does not exist.
     ///
     /// # Errors
-    /// `Refused` when something that is pinned has changed, `Corrupt` when the log is damaged, `Unavailable` for I/O.
+    /// Returns `Refused` if a setting that was fixed at creation has changed, `Corrupt` if the log is damaged, and
+    /// `Unavailable` for I/O errors.
     #[doc(hidden)]
     pub async fn open(config: TreeConfig) -> Result<Self, Error> {
         let new = LogIdentity {
@@ -184,7 +237,7 @@ impl Tree {
         Self(Arc::new(inner)).begun()
     }
 
-    /// Starts what goes on beside reads and writes.
+    /// Starts the background tasks.
     fn begun(self) -> Self {
         self.watch_deadlines();
         self.keep_snapshots();
@@ -205,14 +258,14 @@ impl Tree {
         });
     }
 
-    /// Gives the rows of the snapshot that the tree was opened by memory of their own, in small steps: until then a row
-    /// holds all others of its chunk.
+    /// Copies the rows loaded from a snapshot into their own allocations, in small steps. Until then, each row keeps
+    /// its whole chunk in memory.
     fn unpack(&self) {
         if self.last_snapshot().is_none() {
             return;
         }
         let (applied, stop) = (self.0.applied.clone(), self.0.tasks.stop_token());
-        self.0.tasks.spawn(format!("unpacking of {}", self.0.identity.tree), async move {
+        self.0.tasks.spawn(format!("decompression of {}", self.0.identity.tree), async move {
             let mut from = 0;
             loop {
                 tokio::select! {

@@ -1,8 +1,8 @@
-//! [`TreeRecovery`]: rebuilds the state of a tree from its disk: the newest intact snapshot, then the log above it.
+//! [`TreeRecovery`]: rebuilds the state of a tree from the newest intact snapshot and the log after it.
 //!
-//! No fault is ignored in silence. A damaged snapshot is logged, and the one before it is tried; one of another log is
-//! logged and ignored. But a tree is never opened with less than it held: neither when the log begins above what the
-//! snapshot covers, nor when it ends below what the snapshot holds, nor without a log where there are snapshots.
+//! No fault is silently ignored. A damaged snapshot is logged and the previous one is tried. A snapshot of another log
+//! is logged and skipped. Recovery fails if it would lose data, which is the case if the log begins after the position
+//! that the snapshot covers, if it ends before the last write in the snapshot, or if there are snapshots but no log.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,33 +40,34 @@ pub(super) struct TreeRecovery {
     pub(super) disk: Arc<dyn Disk>,
     /// The tree's own directory.
     pub(super) dir: PathBuf,
-    /// Where the log is.
+    /// The source that finds and opens the log.
     pub(super) log: Arc<dyn LogSource>,
-    /// The identity of a new log.
+    /// The identity to use if the log has to be created.
     pub(super) new: LogIdentity,
     pub(super) tasks: Tasks,
     pub(super) clock: Arc<HybridClock>,
     pub(super) letters: Option<Arc<TreeLetters>>,
-    /// Which keys are to be held.
+    /// The keys to store.
     pub(super) interest: Interest,
 }
 
-/// Where a replay begins.
+/// The starting point of a replay.
 struct Begin {
     state: State,
     observed: VersionVector,
-    /// Which snapshot it begins with.
+    /// The number of the snapshot that was loaded, if any.
     number: Option<u64>,
-    /// What the log must still have: from here, and up to there.
+    /// The log must still contain the records from `from` to `end`.
     from: Lsn,
     end: Lsn,
 }
 
 impl TreeRecovery {
-    /// Reads everything.
+    /// Loads the snapshot and replays the log.
     ///
     /// # Errors
-    /// `Corrupt` for damage and loss, with the way out; `Refused` when something that is pinned has changed.
+    /// Returns `Corrupt`, with recovery advice, if data is damaged or lost. Returns `Refused` if a setting that was
+    /// fixed at creation has changed.
     pub(super) async fn run(self) -> Result<RecoveredTree, Error> {
         let found = self.log.find(&self.new.tree).await?;
         if let Some(found) = &found {
@@ -103,12 +104,12 @@ impl TreeRecovery {
         Ok(RecoveredTree { storage: opened.storage, identity, state, snapshots, seeds, start })
     }
 
-    /// Where the log is, for people.
+    /// Returns the location of the log, for messages.
     fn location(&self) -> String {
         self.log.location(&self.new.tree)
     }
 
-    /// The files beside the log: snapshots, and the record of seeds.
+    /// Finds the snapshots and loads the seed record.
     async fn find_files(
         &self,
         found: Option<&FoundLog>,
@@ -123,7 +124,7 @@ impl TreeRecovery {
             if !is_there && snapshots.found_any() {
                 return Err(no_log(&location, &snapshots));
             }
-            // Files of a tree whose log was never created, because of a crash, belong to nothing.
+            // If a crash prevented the log from being created, any other files of the tree are meaningless.
             let seeds = match known {
                 Some(known) => SeedRecord::load(disk.as_ref(), &dir, known)?,
                 None => SeedRecord::default(),
@@ -133,7 +134,7 @@ impl TreeRecovery {
         Ok(self.tasks.blocking(files).await??)
     }
 
-    /// The state of the newest snapshot that can be used, or an empty one.
+    /// Loads the newest usable snapshot, or returns an empty state if there is none.
     async fn begin(
         &self,
         snapshots: &Snapshots,
@@ -168,8 +169,8 @@ impl TreeRecovery {
         Ok(Begin { state, observed: VersionVector::default(), number: None, from: Lsn::ZERO, end: Lsn::ZERO })
     }
 
-    /// Completes a seed whose snapshot is what the tree begins with, and gives up one that is not. What lies before the
-    /// last seed is no beginning: the log does not lead from there to here.
+    /// Completes a pending seed if its snapshot is the one that was loaded, and abandons it otherwise. A snapshot from
+    /// before the latest seed cannot be used, because the log does not contain the seeded rows.
     async fn settle_seeds(
         &self,
         mut record: SeedRecord,
@@ -188,7 +189,9 @@ impl TreeRecovery {
         if let Some(base) = record.base.filter(|base| number.is_none_or(|number| number < *base)) {
             refuse_without_what_could_not_be_read(snapshots)?;
             let said = format!(
-                "{}: snapshot {base} holds what this tree was seeded with, and neither it nor a later one can be used (the log lines above name those that were tried): put the directory of this tree back from a copy, or remove it whole and let the peers seed it",
+                "{}: cannot use snapshot {base}, which contains this tree's seed, or any later snapshot (see the \
+                 log lines above); restore the tree's directory from a copy, or delete all of it so that the \
+                 peers seed the tree again",
                 snapshots.dir().display()
             );
             return Err(Error::new(ErrorKind::Corrupt, said));
@@ -200,7 +203,7 @@ impl TreeRecovery {
         let stored = self.tasks.blocking(move || {
             if let Some(number) = given_up {
                 snapshots.take_back(number).map_err(|error| {
-                    let said = format!("{}: snapshot {number} cannot be removed", snapshots.dir().display());
+                    let said = format!("{}: cannot remove snapshot {number}", snapshots.dir().display());
                     StorageError::new(StorageErrorKind::Io, said).with_source(error)
                 })?;
             }
@@ -211,7 +214,7 @@ impl TreeRecovery {
         Ok(stored.await??)
     }
 
-    /// Takes over which keys are held from now on; durable before anything follows from it.
+    /// Stores the new interest durably, before anything depends on it.
     async fn settle_interest(
         &self,
         mut record: SeedRecord,
@@ -225,7 +228,7 @@ impl TreeRecovery {
         let (disk, dir, tree) = (self.disk.clone(), self.dir.clone(), self.new.tree.clone());
         let stored = self.tasks.blocking(move || {
             disk.create_dir_all(&dir).map_err(|error| {
-                let said = format!("{} cannot be made", dir.display());
+                let said = format!("cannot create {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
             })?;
             record.store(disk.as_ref(), &dir, incarnation)?;
@@ -234,18 +237,18 @@ impl TreeRecovery {
         let record = stored.await??;
         if !new {
             let seeded = record.widening.is_some();
-            tracing::warn!(%tree, %before, now = %record.held, seeded, "other keys are held than before");
+            tracing::warn!(%tree, %before, now = %record.held, seeded, "the tree's interest has changed");
         }
         Ok(record)
     }
 
-    /// Opens the log, and applies what lies above the beginning.
+    /// Opens the log and applies the records after the starting point.
     async fn replay(
         &self,
         begin: Begin,
         known: LogIdentity,
     ) -> Result<(LogStart, State, VersionVector), Error> {
-        // Records that were left out on arrival are left out again.
+        // Dead letters were skipped when they arrived, so the replay must skip them too.
         let mut state = begin.state;
         state.set_parked(self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
         let replayed = Replayed {
@@ -258,7 +261,7 @@ impl TreeRecovery {
             from: begin.from,
             told: Instant::now(),
         };
-        // The provider may show groups on any thread, and owns what it shows them to.
+        // The provider takes ownership of the visitor and may call it on any thread.
         let replay = Arc::new(Mutex::new(Some(Replay::new(replayed, self.tasks.clone()))));
         let shown = replay.clone();
         let visit: Visitor =
@@ -267,7 +270,7 @@ impl TreeRecovery {
         let finish = move || replay.lock().take().and_then(Replay::finish);
         let mut replayed = self.tasks.blocking(finish).await?.ok_or_else(|| {
             let location = self.location();
-            let said = format!("{location}: applying the log came to a stop; the log lines above say why");
+            let said = format!("{location}: cannot replay the log; see the log lines above for the cause");
             Error::new(ErrorKind::Corrupt, said)
         })?;
         for letter in self.letters.iter().flat_map(|letters| letters.replayed()) {
@@ -281,24 +284,26 @@ fn no_log(location: &str, snapshots: &Snapshots) -> StorageError {
     StorageError::new(
         StorageErrorKind::Corrupt,
         format!(
-            "{location} holds no log, but {} has snapshots: the log of this tree is gone; put the directory of this tree back from a copy, or remove it whole and let the peers send their writes again",
+            "{location} contains no log, but {} has snapshots: the log of this tree is missing; restore the \
+             tree's directory from a copy, or delete all of it so that the peers send their writes again",
             snapshots.dir().display()
         ),
     )
 }
 
-/// Files that the system could not read may be intact: nothing is lost yet, so opening the tree fails instead of going
-/// on without them.
+/// Fails if a snapshot could not be read because of an I/O error. The file may be intact, so nothing is lost yet.
 fn refuse_without_what_could_not_be_read(snapshots: &Snapshots) -> Result<(), Error> {
     let Some(number) = snapshots.unread() else { return Ok(()) };
     let said = format!(
-        "{}: the system could not read it (the log lines above say why), and without it writes are missing: look after the disk, then start again; if it stays unreadable, put the directory of this tree back from a copy, or remove it whole and let the peers send their writes again",
+        "{}: cannot read this snapshot (see the log lines above), and writes would be missing without it; check \
+         the disk and start again. If the file is still unreadable, restore the tree's directory from a copy, or \
+         delete all of it so that the peers send their writes again.",
         snapshots.path(number).display()
     );
     Err(Error::new(ErrorKind::Unavailable, said))
 }
 
-/// The log must reach from what the snapshot covers to what it holds, and further.
+/// Checks that the log spans at least from the position that the snapshot covers to the last write in it.
 fn check_that_nothing_is_lost(
     location: &str,
     opened: &LogStart,
@@ -310,13 +315,18 @@ fn check_that_nothing_is_lost(
     if first > from {
         refuse_without_what_could_not_be_read(snapshots)?;
         let said = format!(
-            "{location}: the log begins at {first}, and no snapshot that reaches up to there can be used (the log lines above name those that were tried): writes are lost here; put the directory of this tree back from a copy, or remove it and let the peers send their writes again"
+            "{location}: the log begins at {first}, and no usable snapshot covers the earlier writes (see the log \
+             lines above), so they are lost on this site; restore the tree's directory from a copy, or delete it \
+             so that the peers send their writes again"
         );
         return Err(Error::new(ErrorKind::Corrupt, said));
     }
     if next < end {
         let said = format!(
-            "{location}: the log ends at {next}, and the newest snapshot holds writes up to {end}: the log has lost its end, or was put back from an older copy than the snapshots; put back both from one copy, or move the newest file of snapshots/ away to go on with what the log holds: then those writes are lost here, and peers that have them will say that this cluster has gone back"
+            "{location}: the log ends at {next}, but the newest snapshot contains writes up to {end}. The log was \
+             truncated, or restored from an older copy than the snapshots. Restore both from the same copy, or \
+             move the newest file out of snapshots/ to continue from the log alone. In that case the later \
+             writes are lost on this site, and peers that have them will report that its log went back."
         );
         return Err(Error::new(ErrorKind::Corrupt, said));
     }

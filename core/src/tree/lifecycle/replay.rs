@@ -1,7 +1,7 @@
-//! [`Replay`]: applies the groups of a log to a state. One thread reads ahead while another one applies.
+//! [`Replay`]: applies the groups of a log to a state. One thread reads ahead while another applies.
 //!
-//! The thread that reads never waits for the other one: when it is too far ahead it applies a part itself. So a replay
-//! ends even without a second thread, and a short one starts none.
+//! The reading thread never waits for the other. If it gets too far ahead, it applies a portion itself. A replay
+//! therefore completes even without a second thread, and a short replay does not start one.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ use crate::tasks::{Tasks, Threads};
 use crate::tree::store::State;
 use crate::wal::LogIdentity;
 
-/// Bytes of groups that are handed over at once.
+/// The size of one portion of groups passed to the applying thread.
 const PORTION_BYTES: u64 = if cfg!(test) { 1_000 } else { 1024 * 1024 };
-/// Most portions that wait.
+/// The maximum number of queued portions.
 const WAITING: usize = 8;
 
 /// The state that groups are applied to.
@@ -30,7 +30,7 @@ pub(super) struct Replayed {
     pub(super) own: OriginTag,
     pub(super) known: LogIdentity,
     pub(super) clock: Arc<HybridClock>,
-    /// For messages: where the log is, and where the replay began.
+    /// The location of the log and the start of the replay, for progress messages.
     pub(super) location: String,
     pub(super) from: Lsn,
     pub(super) told: Instant,
@@ -41,7 +41,7 @@ impl Replayed {
         let known = &self.known;
         self.state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(known.incarnation));
         for framed in group.blocks() {
-            // The clock and the writer have seen what is replayed.
+            // Advance the clock and the writer's observed versions past the replayed records.
             self.clock.observe(framed.block.last_hlc());
             if framed.block.origin() == self.own {
                 self.clock.observe(framed.frame.closed);
@@ -70,14 +70,14 @@ struct QueuedGroups {
 struct ReplayQueue {
     waiting: Mutex<QueuedGroups>,
     came: Condvar,
-    /// Not there while a portion is applied, and for good if that panicked.
+    /// `None` while a portion is being applied, and permanently if that panicked.
     replayed: Mutex<Option<Replayed>>,
 }
 
 impl ReplayQueue {
-    /// Applies the portion that is next; says whether there was one.
+    /// Applies the next portion. Returns `false` if there was none.
     fn apply_one(&self) -> bool {
-        // Held over both, so that portions are applied in their order.
+        // Hold the lock while taking and applying, so that portions are applied in order.
         let mut place = self.replayed.lock();
         let Some(portion) = self.waiting.lock().portions.pop_front() else { return false };
         if let Some(mut replayed) = place.take() {
@@ -105,7 +105,7 @@ impl ReplayQueue {
     }
 }
 
-/// A replay that is going on.
+/// A replay in progress.
 pub(super) struct Replay {
     shared: Arc<ReplayQueue>,
     tasks: Tasks,
@@ -124,7 +124,7 @@ impl Replay {
         Self { shared: Arc::new(shared), tasks, portion: Vec::new(), bytes: 0, helped: false }
     }
 
-    /// Takes the group that follows.
+    /// Adds the next group.
     pub(super) fn push(&mut self, group: &Arc<Group>) {
         self.bytes += group.stored_bytes();
         self.portion.push(group.clone());
@@ -149,7 +149,7 @@ impl Replay {
         if !self.helped {
             self.helped = true;
             let shared = self.shared.clone();
-            // It is not waited for: this thread applies the groups that it leaves.
+            // There is no need to wait for the helper, because this thread applies any groups that it leaves.
             drop(self.tasks.begin_blocking(move || shared.follow()));
         }
         if ahead {
@@ -157,7 +157,7 @@ impl Replay {
         }
     }
 
-    /// Applies what is left; None if applying panicked.
+    /// Applies the remaining groups. Returns `None` if applying panicked.
     pub(super) fn finish(mut self) -> Option<Replayed> {
         self.hand_over();
         self.shared.waiting.lock().complete = true;
@@ -169,7 +169,7 @@ impl Replay {
 
 impl Drop for Replay {
     fn drop(&mut self) {
-        // Also after a failed read: the thread that applies the groups ends.
+        // Stop the applying thread, even after a failed read.
         self.shared.waiting.lock().complete = true;
         self.shared.came.notify_all();
     }

@@ -1,4 +1,4 @@
-//! Trims the log of a tree, never above the position that opening the tree needs.
+//! Trims the log of a tree, never beyond the position that recovery needs.
 
 use std::time::Duration;
 
@@ -9,43 +9,43 @@ use crate::tree::handle::Tree;
 use crate::wal::Bounds;
 
 impl Tree {
-    /// Where the collector counts its passes.
+    /// Returns the metrics of garbage collection passes.
     pub(crate) fn gc_metrics(&self) -> &GcMetrics {
         &self.0.gauges.gc
     }
 
-    /// The bounds that its log would have after a trim.
+    /// Returns the bounds that the log would have after being trimmed at `before`.
     #[doc(hidden)]
     pub fn bounds_after_trim(&self, before: Lsn) -> Bounds {
         self.0.storage.bounds_after_trim(before)
     }
 
-    /// The bounds of its log.
+    /// Returns the current bounds of the log.
     #[doc(hidden)]
     pub fn bounds(&self) -> Bounds {
         self.0.storage.bounds()
     }
 
-    /// The first position of the log from which on, in the portions in which it is trimmed, something is younger than
-    /// `age` by the clock here.
+    /// Returns the start of the first trimmable unit of the log that contains a record younger than `age`, according to
+    /// the local clock.
     #[doc(hidden)]
     pub fn first_younger(&self, age: Duration) -> Lsn {
         let age = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
         self.0.storage.first_at_or_above(Hlc::from_millis(self.0.clock.wall_millis().saturating_sub(age)))
     }
 
-    /// Trims whole segments of the log below a position, and returns its new bounds. For garbage collection, which has
-    /// checked the consumers.
+    /// Trims whole segments of the log below `before`, and returns the new bounds.
+    ///
+    /// This is meant for garbage collection. The caller must have checked that no consumer needs the records.
     ///
     /// # Errors
-    /// `Refused` above the tree's own checkpoint: opening it would need what is gone. `Unavailable` when the trim point
-    /// cannot be stored; nothing is removed then.
+    /// Returns `Refused` if `before` is beyond the tree's checkpoint, because recovery needs those records. Returns
+    /// `Unavailable`, and removes nothing, if the trim point cannot be stored.
     #[doc(hidden)]
     pub async fn trim(&self, before: Lsn) -> Result<Bounds, Error> {
         let checkpoint = self.checkpoint();
         if before > checkpoint.max(self.bounds().first) {
-            let said =
-                format!("the log is needed from {checkpoint} on to open the tree; take a snapshot first");
+            let said = format!("cannot trim past {checkpoint}, which recovery needs; take a snapshot first");
             return Err(Error::new(ErrorKind::Refused, said));
         }
         let gone = self.bounds().trimmed_records;

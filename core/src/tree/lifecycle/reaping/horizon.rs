@@ -1,20 +1,20 @@
-//! [`Horizon`]: up to which HLC tombstones may be removed, as far as the readers of the log here have a say. Pure.
+//! [`Horizon`]: the HLC up to which the consumers of the local log allow tombstones to be removed. Does no I/O.
 
 use crate::id::{Hlc, Lsn};
 
-/// A position that the readers of the log have yet to acknowledge.
+/// Tracks a log position that the consumers of the log have not acknowledged yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::tree) struct Horizon {
-    /// Up to where the log was applied when everything up to an HLC was complete.
+    /// A log position, and the HLC up to which all writes had been applied at that position.
     waiting: Option<(Lsn, Hlc)>,
 }
 
 impl Horizon {
-    /// Takes over that everything up to `complete` is applied, at the end `end` of the log, and that every reader of
-    /// the log has acknowledged what lies below `acknowledged`. Returns up to which HLC tombstones may be removed.
+    /// Returns the HLC up to which tombstones may be removed. All writes up to `complete` have been applied at log
+    /// position `end`, and every consumer has acknowledged the records below `acknowledged`.
     ///
-    /// A log that is written to all the time is never acknowledged to its end. So an end is remembered, with what was
-    /// complete then, until the readers have come so far.
+    /// A log that is written continuously is never acknowledged up to its end. The horizon therefore remembers one
+    /// `end` and its `complete` until the consumers have reached that position.
     pub(in crate::tree) fn look(&mut self, complete: Hlc, end: Lsn, acknowledged: Lsn) -> Option<Hlc> {
         if acknowledged >= end {
             self.waiting = None;
@@ -24,7 +24,7 @@ impl Horizon {
             Some((until, _)) if acknowledged < until => None,
             waiting => {
                 self.waiting = Some((end, complete));
-                // Lower than it was only if a new member is further behind.
+                // `complete` can only have decreased if a new member is further behind.
                 waiting.map(|(_, before)| before.min(complete))
             }
         }

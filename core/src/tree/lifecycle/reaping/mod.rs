@@ -1,13 +1,15 @@
-//! Reaping: removes tombstones, expired entries and deleted ranges from the state once no older write can arrive that
-//! they would have to win against.
+//! Reaping: removes tombstones, expired entries and deleted ranges from the state once no older write can arrive.
 //!
-//! They are removed up to one HLC, `reaped`, a part of the tree's progress. A pass raises it when three things hold.
-//! Every member of the tree's replication set, this cluster included, is complete here up to it ([`Horizon`]). Every
-//! reader of the log here has acknowledged everything up to it. And no reader walks through the entries at the time
-//! ([`ReapGuard`]): it will replay writes that are older than some of them, and needs the tombstones to reject those.
+//! They are removed up to an HLC called `reaped`, which is part of the tree's progress. A pass raises it if three
+//! conditions hold:
 //!
-//! Replay needs no rule for this. A snapshot says up to which HLC its entries are reaped, and its frontier covers that
-//! HLC. The records that are replayed above the snapshot are either newer than every removed tombstone, or they are the
+//! - All writes up to that HLC have been applied from every member of the tree, including this site ([`Horizon`]).
+//! - Every consumer of the local log has acknowledged those writes.
+//! - No reader is scanning the entries ([`ReapGuard`]). Such a reader later replays writes that are older than some of
+//!   the entries, and needs the tombstones to reject them.
+//!
+//! Recovery needs no extra rule. A snapshot records the HLC up to which its entries were reaped, and its frontier
+//! covers that HLC. The records replayed after the snapshot are either newer than every removed tombstone or are the
 //! deletes themselves.
 
 mod horizon;

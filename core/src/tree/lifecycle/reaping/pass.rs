@@ -1,4 +1,4 @@
-//! [`Tree::reap`]: one pass.
+//! [`Tree::reap`]: one pass of tombstone removal.
 
 use parking_lot::Mutex;
 
@@ -9,24 +9,27 @@ use crate::id::{Hlc, Lsn, SeedNumber};
 use crate::tree::Tree;
 use crate::tree::store::State;
 
-/// Slices after which others get the processor.
+/// The number of slices to process before yielding to other tasks.
 const SLICES_PER_STEP: usize = 8;
 
-/// The conditions of a pass that the owner of the tree knows.
+/// The inputs to a pass of tombstone removal that the owner of the tree must supply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReapTerms {
-    /// Takes nothing out.
+    /// Whether to only report, without removing anything.
     pub dry_run: bool,
-    /// Every reader of the log has acknowledged what lies below.
+    /// The position below which every consumer has acknowledged the log.
     pub acknowledged: Lsn,
-    /// Which one has not acknowledged more.
+    /// The name of the consumer that has acknowledged the least.
     pub slowest: Option<String>,
-    /// A peer that must be heard first: whether this log went back to an older copy, only peers can tell.
+    /// A peer that has not been heard from since startup. Removal waits for it, because only peers can tell whether
+    /// this log was restored from an older copy.
     pub unheard: Option<String>,
-    /// The seed whose rows every sink has; None: there are no sinks. Nothing is removed before that is the last seed:
-    /// only the tombstones in the state tell a sink what the seed deleted.
+    /// The latest seed whose rows every sink has received, or `None` if there are no sinks.
+    ///
+    /// Nothing is removed until this is the tree's latest seed, because sinks learn which keys a seed deleted only from
+    /// the tombstones in the state.
     pub filled: Option<SeedNumber>,
-    /// A sink that lacks the rows of the last seed.
+    /// The name of a sink that has not received the rows of the latest seed.
     pub unfilled: Option<String>,
 }
 
@@ -38,25 +41,26 @@ pub(crate) struct Reaper {
     last: Mutex<Option<ReapReport>>,
 }
 
-/// What the last look at all entries went by: another one finds nothing while none of it has changed.
+/// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LastScan {
     reaped: Hlc,
     expired_by: u64,
-    /// Of the seeds: one may bring older tombstones.
+    /// The seed epoch. A seed may add older tombstones.
     epoch: u64,
 }
 
 impl Tree {
-    /// Removes from the state the tombstones, expired entries and deleted ranges that no older write can meet any more.
-    /// Reports what was removed, what is left, and why it stays. Works in slices, between which writes go on.
+    /// Removes the tombstones, expired entries and deleted ranges that no older write can conflict with anymore.
+    ///
+    /// Reports the removed and remaining entries. Works in slices, so writes continue in the meantime.
     ///
     /// # Errors
-    /// When the tree is stopping.
+    /// Fails if the tree is shutting down.
     #[doc(hidden)]
     pub async fn reap(&self, terms: &ReapTerms) -> Result<ReapReport, Error> {
         let mut horizon = self.0.reaper.horizon.lock().await;
-        // Before the look at the frontier: what is written after it has a higher HLC.
+        // Get the promise before reading the frontier. Any later write has a higher HLC.
         let closed = self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO);
         let (held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
         let may_go = !terms.dry_run && self.forget_outlived().await;
@@ -71,24 +75,24 @@ impl Tree {
         Ok(report)
     }
 
-    /// The report of the last pass.
+    /// Returns the report of the last pass, if there has been one.
     #[doc(hidden)]
     pub fn last_reaping(&self) -> Option<ReapReport> {
         self.0.reaper.last.lock().clone()
     }
 
-    /// Raises the HLC up to which tombstones may be removed, as far as possible. Returns what holds the rest, and up to
-    /// where everything is complete.
+    /// Raises the HLC up to which tombstones may be removed as far as possible. Returns what retains the newer ones,
+    /// and the HLC up to which all writes have been applied.
     fn raise_reaped(&self, horizon: &mut Horizon, terms: &ReapTerms, closed: Hlc) -> (ReapHold, Hlc) {
         let age = (!self.0.limits.reap_after.is_zero()).then(|| Hlc::from_millis(self.oldest_kept()));
-        // Under the lock of the state: a cluster that becomes a member later finds the raised HLC, and its first record
-        // is checked against it.
+        // Hold the state lock, so that a site that becomes a member later sees the raised HLC and has its first record
+        // checked against it.
         let mut state = self.0.applied.decide();
         let Some((hold, complete)) = self.complete(&state, closed, age) else {
             return (ReapHold::Undeclared, Hlc::ZERO);
         };
         if self.0.seeds.wish().is_some() || !self.0.seeds.holes().is_empty() {
-            // Keys that are missing here and come with the seed must not count as deleted.
+            // Missing keys that the seed will bring must not be mistaken for deleted keys.
             return (ReapHold::Seed, complete);
         }
         if let Some(sink) = &terms.unfilled {
@@ -103,7 +107,7 @@ impl Tree {
             return (ReapHold::Reading, complete);
         }
         if !terms.dry_run {
-            // An unused result stays for the next pass.
+            // Only a result that is used advances the horizon. Otherwise the next pass gets it again.
             *horizon = looked;
             if let Some(to) = to {
                 state.raise_reaped(to);
@@ -116,12 +120,12 @@ impl Tree {
         (held_by, complete)
     }
 
-    /// Up to which HLC every member is complete here, and the member that is furthest behind; None until the members
-    /// are declared.
+    /// Returns the member that is furthest behind, and the HLC up to which the writes of all members have been applied.
+    /// Returns `None` until the members are declared.
     fn complete(&self, state: &State, closed: Hlc, age: Option<Hlc>) -> Option<(ReapHold, Hlc)> {
         let (own, frontier) = (self.0.identity.origin(), &state.progress().frontier);
         let origins = self.members()?.into_iter().map(|(origin, name)| {
-            // The own promise counts what has its HLC already and is not applied yet.
+            // The local promise accounts for writes that have an HLC but are not applied yet.
             let promised = if origin == own { closed } else { Hlc::ZERO };
             (ReapHold::Origin(name), frontier.get(origin).max(promised))
         });
@@ -132,14 +136,14 @@ impl Tree {
         origins.chain(age).chain(parked).min_by_key(|(_, hlc)| *hlc)
     }
 
-    /// When something must have died to go, by the clock here.
+    /// Returns the local time before which an entry must have been deleted or have expired to be removed.
     fn oldest_kept(&self) -> u64 {
         let kept = u64::try_from(self.0.limits.reap_after.as_millis()).unwrap_or(u64::MAX);
         self.0.clock.wall_millis().saturating_sub(kept)
     }
 
-    /// Whether every sink has the deletes of the last seed. Asked under the lock of the state, under which a seed is
-    /// joined.
+    /// Returns whether every sink has received the deletes of the latest seed. Call this while holding the state lock,
+    /// which is also held while a seed is merged.
     fn is_known_to_sinks(&self, filled: Option<SeedNumber>) -> bool {
         let seeds = &self.0.seeds;
         filled.is_none_or(|filled| !seeds.is_joining() && filled >= seeds.joined())
@@ -193,8 +197,7 @@ impl Tree {
         Ok(gone)
     }
 
-    /// Removes the keys that are not held any more from the state, in slices as for tombstones. Returns how many there
-    /// were.
+    /// Removes the keys outside the interest from the state, in slices. Returns the number of keys removed.
     pub(in crate::tree) async fn take_out_unheld(&self) -> Result<u64, Error> {
         let _one = self.0.reaper.horizon.lock().await;
         let (mut from, mut dropped) = (Some(0), 0);
@@ -235,7 +238,7 @@ impl Tree {
         taken.await
     }
 
-    /// Gives up the places of what was reaped, once there are many.
+    /// Frees the slots of removed entries, once there are enough of them.
     async fn sweep(&self) -> Result<(), Error> {
         let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
         let swept = self.0.tasks.blocking(move || {
@@ -251,7 +254,7 @@ impl Tree {
 }
 
 impl Default for ReapTerms {
-    /// No consumer reads the log.
+    /// Returns the terms for a log without consumers.
     fn default() -> Self {
         Self {
             dry_run: false,

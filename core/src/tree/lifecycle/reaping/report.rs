@@ -1,22 +1,22 @@
-//! [`ReapReport`]: what a pass removed, what is left, and what holds it.
+//! [`ReapReport`]: the result of a pass of tombstone removal.
 
 use std::ops::AddAssign;
 
 use crate::id::{ClusterId, Hlc};
 
-/// Things that are dead.
+/// The numbers of tombstones, expired entries and deleted ranges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Graves {
-    /// Keys that were deleted.
+    /// The number of deleted keys.
     pub tombstones: u64,
-    /// Keys whose deadline has passed.
+    /// The number of expired keys.
     pub expired: u64,
-    /// Deleted ranges, in pieces that do not overlap.
+    /// The number of deleted ranges, counted as non-overlapping pieces.
     pub ranges: u64,
 }
 
 impl Graves {
-    /// How many.
+    /// Returns the sum of the three counts.
     pub fn total(&self) -> u64 {
         self.tombstones + self.expired + self.ranges
     }
@@ -30,40 +30,42 @@ impl AddAssign for Graves {
     }
 }
 
-/// What holds the newer tombstones.
+/// The reason why newer tombstones cannot be removed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReapHold {
-    /// The members of the tree are not known yet: the cluster is starting.
+    /// The members of the tree are not known yet, because the site is starting.
     Undeclared,
-    /// Writes of this cluster may still come: it is complete here up to [`ReapReport::complete`] and no further.
+    /// Older writes may still arrive from this origin. Its writes have been applied only up to
+    /// [`ReapReport::complete`].
     Origin(ClusterId),
-    /// A reader of the log has not acknowledged the deletes.
+    /// The named consumer of the log has not acknowledged the deletes.
     Consumer(String),
-    /// A peer has not been heard since this cluster started: it may know more of this log than is here.
+    /// The named peer has not been heard from since startup. It may have writes that the local log has lost.
     Unheard(String),
-    /// A sink lacks the rows or the deletes of the last seed.
+    /// The named sink has not received the rows or deletes of the latest seed.
     Unfilled(String),
-    /// The tree waits for a seed itself.
+    /// The tree is waiting for a seed.
     Seed,
-    /// The state is being read: a snapshot is written, or a peer is seeded.
+    /// The state is being read to write a snapshot or to seed a peer.
     Reading,
-    /// A write that could not be applied is kept aside and may be replayed.
+    /// A dead letter may still be replayed.
     Parked,
-    /// They are younger than the time for which tombstones are kept.
+    /// The tombstones have not reached the minimum age for removal.
     Age,
 }
 
-/// The result of one pass over a tree.
+/// The result of one pass of tombstone removal over a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReapReport {
-    /// Tombstones up to here may be removed.
+    /// The HLC up to which tombstones may be removed.
     pub reaped: Hlc,
-    /// Removed in this pass; nothing in a dry run.
+    /// The entries removed in this pass. All counts are zero in a dry run.
     pub gone: Graves,
-    /// Still there.
+    /// The entries that remain.
     pub left: Graves,
-    /// What holds the tombstones above `reaped`.
+    /// The reason why the tombstones newer than `reaped` are kept.
     pub held_by: ReapHold,
-    /// Up to where whatever keeps them would let them go: for an origin, up to where it is complete here.
+    /// The HLC up to which the members, dead letters and minimum age allow removal. For [`ReapHold::Origin`], this is
+    /// the HLC up to which that origin's writes have been applied.
     pub complete: Hlc,
 }

@@ -1,4 +1,4 @@
-//! Claims about work that is done in steps, with writes in between; and about readers that need removed tombstones.
+//! Tests incremental work that is interleaved with writes, and readers that need removed tombstones.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

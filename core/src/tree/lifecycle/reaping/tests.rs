@@ -1,4 +1,4 @@
-//! Claims about reaping: which entries leave a state, and that none of them returns after a crash.
+//! Tests which entries reaping removes, and that none of them returns after a crash.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,8 +88,8 @@ async fn memory_of_what_was_deleted_comes_back() {
     assert_eq!(tree.0.applied.read().slots(), slots, "in the room of what was reaped");
 }
 
-/// Reaping in the middle of every kind of write shows readers nothing, and neither a replay of the whole log nor a snapshot
-/// and the log above it shows anything else.
+/// Reaping in the middle of every kind of write shows readers nothing, and neither a replay of the whole log nor a
+/// snapshot and the log above it shows anything else.
 #[tokio::test(start_paused = true)]
 async fn nobody_sees_that_something_was_reaped_neither_before_a_restart_nor_after_it() {
     let (mut went, mut by_snapshot) = (Graves::default(), 0);
@@ -255,8 +255,8 @@ async fn entries_are_looked_at_again_when_more_may_go_or_a_deadline_has_passed_a
     assert_eq!(reap(&tree).await.tombstones, 1, "more may go");
 }
 
-/// The log has the delete before the older write that loses against it. A snapshot that covers the first alone and is read
-/// behind the second must still have the tombstone.
+/// The log has the delete before the older write that loses against it. A snapshot that covers the first alone and is
+/// read behind the second must still have the tombstone.
 #[tokio::test(start_paused = true)]
 async fn nothing_is_reaped_over_the_head_of_a_snapshot_that_is_being_read() {
     let (mut here, mut there, disk) = (site(8), Site::new("b", 9), MemDisk::new());

@@ -1,4 +1,4 @@
-//! Chunks: entries in key order, compressed, with a checksum each. Byte by byte: `docs/format.md`.
+//! Snapshot chunks: compressed runs of entries in key order, each with a checksum. See `docs/format.md` for the layout.
 
 use bytes::Bytes;
 
@@ -12,22 +12,23 @@ const ENTRY: &str = "an entry of a snapshot";
 const MAGIC: &[u8; 4] = b"TWC1";
 /// Magic, length of the body, length of the entries, number of entries, encoding, zero.
 const HEADER_BYTES: usize = 20;
-/// Entries one after the other, as they are or packed. Versions 1 and 2 of a snapshot have no other.
+/// Whole entries in sequence, uncompressed or compressed. These are the only encodings in snapshot versions 1 and 2.
 const AS_IT_IS: u16 = 0;
 const LZ4: u16 = 1;
-/// The heads of all entries, then the values of all, each as they are or packed.
+/// The heads of all entries followed by all values. Each part may be compressed.
 const APART: u16 = 2;
 /// The head of an entry without deadline and key: flags, two lengths, version, place in the log.
 const HEAD_BYTES: usize = 33;
-/// Length of the packed heads, length of the heads.
+/// The compressed and the uncompressed length of the heads.
 const APART_BYTES: usize = 8;
-/// Entries of one chunk never take more: a chunk is closed at its size, with at most one record above it.
+/// The maximum uncompressed size of a chunk. A chunk is closed at its target size, which it exceeds by at most one
+/// record.
 const MAX_RAW_BYTES: usize = 2 * MAX_RECORD_BYTES_CEILING;
 
 const LIVE: u8 = 1;
 const DEADLINE: u8 = 2;
 
-/// One entry as it stands in a chunk.
+/// One entry in a chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EntryView<'a> {
     pub(in crate::tree) key: &'a [u8],
@@ -76,7 +77,7 @@ impl ChunkBuilder {
         *count += 1;
     }
 
-    /// The bytes of the chunk; the builder is empty again.
+    /// Encodes the chunk and resets the builder.
     pub(in crate::tree) fn seal(&mut self, incarnation: Incarnation, index: usize) -> Vec<u8> {
         let mut bytes = vec![0; HEADER_BYTES + APART_BYTES];
         let packed = PackedBytes::pack(&self.heads, &mut bytes);
@@ -102,21 +103,21 @@ fn length(bytes: &[u8]) -> u32 {
     u32::try_from(bytes.len()).expect("keys and values are at most 32 MiB")
 }
 
-/// A chunk of another log, or from another place in the snapshot, never passes for this one.
+/// Returns the checksum seed, which makes a chunk from another log or another index fail verification.
 pub(super) fn seed(incarnation: Incarnation, index: usize) -> u64 {
     incarnation.get().wrapping_add((index as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
-/// A chunk whose checksum was right.
+/// A chunk whose checksum has been verified.
 pub(super) struct SealedChunk<'a> {
     count: u32,
-    /// Heads alone if there are values apart, else whole entries.
+    /// Only the heads if the values are stored separately, otherwise whole entries.
     heads: PackedBytes<'a>,
     values: Option<PackedBytes<'a>>,
 }
 
 impl<'a> SealedChunk<'a> {
-    /// Checks the bytes of a chunk, all of them.
+    /// Verifies the checksum and header of a chunk.
     pub(super) fn open(bytes: &'a [u8], incarnation: Incarnation, index: usize) -> Result<Self, FormatError> {
         let (body, crc) = bytes.split_last_chunk::<4>().ok_or(FormatError::Short(WHAT))?;
         if !body.starts_with(MAGIC) {
@@ -131,15 +132,13 @@ impl<'a> SealedChunk<'a> {
         let packed = fields.bytes(packed)?;
         fields.finish()?;
         if unpacked > MAX_RAW_BYTES || zero != 0 {
-            return Err(FormatError::Field("a chunk of a snapshot has a field that cannot be"));
+            return Err(FormatError::Field("a chunk of a snapshot has an invalid field"));
         }
         let (heads, values) = match encoding {
             AS_IT_IS if packed.len() == unpacked => (PackedBytes::new(packed, unpacked)?, None),
             LZ4 if packed.len() < unpacked => (PackedBytes::new(packed, unpacked)?, None),
             AS_IT_IS | LZ4 => {
-                return Err(FormatError::Field(
-                    "a chunk of a snapshot unpacks to another length than it says",
-                ));
+                return Err(FormatError::Field("the length of a snapshot chunk does not match its header"));
             }
             APART => {
                 let mut fields = Fields::new(WHAT, packed);
@@ -147,20 +146,20 @@ impl<'a> SealedChunk<'a> {
                 let heads = PackedBytes::new(fields.bytes(packed)?, length)?;
                 let values = unpacked
                     .checked_sub(length)
-                    .ok_or(FormatError::Field("heads longer than their chunk"))?;
+                    .ok_or(FormatError::Field("the entry heads are longer than their chunk"))?;
                 (heads, Some(PackedBytes::new(fields.rest(), values)?))
             }
-            _ => return Err(FormatError::Field("a chunk of a snapshot is packed in a way not known here")),
+            _ => return Err(FormatError::Field("a chunk of a snapshot has an unknown encoding")),
         };
         Ok(Self { count, heads, values })
     }
 
-    /// How many entries it says it has.
+    /// Returns the number of entries according to the header.
     pub(super) fn count(&self) -> u32 {
         self.count
     }
 
-    /// Unpacks all of it, in place of what is in `chunk`. After an error nothing is.
+    /// Decompresses the chunk, replacing the contents of `chunk`. On error, `chunk` is left empty.
     pub(super) fn unpack(&self, chunk: &mut Chunk) -> Result<(), FormatError> {
         let unpacked = self.unpack_into(chunk);
         if unpacked.is_err() {
@@ -177,8 +176,8 @@ impl<'a> SealedChunk<'a> {
         self.values.map_or(Ok(()), |values| values.unpack(&mut chunk.values))
     }
 
-    /// Unpacks all but the values, in place of what is in `heads`. None if the values do not lie apart, as in older
-    /// snapshots. `whole` is what this was opened with.
+    /// Decompresses everything except the values, replacing the contents of `heads`. Returns `None` if the values are
+    /// not stored separately, as in older snapshots. `whole` must be the bytes that the chunk was opened from.
     pub(super) fn rows<'h>(
         &self,
         whole: &Bytes,
@@ -186,7 +185,7 @@ impl<'a> SealedChunk<'a> {
     ) -> Result<Option<ChunkRows<'h>>, FormatError> {
         let Some(values) = self.values else { return Ok(None) };
         self.heads.unpack(heads)?;
-        // Entries have the rest of their heads themselves.
+        // Keep only deadlines and keys. The entries store the other fields of their heads.
         let mut keys = Vec::with_capacity(heads.len().saturating_sub(self.count as usize * HEAD_BYTES));
         let mut fields = Fields::new(ENTRY, heads);
         for _ in 0..self.count {
@@ -199,7 +198,7 @@ impl<'a> SealedChunk<'a> {
     }
 }
 
-/// A chunk that is unpacked. Its memory serves one chunk after the other.
+/// A decompressed chunk. Its buffers are reused from one chunk to the next.
 #[derive(Debug, Default)]
 pub(in crate::tree) struct Chunk {
     heads: Vec<u8>,
@@ -209,8 +208,7 @@ pub(in crate::tree) struct Chunk {
 }
 
 impl Chunk {
-    /// Checks the bytes of a chunk, all of them, and unpacks its entries in place of those that are here. After an
-    /// error there are none.
+    /// Verifies and decompresses a chunk, replacing the current entries. On error, no entries remain.
     #[cfg(any(test, feature = "test-util"))]
     pub(in crate::tree) fn parse(
         &mut self,
@@ -249,7 +247,7 @@ impl Chunk {
     }
 }
 
-/// A chunk whose values are still packed.
+/// A chunk whose values are still compressed.
 #[derive(Debug)]
 pub(super) struct ChunkRows<'a> {
     count: u32,
@@ -258,7 +256,7 @@ pub(super) struct ChunkRows<'a> {
     pub(super) rows: PackedRows,
 }
 
-/// A row whose value is still packed.
+/// A row whose value is still compressed.
 pub(super) struct ChunkRow<'a> {
     pub(super) key: &'a [u8],
     pub(super) row: PackedRow,
@@ -292,7 +290,7 @@ impl ChunkRows<'_> {
 }
 
 fn more_than_entries() -> FormatError {
-    FormatError::Field("a chunk of a snapshot has more bytes than entries")
+    FormatError::Field("a chunk of a snapshot has extra bytes after its entries")
 }
 
 /// The part of an entry before its value.
@@ -320,14 +318,14 @@ impl<'a> EntryHead<'a> {
 fn read_head<'a>(fields: &mut Fields<'a>) -> Result<EntryHead<'a>, FormatError> {
     let flags = fields.u8()?;
     if flags & !(LIVE | DEADLINE) != 0 {
-        return Err(FormatError::Field("an entry of a snapshot has a flag that is not known here"));
+        return Err(FormatError::Field("an entry of a snapshot has an unknown flag"));
     }
     let (key, value_bytes) = (fields.u32()? as usize, fields.u32()? as usize);
     let version = Version { hlc: Hlc::new(fields.u64()?), origin: OriginTag::new(fields.u64()?) };
     let lsn = Lsn::new(fields.u64()?);
     let deadline_ms = if flags & DEADLINE != 0 { Some(fields.u64()?) } else { None };
     if !(1..=MAX_KEY_BYTES).contains(&key) {
-        return Err(FormatError::Field("an entry of a snapshot has a key of a length that none has"));
+        return Err(FormatError::Field("an entry of a snapshot has an invalid key length"));
     }
     Ok(EntryHead { flags, key: fields.bytes(key)?, value_bytes, version, lsn, deadline_ms })
 }

@@ -15,7 +15,7 @@ use crate::tree::store::RangeImage;
 const INCARNATION: Incarnation = Incarnation::new(0x1122);
 const FIXED_BYTES: usize = 16 * 1024;
 
-/// Everything that reads snapshots.
+/// The decoders for the parts of a snapshot.
 pub(crate) const DECODERS: &[Decoder] = &[
     Decoder {
         name: "snapshot-header",
@@ -30,7 +30,7 @@ pub(crate) const DECODERS: &[Decoder] = &[
         samples: chunks,
         decode: |bytes| Decoder::said(decode_chunk(bytes)),
         seal: Some(seal_chunk),
-        // Packed bytes gain at most 256 for one, and nothing is unpacked under a wrong checksum.
+        // Decompression expands data at most 256 times, and only runs after the checksum has been verified.
         bytes_per_byte: 300,
         fixed_bytes: FIXED_BYTES,
     },
@@ -95,7 +95,7 @@ fn seal_header(bytes: &mut [u8]) {
     Decoder::seal_end(bytes, |body| checksum(seed, &[body]));
 }
 
-/// One that is packed, and one that would only grow.
+/// Returns one compressible and one incompressible chunk.
 fn chunks() -> Vec<Vec<u8>> {
     let of = |values: &[&[u8]]| {
         let mut builder = ChunkBuilder::default();
@@ -122,7 +122,7 @@ fn decode_chunk(bytes: &[u8]) -> Result<(), FormatError> {
     for entry in chunk.entries() {
         entry?;
     }
-    // As it is loaded: what is good as a whole is good with its values left packed.
+    // A chunk that decodes completely must also load with its values left compressed.
     let bytes = Bytes::copy_from_slice(bytes);
     let mut heads = Vec::new();
     let loaded = SealedChunk::open(&bytes, INCARNATION, 0)?.rows(&bytes, &mut heads)?;

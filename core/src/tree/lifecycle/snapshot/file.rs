@@ -17,22 +17,22 @@ use crate::record::FormatError;
 /// Why a snapshot cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SnapshotFault {
-    /// The system cannot read it.
-    #[error("it cannot be read")]
+    /// Reading the file failed.
+    #[error("cannot read the file")]
     Io(#[from] io::Error),
-    /// Its bytes are not those that were written, or a newer version wrote them.
+    /// The file is damaged, or a newer release wrote it.
     #[error("{0}")]
     Format(#[from] FormatError),
 }
 
 impl SnapshotFault {
-    /// Whether another Tidewire wrote it: then it is left alone.
+    /// Returns whether the file has an unknown format version. Such files are never removed.
     pub(in crate::tree) fn is_newer(&self) -> bool {
         matches!(self, Self::Format(FormatError::Version { .. }))
     }
 }
 
-/// A snapshot that is there to be read.
+/// An open snapshot file.
 pub(crate) struct SnapshotFile {
     file: Arc<dyn DiskFile>,
     pub(in crate::tree) name: SnapshotName,
@@ -66,18 +66,18 @@ impl SnapshotFile {
 
     fn check(&self, first: u64, footer_at: u64) -> Result<(), FormatError> {
         if self.header.number != self.name.number() {
-            return Err(FormatError::Field("the file has the name of another snapshot"));
+            return Err(FormatError::Field("the file name does not match the snapshot's number"));
         }
         let (mut at, mut entries) = (first, 0);
         for chunk in &self.footer.chunks {
             if chunk.at != at {
-                return Err(FormatError::Field("the chunks of a snapshot do not follow each other"));
+                return Err(FormatError::Field("the chunks of a snapshot are not contiguous"));
             }
             at = at.saturating_add(u64::from(chunk.length));
             entries += u64::from(chunk.entries);
         }
         if at != footer_at || entries != self.footer.entries || self.footer.end < self.header.covered {
-            return Err(FormatError::Field("the footer of a snapshot does not describe it"));
+            return Err(FormatError::Field("the footer of a snapshot does not match its contents"));
         }
         Ok(())
     }
@@ -87,7 +87,7 @@ impl SnapshotFile {
         self.footer.chunks.len()
     }
 
-    /// Reads a run of chunks with one call, checks and unpacks each, and shows it.
+    /// Reads a range of chunks in one call, then verifies, decompresses and visits each.
     pub(in crate::tree) fn read(
         &self,
         run: Range<usize>,
@@ -100,7 +100,7 @@ impl SnapshotFile {
         })
     }
 
-    /// Reads a run of chunks with one call, checks each, and shows it with its bytes.
+    /// Reads a range of chunks in one call, then verifies each and visits it with its raw bytes.
     pub(super) fn read_sealed(
         &self,
         run: Range<usize>,
@@ -117,7 +117,7 @@ impl SnapshotFile {
             let bytes = rest.split_to(place.length as usize);
             let sealed = SealedChunk::open(&bytes, self.header.incarnation, index)?;
             if bytes.last_chunk() != Some(&place.crc.to_le_bytes()) || sealed.count() != place.entries {
-                return Err(FormatError::Field("a chunk is not the one that the footer names").into());
+                return Err(FormatError::Field("a chunk does not match its entry in the footer").into());
             }
             visit(&sealed, &bytes)?;
         }
@@ -131,7 +131,7 @@ impl SnapshotFile {
     }
 }
 
-/// Reads exactly so many bytes; never asks for memory beyond the length of the file.
+/// Reads exactly `length` bytes. Never allocates more than the length of the file.
 fn read(file: &dyn DiskFile, at: u64, length: usize, file_bytes: u64) -> Result<Vec<u8>, SnapshotFault> {
     if at.saturating_add(length as u64) > file_bytes {
         return Err(FormatError::Short("a snapshot").into());

@@ -1,5 +1,5 @@
-//! [`SnapshotFooter`]: the places of the chunks, and the values that are known only after all entries were written.
-//! Byte by byte: `docs/format.md`.
+//! [`SnapshotFooter`]: the locations of the chunks, and the values that are known only after all entries have been
+//! written. See `docs/format.md` for the layout.
 
 use std::ops::Range;
 
@@ -12,7 +12,7 @@ const TAIL: &[u8; 4] = b"TWQE";
 /// Length of the footer, then a magic: the last bytes of the file.
 pub(in crate::tree) const TAIL_BYTES: usize = 8;
 
-/// Where one chunk lies.
+/// The location of one chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ChunkPlace {
     /// Its first byte in the file.
@@ -28,15 +28,15 @@ pub(crate) struct ChunkPlace {
 /// The end of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotFooter {
-    /// The end of the applied log after the last chunk: no entry lies at or above it.
+    /// The end of the applied log after the last chunk was read. All entries have lower positions.
     pub(in crate::tree) end: Lsn,
     /// Entries, tombstones included.
     pub(in crate::tree) entries: u64,
-    /// Bytes of the entries before they were packed.
+    /// The size of the entries before compression.
     pub(in crate::tree) raw_bytes: u64,
     /// The chunks in order.
     pub(in crate::tree) chunks: Vec<ChunkPlace>,
-    /// The records below [`end`](Self::end) that lost on arrival, as ranges of positions.
+    /// The position ranges of the records below [`end`](Self::end) that were already superseded when they arrived.
     pub(in crate::tree) superseded: Vec<Range<Lsn>>,
 }
 
@@ -50,12 +50,12 @@ impl ChunkPlace {
 }
 
 impl SnapshotFooter {
-    /// The footer of a snapshot without a chunk that ends where it begins.
+    /// Creates the footer of an empty snapshot that ends at `covered`.
     pub(in crate::tree) fn new(covered: Lsn) -> Self {
         Self { end: covered, entries: 0, raw_bytes: 0, chunks: Vec::new(), superseded: Vec::new() }
     }
 
-    /// The footer and the tail behind it.
+    /// Encodes the footer and the tail that follows it.
     pub(in crate::tree) fn encode(&self, incarnation: Incarnation) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         let count = |count: usize| u32::try_from(count).expect("counted in 32 bits").to_le_bytes();
@@ -82,7 +82,7 @@ impl SnapshotFooter {
         bytes
     }
 
-    /// The length of the footer before these last bytes of a file.
+    /// Reads the length of the footer from the tail of a file.
     pub(in crate::tree) fn length(tail: &[u8]) -> Result<usize, FormatError> {
         let mut fields = Fields::new(WHAT, tail);
         let length = fields.u32()? as usize;
@@ -93,7 +93,7 @@ impl SnapshotFooter {
         Ok(length)
     }
 
-    /// Reads a footer back, without the tail, checksum included.
+    /// Decodes a footer, including its checksum but not the tail.
     pub(in crate::tree) fn decode(bytes: &[u8], incarnation: Incarnation) -> Result<Self, FormatError> {
         let (body, crc) = bytes.split_last_chunk::<4>().ok_or(FormatError::Short(WHAT))?;
         if !body.starts_with(MAGIC) {

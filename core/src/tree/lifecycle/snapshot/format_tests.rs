@@ -1,4 +1,4 @@
-//! Claims about the bytes of a snapshot: round trips, golden bytes, and that damage is noticed wherever it is.
+//! Tests the snapshot format: round trips, golden bytes, and the detection of damage at any offset.
 
 use std::path::Path;
 use std::sync::Arc;

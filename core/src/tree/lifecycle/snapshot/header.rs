@@ -1,4 +1,4 @@
-//! [`SnapshotHeader`]: the position and progress that a snapshot covers. Byte by byte: `docs/format.md`.
+//! [`SnapshotHeader`]: the position and progress that a snapshot covers. See `docs/format.md` for the layout.
 
 use bytes::Bytes;
 
@@ -12,23 +12,23 @@ use crate::tree::store::RangeImage;
 const WHAT: &str = "the header of a snapshot";
 const MAGIC: &[u8; 4] = b"TWP1";
 const VERSION: u16 = 3;
-/// Before anything was reaped.
+/// The first format version, which has no `reaped` field.
 const FIRST_VERSION: u16 = 1;
-/// Magic, version, zero, length of the whole header: what is read first.
+/// The size of the prefix that is read first: magic, version, zero and the length of the whole header.
 pub(super) const PREFIX_BYTES: usize = 12;
 
-/// Everything of one moment, and then the ranges that were deleted.
+/// The position, progress and deleted ranges of a tree, captured at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotHeader {
     /// The log that it belongs to.
     pub(in crate::tree) incarnation: Incarnation,
-    /// Which snapshot of that log it is.
+    /// The number of the snapshot within that log.
     pub(in crate::tree) number: u64,
-    /// Every record below is in it.
+    /// The snapshot includes every record below this position.
     pub(in crate::tree) covered: Lsn,
-    /// The wall clock when it was begun, in milliseconds since 1970.
+    /// The time at which the snapshot was started, in milliseconds since the Unix epoch.
     pub(in crate::tree) written_ms: u64,
-    /// The clock of the cluster: nothing in the rows is later.
+    /// The site's clock. No row has a later timestamp.
     pub(in crate::tree) clock: Hlc,
     /// Number of partitions.
     pub(in crate::tree) partitions: u16,
@@ -75,7 +75,7 @@ impl SnapshotHeader {
         bytes
     }
 
-    /// How long the header is that begins so, its checksum included.
+    /// Reads the length of the header, including its checksum, from its first bytes.
     pub(in crate::tree) fn length(prefix: &[u8]) -> Result<usize, FormatError> {
         let mut fields = Fields::new(WHAT, prefix);
         if fields.bytes(MAGIC.len())? != MAGIC {
@@ -86,19 +86,19 @@ impl SnapshotHeader {
             return Err(FormatError::Version { what: "snapshot", found, known: VERSION });
         }
         if fields.u16()? != 0 {
-            return Err(FormatError::Field("the header of a snapshot has a flag that is not known here"));
+            return Err(FormatError::Field("the header of a snapshot has an unknown flag"));
         }
         let length = fields.u32()? as usize;
         if length < PREFIX_BYTES + 8 { Err(FormatError::Short(WHAT)) } else { Ok(length) }
     }
 
-    /// Reads the header that some bytes begin with, once all of it is there.
+    /// Decodes the header at the start of `bytes`. Returns `None` if it is still incomplete.
     pub(in crate::tree) fn front(bytes: &[u8]) -> Result<Option<Self>, FormatError> {
         let Some(prefix) = bytes.get(..PREFIX_BYTES) else { return Ok(None) };
         bytes.get(..Self::length(prefix)?).map(Self::decode).transpose()
     }
 
-    /// Reads a header back, checksum included.
+    /// Decodes a header, including its checksum.
     pub(in crate::tree) fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         if Self::length(bytes)? != bytes.len() {
             return Err(FormatError::Short(WHAT));
@@ -115,9 +115,7 @@ impl SnapshotHeader {
         let clock = Hlc::new(fields.u64()?);
         let partitions = fields.u16()?;
         if partitions == 0 || partitions > MAX_PARTITIONS {
-            return Err(FormatError::Field(
-                "a snapshot of a tree with a number of partitions that cannot be",
-            ));
+            return Err(FormatError::Field("the header of a snapshot has an invalid number of partitions"));
         }
         let frontier = read_vector(&mut fields)?;
         let observed = read_vector(&mut fields)?;

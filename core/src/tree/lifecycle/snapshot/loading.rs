@@ -1,5 +1,7 @@
-//! Reads a snapshot back into a state: reads and checks several chunks at once, joins them in order, then fills the
-//! table of keys, several parts at once. Values stay packed: the tree unpacks them once it is open.
+//! Loads a snapshot into a state.
+//!
+//! Chunks are read and verified in parallel and appended in order. The key table is then built in parallel. Values stay
+//! compressed until the tree is open.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,17 +19,17 @@ use crate::record::{FormatError, Interest};
 use crate::tasks::Tasks;
 use crate::tree::store::{KeyTable, KeyTablePart, KeyTag, PackedRow, PackedRows, State};
 
-/// Chunks that are read and unpacked in one go.
+/// The number of chunks read and decompressed in one step.
 const RUN_CHUNKS: usize = 8;
-/// Runs that are loaded at once: enough to keep two cores busy beside the one that installs.
+/// The number of runs loaded in parallel, enough to keep two cores busy while a third installs the rows.
 const RUNS: usize = 3;
 /// Parts of the table of keys that are filled at once.
 const TABLE_PARTS: usize = 2;
-/// How often a long loading says how far it is.
+/// The interval between progress messages during a long load.
 pub(in crate::tree) const PROGRESS_EVERY: Duration = Duration::from_secs(3);
 
-/// The state of a snapshot, as far as an interest goes: entries, deleted ranges, losers and progress. The outer error is this process's own; the
-/// inner one says that the snapshot cannot be used.
+/// Loads the entries within `interest`, the deleted ranges, the superseded positions and the progress of a snapshot.
+/// The outer error is a failure of this process. The inner error means that the snapshot is unusable.
 pub(in crate::tree) async fn load(
     file: &Arc<SnapshotFile>,
     origin: OriginTag,
@@ -37,16 +39,16 @@ pub(in crate::tree) async fn load(
 ) -> Result<Result<State, SnapshotFault>, Error> {
     let header = &file.header;
     if header.partitions != partitions {
-        return Ok(Err(FormatError::Field("a snapshot of a tree with another number of partitions").into()));
+        return Ok(Err(FormatError::Field("the snapshot has a different number of partitions").into()));
     }
     let mut state = State::new(origin, partitions);
     state.set_interest(interest.clone());
-    // An entry takes 33 bytes at least, and unpacking makes 256 bytes of one at most.
+    // An entry takes at least 33 bytes, and decompression expands data at most 256 times.
     let most = file.bytes.saturating_mul(8);
     let room = usize::try_from(file.footer.entries.min(most)).unwrap_or(0);
     let runs =
         (0..file.chunks()).step_by(RUN_CHUNKS).map(|first| first..file.chunks().min(first + RUN_CHUNKS));
-    // The lists of a run serve a later one: fresh memory costs more than what is done with it.
+    // Reuse the buffers between runs, because allocating them costs more than filling them.
     let spare = Arc::new(Mutex::new(Vec::new()));
     let mut unpacked = futures::stream::iter(runs)
         .map(|run| {
@@ -78,7 +80,7 @@ pub(in crate::tree) async fn load(
     let dropped = file.footer.entries.saturating_sub(state.len() as u64);
     state.set_unheld_keys(dropped);
     if dropped > 0 {
-        tracing::info!(entries = dropped, %interest, "keys of a snapshot are not held any more");
+        tracing::info!(entries = dropped, %interest, "dropped snapshot keys outside the tree's interest");
     }
     for range in &header.ranges {
         state.install_range(range);
@@ -89,7 +91,7 @@ pub(in crate::tree) async fn load(
     Ok(Ok(state))
 }
 
-/// Finds the place of every tag, in several parts at once.
+/// Builds the key table from the tags, in several parts in parallel.
 async fn table(tags: Vec<KeyTag>, tasks: &Tasks) -> Result<KeyTable, Error> {
     let tags = Arc::new(tags);
     let parts = (0..TABLE_PARTS).map(|part| {
@@ -110,7 +112,7 @@ struct Unpacked {
 }
 
 impl Unpacked {
-    /// Of a run of chunks; nothing was in it.
+    /// Fills the empty buffers from a run of chunks.
     fn fill(
         &mut self,
         file: &SnapshotFile,
@@ -118,12 +120,12 @@ impl Unpacked {
         interest: &Interest,
     ) -> Result<(), SnapshotFault> {
         let Self { chunks, tags, chunk, heads, last } = self;
-        // An entry takes more than a byte, even packed, so this is bounded by the file.
+        // An entry takes more than one byte even when compressed, so the file size bounds the count.
         let count = file.entries(run.clone()).min(usize::try_from(file.bytes).unwrap_or(usize::MAX));
         tags.reserve(count);
         last.clear();
         let mut is_first = true;
-        // Says whether a key is held.
+        // Checks the key order, and returns whether the key is within the interest.
         let mut take = |key: &[u8]| {
             if !std::mem::take(&mut is_first) && &last[..] >= key {
                 return Err(out_of_order());

@@ -1,11 +1,12 @@
-//! Snapshots: the state in a file, so that opening a tree replays only the end of the log.
+//! Snapshots save the state of a tree in a file, so that opening the tree replays only the end of the log.
 //!
-//! A snapshot covers one position of the log. It is fuzzy: the position is noted first, then the entries are read piece
-//! by piece while writes go on, so some entries may be newer than the position. Replaying the log from the position
-//! gives the exact state, because an older record never replaces a newer entry. Two snapshots are kept, and the log is
-//! trimmed only below the older one, so a damaged snapshot costs nothing but time.
+//! A snapshot covers the log up to one position. It is fuzzy: the position is recorded first, and the entries are then
+//! read in pieces while writes continue, so some entries may be newer than the position. Replaying the log from that
+//! position gives the exact state, because an older record never replaces a newer entry. Two snapshots are kept and the
+//! log is trimmed only below the older one, so a damaged snapshot only makes startup slower.
 //!
-//! [`Tree::snapshot`](crate::tree::Tree::snapshot) writes one, [`open`](crate::tree::Tree::open) reads the newest that is intact.
+//! [`Tree::snapshot`](crate::tree::Tree::snapshot) writes a snapshot, and [`open`](crate::tree::Tree::open) loads the
+//! newest intact one.
 
 mod chunk;
 #[cfg(any(test, feature = "test-util"))]

@@ -23,13 +23,13 @@ impl SnapshotName {
         format!("{}.tmp", self.file())
     }
 
-    /// The snapshot of a finished file.
+    /// Parses the name of a finished snapshot file.
     pub(in crate::tree) fn of_file(name: &str) -> Option<Self> {
         let digits = name.strip_suffix(".snap").filter(|digits| digits.len() == 20)?;
         digits.parse().ok().map(Self)
     }
 
-    /// Whether a file is what a crash left of one that was being written.
+    /// Returns whether this is the name of an unfinished snapshot, as left behind by a crash.
     pub(in crate::tree) fn is_temporary(name: &str) -> bool {
         name.strip_suffix(".tmp").and_then(Self::of_file).is_some()
     }

@@ -1,4 +1,4 @@
-//! Claims about the rows of a snapshot between the opening of a tree and the moment when the last of them is unpacked.
+//! Tests the rows of a snapshot while they are still being decompressed after the tree has opened.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! For tests: a tree under writes of its own and of another cluster, and everything that it holds, to be compared.
+//! Test helpers that apply local and remote writes to a tree, and capture its complete state for comparison.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -46,8 +46,8 @@ impl Picture {
         }
     }
 
-    /// What was promised without being in the log, and what a write may have seen, may be more after a snapshot than
-    /// after a replay of everything; all else is the same.
+    /// Asserts that the state equals that of a full replay. Only the frontier and the observed versions may be further
+    /// ahead after loading a snapshot.
     pub(super) fn must_be(&self, replayed: &Self, context: &str) {
         assert!(self.progress.frontier.covers(&replayed.progress.frontier), "{context}: frontier");
         assert!(self.observed.covers(&replayed.observed), "{context}: observed");
@@ -113,7 +113,7 @@ pub(super) async fn write_both(tree: &Tree, other: &Tree, pages: Vec<Vec<ReadyGr
     tokio::join!(own, theirs);
 }
 
-/// A copy of a disk without what is below a directory.
+/// Returns a copy of a disk without the files in `dir`.
 pub(super) fn without(disk: &MemDisk, dir: &str) -> MemDisk {
     let copy = disk.copy();
     for name in copy.list(Path::new(dir)).unwrap_or_default() {
@@ -133,7 +133,7 @@ pub(super) fn snapshots_on(disk: &MemDisk) -> Vec<String> {
 /// Numbers that were acknowledged, by key.
 pub(super) type Acknowledged = Arc<Mutex<BTreeMap<String, u64>>>;
 
-/// Counts under a few keys; notes what was acknowledged.
+/// Writes increasing numbers to a few keys and records the acknowledged ones.
 pub(super) async fn count(tree: &Tree, name: &str, until: u64, acknowledged: &Acknowledged) {
     for number in 1..=until {
         let key = format!("{name}-{}", number % 9);

@@ -8,17 +8,17 @@ use crate::latest::Follower;
 use crate::tree::Tree;
 use crate::tree::handle::TreeInner;
 
-/// After failures the next attempt waits up to so many times the usual pause.
+/// The largest factor by which the pause between attempts grows after failures.
 const MOST_PATIENCE: u32 = 64;
 
 impl Tree {
-    /// Changes with each snapshot that the tree writes by itself.
+    /// Returns a follower that is notified after each automatic snapshot.
     pub(crate) fn scheduled_snapshots(&self) -> Follower<()> {
         self.0.snapshots.scheduled.follow()
     }
 
-    /// Whether the log since the last snapshot is larger than the bound, and than that snapshot: then a replay costs
-    /// more than a snapshot does.
+    /// Returns whether the log written since the last snapshot is larger than both the limit and that snapshot. A
+    /// replay then costs more than a new snapshot.
     fn snapshot_is_due(&self) -> bool {
         let last = self.last_snapshot();
         let since = last.map_or(Lsn::ZERO, |last| last.covered);
@@ -27,7 +27,7 @@ impl Tree {
     }
 }
 
-/// Writes snapshots as they become due; runs until dropped, or until the tree is gone. Looks only after something was
+/// Writes snapshots as they become due, until the future or the tree is dropped. It checks only after writes have been
 /// applied, so an idle tree costs nothing.
 pub(in crate::tree) async fn keep_snapshots(
     tree: Weak<TreeInner>,
@@ -45,7 +45,7 @@ pub(in crate::tree) async fn keep_snapshots(
                     1
                 }
                 Err(error) => {
-                    tracing::warn!(tree = %tree.0.identity.tree, %error, "snapshot not written, tried again later");
+                    tracing::warn!(tree = %tree.0.identity.tree, %error, "snapshot failed and will be retried");
                     MOST_PATIENCE.min(patience * 2)
                 }
             };

@@ -1,4 +1,4 @@
-//! [`Snapshots`]: the snapshots of a tree on its disk: which are kept, and how much of the log they need.
+//! [`Snapshots`]: manages the snapshot files of a tree, and determines how much of the log they need.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,23 +16,23 @@ use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
 use crate::latest::Latest;
 
-/// How many are kept.
+/// The number of snapshots to keep.
 const KEPT: usize = 2;
 
-/// One snapshot that can be used.
+/// Information about a usable snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotInfo {
-    /// Its number; later ones are higher.
+    /// The number of the snapshot. Later snapshots have higher numbers.
     pub number: u64,
-    /// Opening by it replays the log from here.
+    /// The position from which the log is replayed after loading this snapshot.
     pub covered: Lsn,
-    /// No entry in it lies here or above.
+    /// The end of the log when the snapshot was finished. All of its entries have lower positions.
     pub end: Lsn,
-    /// Entries, tombstones included.
+    /// The number of entries, including tombstones.
     pub entries: u64,
-    /// Bytes of the file.
+    /// The size of the file in bytes.
     pub bytes: u64,
-    /// The wall clock when it was begun, in milliseconds since 1970.
+    /// The time at which the snapshot was started, in milliseconds since the Unix epoch.
     pub written_ms: u64,
 }
 
@@ -53,9 +53,9 @@ impl SnapshotInfo {
 struct KeptSnapshots {
     /// The usable ones, oldest first.
     usable: Vec<SnapshotInfo>,
-    /// Those that are damaged, or could not be read. They go when two newer ones are there.
+    /// The damaged or unreadable snapshots. They are removed once two newer ones exist.
     damaged: Vec<SnapshotName>,
-    /// The newest of those that the system could not read: what is in them may be whole.
+    /// The newest snapshot that failed with an I/O error. Its contents may be intact.
     unread: Option<SnapshotName>,
     /// The number of the next one.
     next: u64,
@@ -74,8 +74,8 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Looks which snapshots of a log are there, and removes what a crash left of one that was being written. Answers
-    /// the usable ones as well, newest first. A damaged one is logged and passed over, one of another log too. Blocks.
+    /// Finds the snapshots of a log and removes unfinished files left by a crash. Also returns the usable files, newest
+    /// first. Damaged snapshots and snapshots of another log are logged and skipped. Blocks.
     pub(in crate::tree) fn find(
         disk: Arc<dyn Disk>,
         dir: PathBuf,
@@ -97,7 +97,7 @@ impl Snapshots {
                 }
                 Ok(_) => tracing::warn!(
                     path = %dir.join(name.file()).display(),
-                    "a snapshot of another log is not used: the log was created anew since; remove the file"
+                    "ignoring a snapshot from before the log was recreated; remove the file"
                 ),
                 Err(fault) => kept.pass_over(&dir, name, &fault),
             }
@@ -110,19 +110,19 @@ impl Snapshots {
         Ok((snapshots, files))
     }
 
-    /// Takes note that a snapshot which looked usable is not.
+    /// Marks a snapshot that seemed usable as unusable.
     pub(in crate::tree) fn pass_over(&self, file: &SnapshotFile, fault: &SnapshotFault) {
         let mut kept = self.kept.lock();
         kept.usable.retain(|info| info.number != file.name.number());
         kept.pass_over(&self.dir, file.name, fault);
     }
 
-    /// The newest that the system could not read, and that may be whole.
+    /// Returns the newest snapshot that failed with an I/O error and may be intact.
     pub(in crate::tree) fn unread(&self) -> Option<u64> {
         self.kept.lock().unread.map(SnapshotName::number)
     }
 
-    /// Whether there was a file of a snapshot when they were looked for, usable or not.
+    /// Returns whether any snapshot file, usable or not, existed at startup.
     pub(in crate::tree) fn found_any(&self) -> bool {
         self.found_any
     }
@@ -132,7 +132,7 @@ impl Snapshots {
         self.dir.join(SnapshotName::new(number).file())
     }
 
-    /// Where they lie.
+    /// Returns the directory of the snapshots.
     pub(in crate::tree) fn dir(&self) -> &Path {
         &self.dir
     }
@@ -142,14 +142,14 @@ impl Snapshots {
         self.kept.lock().usable.last().copied()
     }
 
-    /// Below this the log is not needed: even if the newest snapshot turns out to be damaged, the one before it and the
-    /// log above this position give the whole state. Zero unless there are two.
+    /// Returns the position below which recovery does not need the log, or zero if there are fewer than two snapshots.
+    /// Even if the newest snapshot is damaged, the previous one and the log from this position give the complete state.
     pub(in crate::tree) fn checkpoint(&self) -> Lsn {
         let kept = self.kept.lock();
         kept.usable.iter().rev().nth(KEPT - 1).map_or(Lsn::ZERO, |older| older.covered)
     }
 
-    /// The number of the next snapshot. A number is given out once.
+    /// Allocates the number of the next snapshot. Numbers are never reused.
     pub(in crate::tree) fn next_number(&self) -> u64 {
         let mut kept = self.kept.lock();
         let number = kept.next;
@@ -166,7 +166,7 @@ impl Snapshots {
         SnapshotWriter::create(self.disk.clone(), &self.dir, header, chunk_bytes)
     }
 
-    /// Takes note of a snapshot that is durable, and removes those that are not needed any more. Blocks.
+    /// Registers a durable snapshot and removes the obsolete ones. Blocks.
     pub(in crate::tree) fn add(&self, info: SnapshotInfo) {
         self.kept.lock().usable.push(info);
         self.prune();
@@ -187,15 +187,15 @@ impl Snapshots {
         self.remove_all(superfluous);
     }
 
-    /// Removes those from which the log does not lead here, because it begins above them now: they were to go before,
-    /// and counted as usable they would stand in for one that is. Blocks.
+    /// Removes the snapshots that cover less than `log`, the first position of the log. They were already due for
+    /// removal, and must not take the place of a usable snapshot. Blocks.
     pub(in crate::tree) fn drop_before(&self, log: Lsn) {
         let older: Vec<SnapshotInfo> =
             self.kept.lock().usable.extract_if(.., |info| info.covered < log).collect();
         self.remove_all(older.into_iter().map(|info| SnapshotName::new(info.number).file()));
     }
 
-    /// Removes what was begun under a number. Blocks.
+    /// Removes the temporary file of an unfinished snapshot. Blocks.
     pub(super) fn discard(&self, number: u64) {
         let temporary = SnapshotName::new(number).temporary();
         if self.disk.exists(&self.dir.join(&temporary)).unwrap_or(true) {
@@ -203,7 +203,7 @@ impl Snapshots {
         }
     }
 
-    /// Removes those with lower numbers: the log does not lead from them to the present state any more. Blocks.
+    /// Removes the snapshots with lower numbers, from which the log cannot rebuild the current state. Blocks.
     pub(in crate::tree) fn drop_below(&self, number: u64) {
         let lower: Vec<String> = {
             let mut kept = self.kept.lock();
@@ -232,7 +232,7 @@ impl Snapshots {
         self.disk.sync_dir(&self.dir)
     }
 
-    /// A file that stays is found again at the next start.
+    /// Removes files and logs any failure. A file that remains is found again at the next start.
     fn remove_all(&self, names: impl IntoIterator<Item = String>) {
         let mut removed = false;
         for name in names {
@@ -240,16 +240,20 @@ impl Snapshots {
             match self.disk.remove(&path) {
                 Ok(()) => removed = true,
                 Err(error) => {
-                    tracing::warn!(path = %path.display(), %error, "a snapshot that is not needed stays")
+                    tracing::warn!(path = %path.display(), %error, "cannot remove an obsolete snapshot")
                 }
             }
         }
         if removed && let Err(error) = self.disk.sync_dir(&self.dir) {
-            tracing::warn!(dir = %self.dir.display(), %error, "removed snapshots may be back after a crash");
+            tracing::warn!(
+                dir = %self.dir.display(),
+                %error,
+                "cannot sync the directory; removed snapshots may reappear after a crash"
+            );
         }
     }
 
-    /// Bytes that are free where they lie, if the disk knows. Blocks.
+    /// Returns the free space on the snapshots' disk, if it is known. Blocks.
     pub(super) fn available(&self) -> Option<u64> {
         self.disk.available(self.dir.parent()?).ok().flatten()
     }
@@ -259,7 +263,7 @@ impl KeptSnapshots {
     fn pass_over(&mut self, dir: &Path, name: SnapshotName, fault: &SnapshotFault) {
         let path = dir.join(name.file());
         let source = std::error::Error::source(fault).map(ToString::to_string);
-        tracing::error!(path = %path.display(), %fault, source, "a snapshot cannot be used, the one before it is tried");
+        tracing::error!(path = %path.display(), %fault, source, "cannot use a snapshot; trying the previous one");
         if let SnapshotFault::Io(_) = fault {
             self.unread = self.unread.max(Some(name));
         }
@@ -271,5 +275,5 @@ impl KeptSnapshots {
 }
 
 fn unreadable(dir: &Path, error: io::Error) -> StorageError {
-    StorageError::new(StorageErrorKind::Io, format!("{} cannot be listed", dir.display())).with_source(error)
+    StorageError::new(StorageErrorKind::Io, format!("cannot list {}", dir.display())).with_source(error)
 }

@@ -1,8 +1,9 @@
-//! [`Tree::snapshot`]: writes a snapshot while writes go on.
+//! [`Tree::snapshot`]: writes a snapshot while writes continue.
 //!
-//! The position that it covers is noted first, with everything that belongs to it, in one look at the state. Then come
-//! the entries, a piece at a time under a short lock, packed and written outside of it; what changes meanwhile is in
-//! the log above the position. At the end the end of the applied log is noted once more: no entry lies above it.
+//! The covered position and its progress are recorded first, under one lock. The entries are then copied in pieces,
+//! each under a short lock, and compressed and written outside the lock. Any change in the meantime is in the log after
+//! the covered position. Finally, the end of the applied log is recorded as an upper bound on the positions of the
+//! entries.
 
 use std::io;
 use std::path::PathBuf;
@@ -23,51 +24,55 @@ use crate::tree::Tree;
 use crate::tree::store::ReapGuard;
 use crate::tree::write::applied_state::AppliedState;
 
-/// A chunk is read in so many parts, each under one lock: groups are applied in between.
+/// The number of parts in which a chunk is read. The lock is released between parts so that groups can be applied.
 const LOCKS_PER_CHUNK: usize = 4;
-/// Chunks after which they are written and synced, others get the processor, and the pace is kept.
+/// The number of chunks per step. Each step ends by writing, syncing, yielding and applying the rate limit.
 const CHUNKS_PER_STEP: usize = 4;
-/// Bytes that the numbers of an entry take beside key and value.
+/// The size of an entry without its key and value.
 const ENTRY_BYTES: u64 = 33;
 
 /// The result of [`Tree::snapshot`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotReport {
-    /// The snapshot.
+    /// Information about the new snapshot.
     pub snapshot: SnapshotInfo,
-    /// Its file.
+    /// The path of the snapshot file.
     pub path: PathBuf,
-    /// How long it took.
+    /// The time that it took to write the snapshot.
     pub took: Duration,
 }
 
 impl Tree {
-    /// Writes a snapshot: the next opening replays the log from here. Writes go on meanwhile. One at a time: a second
-    /// call waits for the first. Dropping the future gives the snapshot up.
+    /// Writes a snapshot, so that the next startup replays the log only from the current position.
+    ///
+    /// Writes continue in the meantime. Only one snapshot is written at a time, so a second call waits for the first.
+    /// Dropping the future abandons the snapshot.
     ///
     /// # Errors
-    /// `Unavailable` when it cannot be written or the disk has no room for it; what was there before stays.
+    /// Returns `Unavailable` if the snapshot cannot be written or the disk has too little space. The existing snapshots
+    /// are unaffected.
     pub async fn snapshot(&self) -> Result<SnapshotReport, Error> {
         let report = self.take_snapshot(self.0.limits.snapshot_bytes_per_second).await?;
         self.forget_letters().await;
         Ok(report)
     }
 
-    /// Below this position the log is not needed to open the tree, even if the newest snapshot is damaged: what the
-    /// older of two snapshots covers. Zero while there are not two.
+    /// Returns the position below which recovery does not need the log, even if the newest snapshot is damaged.
+    ///
+    /// This is the position that the older of the two snapshots covers, or zero if there are fewer than two.
     #[doc(hidden)]
     pub fn checkpoint(&self) -> Lsn {
         self.0.snapshots.checkpoint()
     }
 
-    /// The newest snapshot.
+    /// Returns the newest snapshot, if there is one.
     #[doc(hidden)]
     pub fn last_snapshot(&self) -> Option<SnapshotInfo> {
         self.0.snapshots.newest()
     }
 
-    /// Writes a snapshot before a clean stop if a replay would take about a second or more. Failing is no loss: the next
-    /// opening replays more.
+    /// Writes a snapshot before a clean shutdown if a replay would take about a second or more. A failure loses no data
+    /// and only makes the next replay longer.
     #[doc(hidden)]
     pub async fn snapshot_before_stop(&self) {
         let limits = &self.0.limits;
@@ -78,11 +83,15 @@ impl Tree {
             return;
         }
         if let Err(error) = self.take_snapshot(0).await {
-            tracing::warn!(tree = %self.0.identity.tree, %error, "no snapshot before the stop, the next start replays more");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %error,
+                "cannot write a snapshot before shutdown; the next start will replay more of the log"
+            );
         }
     }
 
-    /// `pace` is in bytes per second; zero is as fast as it goes.
+    /// Writes a snapshot at `pace` bytes per second, where zero means unlimited.
     async fn take_snapshot(&self, pace: u64) -> Result<SnapshotReport, Error> {
         let snapshots = &self.0.snapshots;
         let _one = snapshots.writing.lock().await;
@@ -105,9 +114,11 @@ impl Tree {
         }
     }
 
-    /// Everything that belongs to one position. What a local write may have seen is noted after it, so it covers at
-    /// least the rows of the position; what the rows hold from above, the replay adds. Nothing newer than what is reaped
-    /// at the position is reaped while the rows are read: of a late write the replay would not know that it had lost.
+    /// Captures the header for the current position.
+    ///
+    /// The observed versions are read afterwards, so they cover at least the rows at that position, and the replay adds
+    /// those of later rows. The guard prevents further reaping while the rows are read. Otherwise the replay could not
+    /// tell that a late write had lost to a delete.
     pub(in crate::tree) fn snapshot_header(&self, number: u64) -> (SnapshotHeader, ReapGuard) {
         let (covered, progress, ranges, reading) = {
             let state = self.0.applied.read();
@@ -167,11 +178,11 @@ impl Tree {
 pub(crate) fn cannot_write(snapshots: &Snapshots, error: io::Error) -> StorageError {
     let full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
     let kind = if full { StorageErrorKind::Full } else { StorageErrorKind::Io };
-    let said = format!("no snapshot was written to {}; the one before it stays", snapshots.dir().display());
+    let said = format!("cannot write a snapshot to {}; the previous one is kept", snapshots.dir().display());
     StorageError::new(kind, said).with_source(error)
 }
 
-/// A snapshot must never take the room that the log needs: it is not begun unless everything fits as it is.
+/// Starts a snapshot only if its uncompressed size fits on the disk, so that it never takes space that the log needs.
 fn begin(
     snapshots: &Snapshots,
     header: &SnapshotHeader,
@@ -182,7 +193,7 @@ fn begin(
         return Err(Error::new(
             ErrorKind::Unavailable,
             format!(
-                "no snapshot was begun in {}: it may take {needed} bytes, and {free} are free; make room on the disk",
+                "not enough space for a snapshot in {}: it may need {needed} bytes, but only {free} are free",
                 snapshots.dir().display()
             ),
         ));
@@ -190,8 +201,8 @@ fn begin(
     snapshots.begin(header, chunk_bytes).map_err(|error| cannot_write(snapshots, error).into())
 }
 
-/// Adds entries after a key for one step. Answers the last key, or none when there are no more, and how many bytes of
-/// entries came.
+/// Adds one step's worth of entries after the key `after`. Returns the last key, or `None` at the end, and the number
+/// of bytes read.
 fn fill(
     applied: &AppliedState,
     mut writer: SnapshotWriter,
@@ -218,8 +229,8 @@ fn fill(
     Ok((writer, after, bytes))
 }
 
-/// Adds entries of an interest after a key to a chunk, about `most` bytes of all. Answers the last key, or none when there are no
-/// more, and how many bytes of entries came.
+/// Reads about `most` bytes of entries after the key `after`, and adds those within `interest` to the chunk. Returns
+/// the last key, or `None` at the end, and the number of bytes read.
 pub(crate) fn read_some(
     applied: &AppliedState,
     chunk: &mut ChunkBuilder,
@@ -227,7 +238,7 @@ pub(crate) fn read_some(
     after: Option<&[u8]>,
     most: usize,
 ) -> (Option<Bytes>, u64) {
-    // New keys are sorted first, a few at a time: all at once would hold up the writes.
+    // Sort new keys first, a few at a time. Sorting them all at once would stall writes.
     applied.settle();
     let (mut taken, mut last) = (0, None);
     let state = applied.read();
@@ -254,7 +265,7 @@ pub(crate) fn read_some(
     (last.map(|entry| Bytes::copy_from_slice(entry.key())), taken as u64)
 }
 
-/// The end and the superseded positions below it are noted together, after the last entry.
+/// Finishes the snapshot. The end of the log and the superseded positions are read together, after the last entry.
 fn finish(
     snapshots: &Arc<Snapshots>,
     applied: &AppliedState,

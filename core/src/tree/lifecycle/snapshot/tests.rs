@@ -1,4 +1,4 @@
-//! Claims about snapshots and opening by them: the same state as by a full replay, whatever happens on the way.
+//! Tests that opening a tree from a snapshot gives the same state as a full replay, even after faults.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -229,7 +229,7 @@ async fn a_log_that_ends_below_its_snapshot_is_refused_with_the_way_out() {
     let error = site.open(Arc::new(copy.clone())).await.expect_err("refused");
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     let said = error.to_string();
-    assert!(said.contains("ends at 30") && said.contains("up to 60") && said.contains("away"), "{said}");
+    assert!(said.contains("ends at 30") && said.contains("up to 60") && said.contains("move the"), "{said}");
     copy.remove(&Path::new(SNAPSHOTS).join("00000000000000000001.snap")).expect("moved away");
     let tree = site.open(Arc::new(copy)).await.expect("goes on with what the log holds");
     assert_eq!(tree.size().log.next, Lsn::new(30));
@@ -252,7 +252,7 @@ async fn snapshots_without_a_log_are_refused_and_not_opened_as_an_empty_tree() {
         }
         let error = site.open(Arc::new(gone)).await.expect_err("refused");
         assert_eq!(error.kind(), ErrorKind::Corrupt);
-        assert!(error.to_string().contains("log of this tree is gone"), "{error}");
+        assert!(error.to_string().contains("log of this tree is missing"), "{error}");
     }
 }
 
@@ -280,7 +280,7 @@ async fn a_snapshot_that_fails_leaves_the_one_before_and_no_file_and_stops_no_wr
     }
     disk.set_quota(disk.used() + 500);
     let full = tree.snapshot().await.expect_err("no room");
-    assert!(full.to_string().contains("make room"), "{full}");
+    assert!(full.to_string().contains("not enough space"), "{full}");
     disk.set_quota(u64::MAX);
     tree.snapshot().await.expect("written when there is room");
 }
@@ -356,10 +356,7 @@ async fn a_log_trimmed_for_its_snapshots_opens_by_either_and_with_neither_says_t
     damage(&disk, "00000000000000000000.snap");
     let error = site.open(Arc::new(disk)).await.expect_err("refused");
     assert_eq!(error.kind(), ErrorKind::Corrupt);
-    assert!(
-        error.to_string().contains("writes are lost here") && error.to_string().contains("copy"),
-        "{error}"
-    );
+    assert!(error.to_string().contains("lost on this site") && error.to_string().contains("copy"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,5 +1,4 @@
-//! [`SnapshotWriter`]: writes one snapshot into a file. Its calls block. If it is dropped early, a temporary file
-//! stays.
+//! [`SnapshotWriter`]: writes one snapshot to a file. Its methods block. Dropping it early leaves a temporary file.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -20,9 +19,9 @@ pub(crate) struct SnapshotWriter {
     dir: PathBuf,
     name: SnapshotName,
     incarnation: Incarnation,
-    /// Bytes of entries from which on a chunk is closed.
+    /// The uncompressed size at which a chunk is closed.
     chunk_bytes: usize,
-    /// Where the slice will lie.
+    /// The file offset at which `slice` will be written.
     at: u64,
     slice: Vec<u8>,
     chunk: ChunkBuilder,
@@ -64,7 +63,7 @@ impl SnapshotWriter {
         &mut self.chunk
     }
 
-    /// Bytes of entries from which on a chunk is closed.
+    /// Returns the uncompressed size at which a chunk is closed.
     pub(in crate::tree) fn chunk_bytes(&self) -> usize {
         self.chunk_bytes
     }
@@ -85,7 +84,7 @@ impl SnapshotWriter {
         self.slice.extend_from_slice(&bytes);
     }
 
-    /// Writes the closed chunks, and syncs them: one sync of everything at the end would hold up the commits of the log.
+    /// Writes and syncs the closed chunks. A single large sync at the end would stall the commits of the log.
     pub(in crate::tree) fn write(&mut self) -> io::Result<()> {
         if self.slice.is_empty() {
             return Ok(());
@@ -97,7 +96,7 @@ impl SnapshotWriter {
         Ok(())
     }
 
-    /// Writes the footer and gives the file its name; durable when it returns. Answers the footer and the length.
+    /// Writes the footer and durably renames the file to its final name. Returns the footer and the file size.
     pub(in crate::tree) fn finish(
         mut self,
         end: Lsn,
