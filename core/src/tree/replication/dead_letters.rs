@@ -1,8 +1,8 @@
-//! The dead letters of a tree: parking records that cannot be applied, and replaying them later.
+//! The dead letters of a tree: storing records that cannot be applied, and replaying them later.
 //!
-//! A dead letter is durable before its block is appended, so a replay of the log after a crash leaves out the same
-//! records. Its outcome is durable before it is visible, too: a replayed record stays in the dead letter until
-//! snapshots hold it, and an opening of the tree before that applies it again.
+//! A dead letter is durable before its block is appended, so recovery after a crash skips the same records. The outcome
+//! of a replay is also durable before it is visible. A replayed record stays in its dead letter until snapshots contain
+//! it, and is applied again if the tree is reopened before then.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,14 @@ use crate::tree::handle::Tree;
 use crate::tree::store::{GroupOutcome, State};
 
 impl State {
-    /// The progress that other clusters may rely on: it ends before the first dead letter.
+    /// Returns the progress that other sites may rely on, which ends before the first dead letter.
     pub(crate) fn claimed(&self) -> Progress {
         let progress = self.progress().clone();
         Progress { frontier: self.parked().claimed(&progress.frontier), ..progress }
     }
 
-    /// Why a dead letter may not be replayed though each of its records is valid: it might bring back a key whose
-    /// tombstone was removed since.
+    /// Returns the reason why a dead letter with valid records must not be replayed, if it might restore a key whose
+    /// tombstone has been removed.
     fn too_late(&self, letter: &Letter) -> Option<String> {
         let reaped = self.progress().reaped;
         // If the key is in the state, its version decides.
@@ -31,17 +31,16 @@ impl State {
         });
         stale.next().map(|_| {
             format!(
-                "it is stale: tombstones up to {reaped} are gone here, so it might bring back a deleted key; it \
-                 stays parked. To have its value, write it anew; then drop the dead letter"
+                "the dead letter is stale: tombstones up to {reaped} have been removed, so it might restore a \
+                 deleted key. It was not replayed. To keep its value, write the key again, then drop the dead letter."
             )
         })
     }
 
-    /// Applies the records of a dead letter, which were left out when their block was applied. Returns how many there
-    /// were.
+    /// Applies the records of a dead letter, which were skipped when their block was applied. Returns their number.
     pub(crate) fn apply_letter(&mut self, letter: &Letter) -> u64 {
         let mut records = 0;
-        // Each was looked at before it was decided that it can be applied.
+        // The records were validated before the replay was allowed.
         for record in letter.parsed() {
             let version = Version { hlc: record.hlc, origin: letter.origin };
             self.apply_record(&record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default());
@@ -52,36 +51,40 @@ impl State {
 }
 
 impl Tree {
-    /// The dead letters that wait for an operator's decision, by origin, partition and offset.
+    /// Returns the dead letters that have not been replayed or dropped, sorted by origin, partition and offset.
     pub fn dead_letters(&self) -> Vec<Letter> {
         self.0.letters.as_ref().map(|letters| letters.waiting()).unwrap_or_default()
     }
 
-    /// The lowest position that the log must keep for dead letters, so that a relay can still send their records.
+    /// Returns the lowest position that the log must keep so that a relay can still forward the records of dead
+    /// letters.
     #[doc(hidden)]
     pub fn parked_from(&self) -> Option<Lsn> {
         self.0.applied.read().parked().lowest_lsn()
     }
 
-    /// Applies a dead letter after all. It passes the same checks as every record, so its fault must be gone, for
-    /// example after an upgrade or with a higher limit. The outcome is durable before the records are visible, and they
-    /// are merged by their own versions. Returns how many records it held. Readers of the log that have passed its
-    /// position start anew. If the future is dropped, the records may show only after the tree was opened again.
+    /// Applies a dead letter, and returns the number of records that it contained.
+    ///
+    /// The records must pass the same checks as any other, so fix the cause first, for example by upgrading or raising
+    /// a limit. The outcome is durable before the records become visible, and they are merged using their original
+    /// versions. Readers that have already passed the dead letter's position start over.
+    ///
+    /// If the future is dropped, the records may not become visible until the tree is reopened.
     ///
     /// # Errors
-    /// `NotFound` when nothing is parked under that identity; `Conflict` when it still cannot be applied, with the reason;
-    /// when it cannot be stored.
+    /// Returns `NotFound` if there is no dead letter with this ID, and `Conflict`, with the reason, if it still cannot
+    /// be applied. Also fails if the outcome cannot be stored.
     pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
         let letters = self.letters()?;
         let _one = letters.turn.lock().await;
         let letter = self.waiting_letter(letters, dot)?;
         check_letter(&letter, self.0.limits.max_record_bytes, self.0.identity.partitions).map_err(
             |reason| {
-                let said = format!("it still cannot be applied: {reason}; it stays parked");
+                let said = format!("the dead letter still cannot be applied and is kept: {reason}");
                 Error::new(ErrorKind::Conflict, said)
             },
         )?;
-        // No snapshot is being written now: one that begins later covers more, and holds the record.
+        // Wait for any snapshot in progress. A snapshot that starts later covers more and contains the record.
         let _still = self.0.snapshots.writing.lock().await;
         if let Some(why) = self.0.applied.read().too_late(&letter) {
             return Err(Error::new(ErrorKind::Conflict, why));
@@ -91,12 +94,18 @@ impl Tree {
         let records = {
             let mut state = self.0.applied.decide();
             state.set_parked(letters.parked());
-            // Under the lock that publishes the new progress: both change at once.
+            // Advance the epoch under the lock that publishes the new progress, so that both change together.
             self.0.seeds.next_epoch();
             state.apply_letter(&letter)
         };
         self.0.applied.moved.modify(|(_, count)| *count += 1);
-        tracing::info!(tree = %self.0.identity.tree, origin = %letter.origin, partition = %dot.partition, offset = %dot.offset, "a dead letter was replayed");
+        tracing::info!(
+            tree = %self.0.identity.tree,
+            origin = %letter.origin,
+            partition = %dot.partition,
+            offset = %dot.offset,
+            "a dead letter was replayed"
+        );
         Ok(records)
     }
 
@@ -116,7 +125,7 @@ impl Tree {
                 hlc = %letter.hlc,
                 bytes = letter.bytes.len(),
                 reason = letter.reason,
-                "a record cannot be applied and is parked as a dead letter"
+                "a record cannot be applied and is stored as a dead letter"
             );
         }
         own.park(letters).await?;
@@ -127,7 +136,7 @@ impl Tree {
     pub(super) fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {
         match self.0.letters.as_deref().filter(|own| own.bytes().1 > 0) {
             None if letters.is_empty() => None,
-            None => Some(Error::new(ErrorKind::Refused, "this tree keeps no dead letters")),
+            None => Some(Error::new(ErrorKind::Refused, "this tree does not store dead letters")),
             Some(own) => own.refuse(letters),
         }
     }
@@ -139,12 +148,16 @@ impl Tree {
         (most_bytes > 0).then_some(Parking { bytes, most_bytes, counts })
     }
 
-    /// Removes settled dead letters once snapshots hold their outcome.
+    /// Removes replayed and dropped dead letters once snapshots contain their outcome.
     pub(crate) async fn forget_letters(&self) {
         let Some(letters) = &self.0.letters else { return };
         let _one = letters.turn.lock().await;
         if let Err(error) = letters.forget(self.checkpoint()).await {
-            tracing::warn!(tree = %self.0.identity.tree, %error, "settled dead letters are not forgotten, the next snapshot tries again");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %error,
+                "cannot remove replayed or dropped dead letters; retrying after the next snapshot"
+            );
             return;
         }
         let parked = letters.parked();
@@ -152,7 +165,7 @@ impl Tree {
     }
 
     pub(super) fn letters(&self) -> Result<&TreeLetters, Error> {
-        let nowhere = || Error::new(ErrorKind::Refused, "this tree keeps no dead letters");
+        let nowhere = || Error::new(ErrorKind::Refused, "this tree does not store dead letters");
         self.0.letters.as_deref().ok_or_else(nowhere)
     }
 
@@ -160,7 +173,7 @@ impl Tree {
         letters.waiting().into_iter().find(|letter| letter.dot() == dot).ok_or_else(|| {
             let (tree, origin) = (&self.0.identity.tree, self.origin_name(dot.origin));
             let said = format!(
-                "nothing of {tree} is parked as {origin}/{}/{}; see `tidewire dead-letters list`",
+                "tree {tree} has no dead letter {origin}/{}/{}; see `tidewire dead-letters list`",
                 dot.partition, dot.offset
             );
             Error::new(ErrorKind::NotFound, said)
@@ -175,7 +188,7 @@ pub(super) fn check_letter(letter: &Letter, max_record_bytes: usize, partitions:
         let (record, length) = RecordView::parse(rest).map_err(|error| error.to_string())?;
         record.check().map_err(|error| error.to_string())?;
         if record.partition != PartitionId::of(record.key, partitions) {
-            return Err("it is not in the partition of its key".to_owned());
+            return Err("the record's partition does not match its key".to_owned());
         }
         if record.payload_bytes() > max_record_bytes {
             return Err(over_the_limit(record.payload_bytes(), max_record_bytes));
@@ -188,10 +201,10 @@ pub(super) fn check_letter(letter: &Letter, max_record_bytes: usize, partitions:
         .iter()
         .map(|Stretch { partition, count, .. }| (*partition, u64::from(*count)))
         .collect();
-    if counts == expected { Ok(()) } else { Err("its records are not those that it stands for".to_owned()) }
+    if counts == expected { Ok(()) } else { Err("its records do not match its offsets".to_owned()) }
 }
 
-/// The reason for a record that is too large here.
+/// Returns the reason to report for a record that exceeds this site's size limit.
 fn over_the_limit(bytes: usize, limit: usize) -> String {
-    format!("a record of {bytes} bytes, at most {limit} are taken: raise max_record_bytes here")
+    format!("a record has {bytes} bytes, but the limit is {limit}; raise max_record_bytes on this site")
 }

@@ -1,8 +1,9 @@
-//! Dropping dead letters of a tree, and the list of what was dropped.
+//! Drops dead letters, and maintains the list of dropped writes.
 //!
-//! A dropped write counts as seen here, and the state lacks it. The list is durable before that is so, and goes with every
-//! seed from here. It needs no write whose key has a newer one here: the seed has that. Those leave the list before a
-//! tombstone among them may be removed, because from then on nothing here says that the key was deleted.
+//! A dropped write counts as seen on this site although the state lacks it. The list is made durable first, and is sent
+//! with every seed from this site. A write can leave the list once its key has a newer write, because a seed then
+//! contains the newer one. It must leave the list before a newer tombstone is removed, because nothing records the
+//! delete after that.
 
 use super::dead_letters::check_letter;
 use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter};
@@ -13,13 +14,13 @@ use crate::tree::handle::Tree;
 use crate::tree::store::State;
 
 impl State {
-    /// Whether a write of a key, or a newer one, was applied here, and is not forgotten.
+    /// Returns whether the state contains this write to `key` or a newer one.
     fn has_since(&self, key: &[u8], version: Version) -> bool {
         self.find(key).is_some_and(|entry| entry.version >= version)
             || self.range_tombstones().covering(key).is_some_and(|cut| cut.version > version)
     }
 
-    /// Whether nothing here is newer than a dropped write.
+    /// Returns whether the state has nothing that supersedes a dropped write.
     fn lacks(&self, dropped: Dropped<'_>) -> bool {
         match dropped {
             Dropped::Write(version, key) => !self.has_since(key, version),
@@ -29,11 +30,12 @@ impl State {
 }
 
 impl Tree {
-    /// Drops a dead letter: it is never applied here, and counts as seen from now on. Seeds from here do not delete its
-    /// keys elsewhere.
+    /// Discards a dead letter. Its records are never applied on this site, but count as seen.
+    ///
+    /// Seeds from this site do not delete the affected keys on other sites.
     ///
     /// # Errors
-    /// `NotFound` when nothing is parked under that identity; when it cannot be stored.
+    /// Returns `NotFound` if there is no dead letter with this ID. Also fails if the outcome cannot be stored.
     pub async fn drop_letter(&self, dot: Dot) -> Result<(), Error> {
         let letters = self.letters()?;
         let _one = letters.turn.lock().await;
@@ -44,12 +46,18 @@ impl Tree {
         letters.settle(dot, Fate::Dropped(end)).await?;
         self.0.applied.write().set_parked(letters.parked());
         self.0.applied.moved.modify(|(_, count)| *count += 1);
-        tracing::warn!(tree = %self.0.identity.tree, origin = %letter.origin, partition = %dot.partition, offset = %dot.offset, "a dead letter was dropped: this record is never applied here");
+        tracing::warn!(
+            tree = %self.0.identity.tree,
+            origin = %letter.origin,
+            partition = %dot.partition,
+            offset = %dot.offset,
+            "a dead letter was dropped; its record will never be applied on this site"
+        );
         Ok(())
     }
 
-    /// The writes that the state lacks once a dead letter is dropped. A stale one is not among them: tombstones of its age
-    /// are gone here, so its key counts as deleted.
+    /// Returns the writes that the state will lack once a dead letter is dropped. Stale writes are excluded: tombstones
+    /// of their age have been removed, so their keys count as deleted.
     async fn given_up_with(&self, letter: &Letter) -> DroppedWrites {
         let mut given_up = DroppedWrites::default();
         if check_letter(letter, usize::MAX, self.0.identity.partitions).is_err() {
@@ -67,7 +75,8 @@ impl Tree {
         given_up
     }
 
-    /// The HLC of the last record in the block of a dead letter. The log holds the block while that is parked.
+    /// Returns the HLC of the last record in a dead letter's block. The log retains the block while the dead letter
+    /// exists.
     async fn last_beside(&self, letter: &Letter) -> Hlc {
         let dot = letter.dot();
         let (mut at, end) = (letter.lsn, self.0.applied.shown().next_lsn);
@@ -84,11 +93,11 @@ impl Tree {
             let Some(last) = groups.last() else { break };
             at = last.next_lsn();
         }
-        // Not to be found: a crash came before it was appended, or the log cannot be read. Then all that was seen counts.
+        // The block was not appended before a crash, or the log is unreadable. Use the highest HLC seen so far.
         self.0.clock.last()
     }
 
-    /// The list for a seed of these keys. Ask under the lock under which the seed's claims are read.
+    /// Returns the dropped writes for a seed of `interest`. Call it under the lock that reads the seed's progress.
     pub(super) fn dropped_for(&self, state: &State, interest: &Interest) -> DroppedWrites {
         let mut list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
         list.retain(|dropped| {
@@ -98,8 +107,8 @@ impl Tree {
         list
     }
 
-    /// Takes the writes off the list whose keys have newer ones here. False: that cannot be stored now, and no tombstone may
-    /// be removed.
+    /// Removes superseded writes from the list of dropped writes. Returns `false` if the list cannot be stored, in
+    /// which case no tombstone may be removed.
     pub(crate) async fn forget_outlived(&self) -> bool {
         let Some(letters) = &self.0.letters else { return true };
         let applied = &self.0.applied;
@@ -109,7 +118,11 @@ impl Tree {
         });
         let changed = changed.await;
         if let Err(error) = &changed {
-            tracing::warn!(tree = %self.0.identity.tree, %error, "the list of dropped writes cannot be stored; deleted keys stay in memory until it can");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %error,
+                "cannot store the list of dropped writes; tombstones stay in memory until this succeeds"
+            );
         }
         changed.is_ok()
     }

@@ -1,13 +1,17 @@
-//! [`Tree::hold`]: changes which keys an open tree holds.
+//! [`Tree::hold`]: changes the interest of an open tree, which is the set of keys that it stores.
 //!
-//! It takes the same steps, in the same order, as opening the tree with another interest. First the new interest is
-//! stored durably, with the part of it that is complete; from then on it limits what other clusters may get from here.
-//! Then the state follows: records of keys that are not held have no effect, and local writes of such keys are refused.
-//! Last the keys that are not held any more are removed, in small steps. After a crash in between, the next opening
-//! takes the steps again, with the interest of the configuration.
+//! The steps are the same as when a tree is opened with a different interest:
 //!
-//! A local write that was accepted just before the change, and whose group is applied just after it, is durable and
-//! goes to the clusters that hold its key. It counts as written before the change, and leaves the state with the rest.
+//! - First, the new interest and the part of it that is complete are stored durably. They limit what other sites can
+//!   get from this one.
+//! - Next, the state is updated. Records outside the interest have no effect, and local writes outside it are rejected.
+//! - Finally, the keys outside the interest are removed in small steps.
+//!
+//! After a crash, the next startup repeats the steps with the interest from the configuration.
+//!
+//! A local write may be accepted just before the change and applied just after it. Such a write is durable and is
+//! replicated to the sites that store its key. It counts as written before the change, and is removed with the other
+//! keys.
 
 use std::sync::atomic::Ordering;
 
@@ -16,24 +20,26 @@ use crate::record::Interest;
 use crate::tree::handle::Tree;
 
 impl Tree {
-    /// Which keys are held here now.
+    /// Returns the set of keys that this site currently stores.
     pub fn interest(&self) -> Interest {
         self.0.interest.read().clone()
     }
 
-    /// Whether keys that are not held any more are being removed.
+    /// Returns whether keys outside the interest are being removed.
     #[doc(hidden)]
     pub fn is_dropping(&self) -> bool {
         self.0.dropping.load(Ordering::Relaxed)
     }
 
-    /// Holds these keys from now on: others are dropped, and those that were not held before are asked for with a seed.
-    /// Durable when it returns. Only while nothing of other clusters is applied or joined and nobody ships from here: see
+    /// Changes the set of keys that this site stores. The change is durable when this returns.
+    ///
+    /// Keys outside the new interest are dropped, and a seed is requested for newly included keys. Call this only while
+    /// no remote writes or seeds are being applied and no shipper is reading the tree. See
     /// [`ApplyTarget::hold`](crate::contract::ApplyTarget::hold).
     ///
     /// # Errors
-    /// `Unavailable` when it cannot be stored; `Conflict` for fewer keys while an ordered seed, as for a log that went back
-    /// to an older copy, has yet to come. Nothing has changed then.
+    /// Returns `Unavailable` if the change cannot be stored. Returns `Conflict` if it would drop keys while a requested
+    /// seed is pending, for example after the log was restored from an older copy. Nothing changes in either case.
     #[doc(hidden)]
     pub async fn hold(&self, interest: Interest) -> Result<(), Error> {
         let before = self.interest();
@@ -45,27 +51,27 @@ impl Tree {
         let ordered = self.0.seeds.wish().is_some_and(|wish| wish.from.is_some());
         if fewer && (ordered || !self.0.seeds.holes().is_empty()) {
             let said = format!(
-                "tree {tree} waits for a seed that was ordered, and if its log went back to an older copy, what was written on \
-                 the copy would be lost with the keys that are not held any more: wait until health says no more that it is \
-                 reseeding, then reload again"
+                "cannot narrow the interest of tree {tree} while it waits for a requested seed: if its log was \
+                 restored from an older copy, writes made on that copy to the excluded keys would be lost; wait \
+                 until the health status stops reporting reseeding, then reload again"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let (seeds, held) = (self.0.seeds.clone(), interest.clone());
         let covered = self.0.applied.read().progress().watermarks.clone();
         self.0.tasks.blocking(move || seeds.hold(&held, &covered)).await??;
-        // Records first: a write of a new key that was let in earlier would have no effect.
+        // Update the state first. Otherwise a write to a newly included key could be accepted but have no effect.
         self.0.applied.write().set_interest(interest.clone());
         *self.0.interest.write() = interest.clone();
         let seeded = self.0.seeds.wish().is_some();
-        tracing::warn!(%tree, %before, now = %interest, seeded, "other keys are held than before");
+        tracing::warn!(%tree, %before, now = %interest, seeded, "the tree's interest has changed");
         if fewer {
             self.0.dropping.store(true, Ordering::Relaxed);
             let dropped = self.take_out_unheld().await;
             self.0.dropping.store(false, Ordering::Relaxed);
             let dropped = dropped?;
             self.0.gauges.dropped.inc_by(dropped);
-            tracing::info!(%tree, entries = dropped, "keys are not held any more");
+            tracing::info!(%tree, entries = dropped, "dropped keys outside the tree's interest");
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Claims about a tree that is to hold other keys while it is open.
+//! Tests changing the interest of an open tree.
 
 use std::sync::Arc;
 

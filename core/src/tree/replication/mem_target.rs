@@ -1,5 +1,5 @@
-//! [`MemTarget`]: an [`ApplyTarget`] in memory, for tests. It checks that its caller keeps the contract, and fails on
-//! demand.
+//! [`MemTarget`]: an in-memory [`ApplyTarget`] for tests. It checks that its caller follows the contract, and can
+//! inject failures.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,13 +25,13 @@ struct TargetState {
     failures: u32,
     stopping: bool,
     wall: Option<(u64, Duration)>,
-    /// Records that are refused for their own fault, unless they are parked.
+    /// Records that are rejected as faulty unless they are dead letters.
     poison: Vec<Dot>,
     letters: Vec<Letter>,
     keeps_letters: bool,
 }
 
-/// A tree in memory that only remembers what was applied.
+/// An in-memory [`ApplyTarget`] that records which records were applied, without storing their data.
 #[derive(Debug)]
 pub struct MemTarget {
     identity: TreeIdentity,
@@ -40,22 +40,22 @@ pub struct MemTarget {
 }
 
 impl MemTarget {
-    /// An empty tree. It takes everything at once and has no wall clock.
+    /// Creates an empty target that applies everything immediately and has no wall clock.
     pub fn new(identity: TreeIdentity) -> Self {
         Self { identity, state: Mutex::default(), open: watch::Sender::new(true) }
     }
 
-    /// The next calls of `apply` fail, that many times.
+    /// Makes the next `times` calls to `apply` fail.
     pub fn fail_next(&self, times: u32) {
         self.state.lock().failures = times;
     }
 
-    /// From now on calls of `apply` wait, or go on again.
+    /// Makes calls to `apply` wait if `hang` is true, and releases them if it is false.
     pub fn hang(&self, hang: bool) {
         self.open.send_replace(!hang);
     }
 
-    /// From now on nothing is taken: the cluster is stopping.
+    /// Makes all later calls to `apply` fail as if the site were shutting down.
     pub fn shut_down(&self) {
         self.state.lock().stopping = true;
     }
@@ -65,37 +65,37 @@ impl MemTarget {
         self.state.lock().wall = Some((millis, accepted));
     }
 
-    /// Keeps dead letters from now on.
+    /// Enables the storage of dead letters.
     pub fn keep_letters(&self) {
         self.state.lock().keeps_letters = true;
     }
 
-    /// From now on a record is refused for its own fault.
+    /// Makes `apply` reject this record as faulty until it is stored as a dead letter.
     pub fn poison(&self, dot: Dot) {
         self.state.lock().poison.push(dot);
     }
 
-    /// The dead letters.
+    /// Returns the stored dead letters.
     pub fn letters(&self) -> Vec<Letter> {
         self.state.lock().letters.clone()
     }
 
-    /// A write of this cluster itself is applied.
+    /// Simulates a local write with this timestamp.
     pub fn write_own(&self, hlc: Hlc) {
         self.state.lock().progress.frontier.raise(self.identity.origin(), hlc);
     }
 
-    /// Every record that was applied, in order.
+    /// Returns the IDs of all applied records, in order.
     pub fn applied(&self) -> Vec<Dot> {
         self.state.lock().applied.clone()
     }
 
-    /// How many groups each call of `apply` that succeeded brought.
+    /// Returns the number of groups in each successful call to `apply`.
     pub fn calls(&self) -> Vec<usize> {
         self.state.lock().calls.clone()
     }
 
-    /// Which duties the caller broke.
+    /// Returns a description of each contract violation by the caller.
     pub fn violations(&self) -> Vec<String> {
         self.state.lock().violations.clone()
     }
@@ -105,7 +105,7 @@ impl TargetState {
     fn take(&mut self, identity: &TreeIdentity, group: &ReadyGroup) {
         let ReadyGroup { origin, incarnation, closed, blocks } = group;
         if *origin == identity.origin() {
-            self.violations.push("own records came back".into());
+            self.violations.push("the target received its own records".into());
         }
         if self.known.get(origin).map(|(_, known)| known) != Some(incarnation) {
             self.violations.push(format!("origin {origin} was not enrolled with incarnation {incarnation}"));
@@ -115,12 +115,13 @@ impl TargetState {
                 && let Some((on, until)) = self.progress.frontier.first_missing(&block.deps())
                 && on != *origin
             {
-                self.violations.push(format!("a group of {origin} came before {until} of {on}"));
+                self.violations
+                    .push(format!("a group from {origin} arrived before its dependency {until} from {on}"));
             }
             self.take_block(identity, *incarnation, block, *skip);
         }
         if !self.progress.frontier.raise(*origin, *closed) {
-            self.violations.push(format!("a group of {origin} does not move its frontier"));
+            self.violations.push(format!("a group from {origin} does not advance its frontier"));
         }
     }
 
@@ -143,7 +144,7 @@ impl TargetState {
                 return;
             };
             let Some(at) = next.get_mut(&record.partition) else {
-                self.violations.push("a record of a partition that is not in the block's table".into());
+                self.violations.push("a record's partition is missing from the block's table".into());
                 return;
             };
             let offset = record.offset.unwrap_or(*at);
@@ -156,8 +157,10 @@ impl TargetState {
                 continue;
             }
             if record.hlc <= reached {
-                self.violations
-                    .push(format!("a record of {origin} at {} below its frontier {reached}", record.hlc));
+                self.violations.push(format!(
+                    "a record from {origin} at {} is not above its frontier {reached}",
+                    record.hlc
+                ));
             }
             marks.advance(record.partition, offset.next(), record.hlc);
             if record.kind == Kind::Mark {
@@ -217,7 +220,7 @@ impl ApplyTarget for MemTarget {
         }
         if state.failures > 0 {
             state.failures -= 1;
-            return Err(Error::new(ErrorKind::Unavailable, "the disk is full, on purpose"));
+            return Err(Error::new(ErrorKind::Unavailable, "the disk is full (injected failure)"));
         }
         let held = |dot: &Dot| {
             let mut blocks = groups.iter().flat_map(|group| &group.blocks);
@@ -228,7 +231,7 @@ impl ApplyTarget for MemTarget {
         let parked = |dot: &Dot| state.letters.iter().any(|letter| letter.dot() == *dot);
         if let Some(dot) = state.poison.iter().find(|dot| held(dot) && !parked(dot)) {
             let fault = RecordFault { dot: *dot, reason: "poison".to_owned() };
-            return Err(Error::new(ErrorKind::Invalid, "a record is at fault").with_source(fault));
+            return Err(Error::new(ErrorKind::Invalid, "a record is faulty").with_source(fault));
         }
         let before = state.applied.len();
         for group in &groups {
@@ -252,7 +255,7 @@ impl ApplyTarget for MemTarget {
 
     fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {
         let none = !self.state.lock().keeps_letters && !letters.is_empty();
-        none.then(|| Error::new(ErrorKind::Refused, "this target keeps no dead letters"))
+        none.then(|| Error::new(ErrorKind::Refused, "this target does not store dead letters"))
     }
 
     fn advance(&self, origin: OriginTag, closed: Hlc) {

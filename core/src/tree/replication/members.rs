@@ -1,33 +1,36 @@
-//! [`Members`]: the clusters whose writes a tree may still get. Tombstones are kept until each of them is complete
-//! here.
+//! [`Members`]: the sites from which a tree may still receive writes. A tombstone is kept until all older writes from
+//! every member have been applied.
 //!
-//! The identity of the log holds every origin that has ever written here. The owner of the tree declares the other members,
-//! and those that were sealed out. Before it has done so, nothing is reaped.
+//! The identity of the log lists every origin that has ever written to the tree. The owner of the tree declares the
+//! other members and the sealed sites. No tombstone is removed before it has done so.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{ClusterId, OriginTag};
 use crate::tree::handle::Tree;
 
-/// The members, as the owner of a tree declares them.
+/// The sites that replicate a tree, as declared by its owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Members {
-    /// Clusters that take part, whether or not anything of them has come.
+    /// The participating sites, including those that have not sent any writes yet.
     pub joined: BTreeSet<ClusterId>,
-    /// Clusters that count no more, though their writes are known. Nothing of them is taken.
+    /// The sealed sites. They do not count as members even if the tree has writes from them, and their further writes
+    /// are refused.
     pub sealed: BTreeSet<ClusterId>,
 }
 
 impl Tree {
-    /// Declares the members from now on. The caller stores the list durably first; and it stores durably that a cluster
-    /// was sealed before it gives up anything that the cluster needs.
+    /// Replaces the declared members.
+    ///
+    /// The caller must store the list durably first. It must also durably record that a site is sealed before it
+    /// releases anything that the site needs.
     #[doc(hidden)]
     pub fn declare_members(&self, members: Members) {
         *self.0.members.lock() = Some(members);
     }
 
-    /// The replication set: every cluster whose writes may still arrive, this one included, by tag. None until it has
-    /// been declared.
+    /// Returns every site whose writes may still arrive, including this one, by origin tag. Returns `None` until the
+    /// members have been declared.
     #[doc(hidden)]
     pub fn members(&self) -> Option<BTreeMap<OriginTag, ClusterId>> {
         let declared = self.0.members.lock().clone()?;

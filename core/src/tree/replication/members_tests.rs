@@ -1,4 +1,4 @@
-//! Claims about who counts as a writer of a tree.
+//! Tests which sites count as members of a tree.
 
 use std::sync::Arc;
 

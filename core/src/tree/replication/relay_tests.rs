@@ -1,5 +1,5 @@
-//! Claims about a log that a relay ships from: a receiver that starts where the relay says gets every dot that it
-//! lacks, or an error.
+//! Tests the log of a relay. A receiver that starts at the position that the relay chooses gets either every record
+//! that it lacks or an error.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

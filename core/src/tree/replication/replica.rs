@@ -1,4 +1,4 @@
-//! Implements [`ApplyTarget`] and [`LogView`] for [`Tree`]: what replication needs of it.
+//! Implements [`ApplyTarget`] and [`LogView`] for [`Tree`], the two interfaces that replication uses.
 
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -77,22 +77,20 @@ impl ApplyTarget for Tree {
             Some((name, known)) if name == origin && *known == incarnation => Ok(()),
             Some((name, _)) if name != origin => Err(Error::new(
                 ErrorKind::Conflict,
-                format!("clusters {name} and {origin} have the same 64-bit tag; rename one of them"),
+                format!("sites {name} and {origin} have the same 64-bit tag; rename one of them"),
             )),
             Some(_) => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "the log of {origin} was created anew; positions of its old log do not count in the new one"
+                    "the log of {origin} was recreated; positions in its old log are not valid in the new one"
                 ),
             )),
             None if origin.tag() == self.0.identity.origin() => Err(Error::new(
                 ErrorKind::Conflict,
-                format!("{origin} has this cluster's own tag; rename one of them"),
+                format!("{origin} has the same 64-bit tag as this site; rename one of them"),
             )),
             None if known_log.origins.len() + 1 >= MAX_KNOWN_CLUSTERS => {
-                let said = format!(
-                    "{origin} would be more than the {MAX_KNOWN_CLUSTERS} clusters that can be known"
-                );
+                let said = format!("cannot add {origin}: a tree can know at most {MAX_KNOWN_CLUSTERS} sites");
                 Err(Error::new(ErrorKind::Conflict, said))
             }
             None => Ok(self.0.known.add(self.0.storage.as_ref(), origin, incarnation).await?),
@@ -106,7 +104,7 @@ impl ApplyTarget for Tree {
     async fn take_over(&self, groups: Vec<ReadyGroup>, behind: Option<Chain>) -> Result<Applying, Error> {
         let own = self.0.identity.origin();
         if groups.iter().any(|group| group.origin == own) {
-            return Err(Error::new(ErrorKind::Refused, "a write came back to its origin"));
+            return Err(Error::new(ErrorKind::Refused, "a peer sent this site one of its own writes"));
         }
         let records =
             blocks_of(&groups).map(|(block, skip)| u64::from(block.count()) - u64::from(*skip)).sum();
@@ -192,13 +190,13 @@ impl LogView for Tree {
     }
 
     fn standing(&self) -> Standing {
-        // One look: a promise that is newer than the marks beside it would claim what is not handed out yet.
+        // Read both under one lock. A promise newer than the marks would claim records that are not available yet.
         let shown = self.0.applied.shown();
         Standing { end: self.cursor_at(shown.next_lsn), progress: shown.claimed.clone() }
     }
 
     async fn outlook(&self) -> Standing {
-        // Before the look at the log: what is written after it has a higher HLC.
+        // Get the promise before reading the log. Any later write has a higher HLC.
         let closed = self.0.writer.local_promise().await;
         let mut standing = self.standing();
         standing.progress.frontier.raise(self.0.identity.origin(), closed.unwrap_or(Hlc::ZERO));
@@ -233,7 +231,7 @@ impl LogView for Tree {
                 return Ok(Located::At(self.cursor_at(group.first_lsn())));
             }
             at = groups.last().map(|last| last.next_lsn()).ok_or_else(|| {
-                let said = format!("the log ends at {at}, and {end} is applied");
+                let said = format!("the log ends at {at}, but records up to {end} have been applied");
                 Error::new(ErrorKind::Corrupt, said)
             })?;
         }
@@ -264,7 +262,7 @@ impl Tree {
         Cursor { incarnation: self.0.identity.incarnation, lsn }
     }
 
-    /// The name of an origin, or its tag if it is not known.
+    /// Returns the name of an origin, or its tag in hexadecimal if the name is unknown.
     pub fn origin_name(&self, origin: OriginTag) -> String {
         if origin == self.0.identity.origin() {
             return self.0.identity.cluster.to_string();
@@ -276,8 +274,8 @@ impl Tree {
             .map_or_else(|| format!("origin {:016x}", origin.get()), |(name, _)| name.to_string())
     }
 
-    /// Whether a receiver lacks a record of an origin that was trimmed from this log, or came with a seed and was never
-    /// in it: this log cannot send it.
+    /// Returns whether a receiver lacks a record that this log cannot send, because the record was trimmed or arrived
+    /// in a seed.
     fn lacks_trimmed(&self, origin: OriginTag, held: Option<&OriginMarks>) -> bool {
         (0..self.0.identity.partitions).map(PartitionId::new).any(|partition| {
             let next = held.map_or(Offset::ZERO, |marks| marks.get(partition).next);
@@ -286,7 +284,7 @@ impl Tree {
         })
     }
 
-    /// The marks of an origin, none if nothing of it is applied here.
+    /// Returns the marks of an origin, or `None` if none of its writes has been applied.
     fn marks_of(&self, origin: OriginTag) -> Option<OriginMarks> {
         self.0.applied.shown().claimed.watermarks.origin(origin).cloned()
     }
@@ -300,8 +298,8 @@ impl Tree {
         Ok(first.map(|(partition, held, here)| Located::WentBack { partition, held, here }))
     }
 
-    /// Looks whether what a receiver holds of an origin is what is known of it here; if not, in which partitions, what it
-    /// holds there, and what is here. Of another origin than this cluster it may well hold more.
+    /// Compares a receiver's marks for an origin with the local history. Returns each partition that conflicts, with
+    /// the receiver's mark and the local mark. A receiver may be ahead for any origin except this site.
     pub(super) async fn differences(
         &self,
         origin: OriginTag,
@@ -315,7 +313,7 @@ impl Tree {
             let ours = here.get(partition);
             // Rows of a seed are not in the log, so below the floor only the marks can be compared.
             let floor = self.0.seeds.floor(origin, partition);
-            // An HLC of zero is one that is not known: the record there was left out, or cannot be read.
+            // An HLC of zero means unknown: the record was filtered out or is unreadable.
             let same =
                 |mark: Watermark| theirs.next == mark.next && theirs.hlc != mark.hlc && mark.hlc != Hlc::ZERO;
             let other = (same(ours) || same(floor)) && theirs.hlc != Hlc::ZERO;
@@ -334,14 +332,14 @@ impl Tree {
         Ok(differences)
     }
 
-    /// The HLC of an origin's last record below each of some marks, as far as the log still holds it. One pass.
+    /// Finds the HLC of an origin's last record below each wanted mark, if the log still contains it, in one pass.
     async fn last_hlcs_below(
         &self,
         origin: OriginTag,
         here: &OriginMarks,
         mut wanted: Vec<(PartitionId, Watermark)>,
     ) -> Result<Vec<(PartitionId, Watermark, Hlc)>, Error> {
-        // Everything below the records wanted counts as covered: the index then leads to their segment.
+        // Treat everything below the wanted records as covered, so that the index leads to their segment.
         let mut below = OriginMarks::new(here.incarnation(), self.0.identity.partitions);
         for (partition, tail) in here.iter() {
             let mark = wanted.iter().find(|(of, _)| *of == partition);
@@ -375,7 +373,8 @@ impl Tree {
     }
 }
 
-/// The HLC of the last record of a run below a position; none if the run begins above it, or that record was left out.
+/// Returns the HLC of the last record of a run below an offset, or `None` if the run begins later or that record was
+/// filtered out.
 fn last_hlc_in(block: &Block, run: &PartitionRun, below: Offset) -> Option<Hlc> {
     if block.is_filtered() {
         if below == run.end() && run.last != Hlc::ZERO {

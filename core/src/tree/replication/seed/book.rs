@@ -1,4 +1,4 @@
-//! [`SeedBook`]: the record of seeds of an open tree, with the part that is kept in memory alone.
+//! [`SeedBook`]: the seed state of an open tree, which consists of the stored record and some in-memory state.
 
 use crate::tree::SeedWish;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ use crate::error::{Error, ErrorKind, StorageError};
 use crate::id::{Incarnation, Offset, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
 
-/// One partition of an origin that the giver of a seed for more keys must cover, and does not yet.
+/// A partition of an origin in which the sender of a seed is too far behind to serve a widened interest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Owed {
     pub(super) origin: OriginTag,
@@ -25,27 +25,27 @@ pub(super) struct Owed {
     pub(super) there: Offset,
 }
 
-/// The seeds of a tree.
+/// The seed state of a tree.
 pub(crate) struct SeedBook {
     pub(super) disk: Arc<dyn Disk>,
     /// The tree's own directory.
     pub(super) dir: PathBuf,
     incarnation: Incarnation,
     record: RwLock<SeedRecord>,
-    /// The covered offsets when the tree was opened with more keys than before: a giver must cover them.
+    /// The offsets that were covered when the interest was widened. The sender of a seed must cover them too.
     owed: Mutex<Watermarks>,
-    /// What each asked giver lacks of it, and since when that is known.
+    /// The partitions in which each sender is behind, and when that was first noticed.
     lacks: Mutex<BTreeMap<String, Vec<(Owed, u64)>>>,
     storing: Mutex<()>,
-    /// Raised with every change of the floors: who read the log before starts anew.
+    /// Incremented whenever the floors change, which makes readers of the log start over.
     epoch: AtomicU64,
     /// A seed is being joined with the state in memory.
     joining: AtomicBool,
     /// The last seed that the state in memory holds.
     joined: AtomicU64,
-    /// Why callers may not write now: a restored copy may lack own writes.
+    /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
     refusing: Mutex<Option<String>>,
-    /// Held by the one seed that may come in.
+    /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -72,15 +72,15 @@ impl SeedBook {
         }
     }
 
-    /// Of a tree that holds more keys than before and covers this: what a giver must cover, too, for what was left out of it
-    /// or dropped comes from nowhere else.
+    /// If the interest was widened, requires senders to cover `covered`. Records that were filtered out or dropped
+    /// below those offsets can only come from the seed.
     pub(in crate::tree) fn owing(self, covered: &Watermarks) -> Self {
         let owed =
             if self.record.read().widening.is_some() { covered.clone() } else { Watermarks::default() };
         Self { owed: Mutex::new(owed), ..self }
     }
 
-    /// The partitions that a giver must cover and does not, if it covers `theirs`.
+    /// Returns the partitions in which a sender that covers `theirs` is too far behind.
     pub(super) fn owes(&self, theirs: &Watermarks) -> Vec<Owed> {
         if self.record.read().widening.is_none() {
             return Vec::new();
@@ -95,7 +95,7 @@ impl SeedBook {
         self.owed.lock().iter().filter_map(owes).collect()
     }
 
-    /// A giver lacks this now. Says whether an origin is among it of which that was not known.
+    /// Records where a sender is behind. Returns whether this includes an origin that was not reported before.
     pub(super) fn lacks(&self, giver: &str, owed: &[Owed], now_ms: u64) -> bool {
         let mut lacks = self.lacks.lock();
         let before = lacks.remove(giver).unwrap_or_default();
@@ -118,21 +118,21 @@ impl SeedBook {
         all.map(|(giver, (owed, since))| (giver.clone(), *owed, *since)).collect()
     }
 
-    /// Has another seed brought if it may be that not all of an origin's writes are here that were covered when it was sealed
-    /// out. Says whether one is asked for. Blocks.
+    /// Requests another seed if writes that were covered when an origin was sealed may be missing. Returns whether a
+    /// seed is requested. Blocks.
     pub(super) fn let_return(&self, origin: OriginTag, covered: &Watermarks) -> Result<bool, StorageError> {
         if !self.record.read().has_forgone(origin) {
             return Ok(false);
         }
         if let Some(marks) = covered.origin(origin) {
-            // In time: from the change on a giver is measured by it.
+            // Set this first, because senders are checked against it as soon as the record changes.
             self.owed.lock().insert(origin, marks.clone());
         }
         self.change(|record| record.let_return(origin))?;
         Ok(self.record.read().widening.is_some())
     }
 
-    /// Changes the record; durable when it returns, or unchanged. Blocks.
+    /// Changes the record durably. On error, the record is unchanged. Blocks.
     pub(super) fn change(&self, change: impl FnOnce(&mut SeedRecord)) -> Result<(), StorageError> {
         let _one = self.storing.lock();
         let before = self.record.read().clone();
@@ -146,30 +146,31 @@ impl SeedBook {
         Ok(())
     }
 
-    /// The seed that is wanted.
+    /// Returns the pending request for a seed.
     pub(in crate::tree) fn wish(&self) -> Option<SeedWish> {
         self.record.read().wish.clone()
     }
 
-    /// Other keys are held from now on, of a tree that covers this. Durable when it returns, or unchanged. Blocks.
+    /// Durably changes the interest of a tree that covers `covered`. On error, the record is unchanged. Blocks.
     pub(in crate::tree) fn hold(
         &self,
         interest: &Interest,
         covered: &Watermarks,
     ) -> Result<(), StorageError> {
-        // In time: from the change on a giver is measured by it. Without the change it is of no account.
+        // Set this first, because senders are checked against it as soon as the record changes. It has no effect if the
+        // change fails.
         *self.owed.lock() = covered.clone();
         self.change(|record| _ = record.hold(interest, false))?;
         self.lacks.lock().clear();
         Ok(())
     }
 
-    /// Of the keys that are held, those of which everything is here; None: there are none.
+    /// Returns the part of the interest for which this site has all data, or `None` if there is no such part.
     pub(in crate::tree) fn whole(&self) -> Option<Interest> {
         self.record.read().whole()
     }
 
-    /// Whether keys are held that were not before, and no seed has brought them yet.
+    /// Returns the pending widening of the interest, if no seed has brought the new keys yet.
     pub(super) fn widening(&self) -> Option<Widening> {
         self.record.read().widening.clone()
     }
@@ -179,7 +180,7 @@ impl SeedBook {
         self.record.read().floors.get(origin, partition)
     }
 
-    /// The partitions in which what this log lost is still missing, though the log goes on above it.
+    /// Returns the partitions in which the log continues after lost writes that have not been recovered yet.
     pub(in crate::tree) fn holes(&self) -> BTreeSet<PartitionId> {
         self.record.read().holes.clone()
     }
@@ -188,7 +189,7 @@ impl SeedBook {
         self.record.read().floors.clone()
     }
 
-    /// How often what the log lacks has changed since the tree was opened.
+    /// Returns how often the set of records missing from the log has changed since the tree was opened.
     pub(in crate::tree) fn epoch(&self) -> u64 {
         self.epoch.load(Ordering::SeqCst)
     }
@@ -202,7 +203,7 @@ impl SeedBook {
         SeedNumber::new(self.joined.load(Ordering::SeqCst))
     }
 
-    /// From now on the state in memory holds the last seed. To be said before the epoch that ends readings.
+    /// Records that the in-memory state contains the latest seed. Call this before advancing the epoch.
     pub(super) fn has_joined(&self) {
         self.joined.store(self.record.read().number().get(), Ordering::SeqCst);
     }
@@ -211,7 +212,7 @@ impl SeedBook {
         self.joining.store(joining, Ordering::SeqCst);
     }
 
-    /// Whether the state in memory is between two histories: it is no seed for others then.
+    /// Returns whether a seed is partly merged into the in-memory state, which then cannot be used to seed others.
     pub(in crate::tree) fn is_joining(&self) -> bool {
         self.joining.load(Ordering::SeqCst)
     }
@@ -226,7 +227,7 @@ impl SeedBook {
         &self.dir
     }
 
-    /// Refuses writes of callers, and says why; None: no more.
+    /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.
     pub(in crate::tree) fn refuse_writes(&self, why: Option<String>) {
         *self.refusing.lock() = why;
     }
@@ -237,7 +238,7 @@ impl SeedBook {
         why.map_or(Ok(()), |why| Err(Error::new(ErrorKind::Unavailable, why)))
     }
 
-    /// Whether a seed is coming in.
+    /// Returns whether a seed is being received.
     pub(in crate::tree) fn is_staging(&self) -> bool {
         self.staging.try_lock().is_err()
     }

@@ -1,4 +1,4 @@
-//! The decoder of the record of seeds, for fuzz tests.
+//! The decoder of the seed record, for fuzz tests.
 
 use super::floors::Floors;
 use super::record::{SeedRecord, SeedWish};
@@ -9,7 +9,7 @@ use crate::testing::Decoder;
 
 const INCARNATION: Incarnation = Incarnation::new(0x77);
 
-/// What reads the record of seeds.
+/// The decoder of the seed record.
 pub(crate) const DECODERS: &[Decoder] = &[Decoder {
     name: "seed-record",
     samples,

@@ -1,5 +1,5 @@
-//! What a seed changes in the list of dropped writes: the giver's entries come with it, and those of which the giver knows
-//! what became of them go.
+//! Updates the list of dropped writes from a seed. The sender's dropped writes are added, and writes whose outcome the
+//! sender knows are removed.
 
 use super::rules::MergeRules;
 use crate::dead_letters::Dropped;
@@ -7,8 +7,8 @@ use crate::error::Error;
 use crate::tree::Tree;
 
 impl Tree {
-    /// Lists what will be covered here with the seed, and does not come with it. Before the seed is taken over: after a
-    /// crash in between the list has too much, never too little.
+    /// Adds the writes that the seed covers but does not contain. This runs before the seed is imported, so after a
+    /// crash the list may have extra entries but never too few.
     pub(super) async fn take_dropped(&self, rules: &MergeRules) -> Result<(), Error> {
         let Some(letters) = &self.0.letters else { return Ok(()) };
         let before = letters.dropped().get().len();
@@ -18,12 +18,16 @@ impl Tree {
         letters.dropped().change(|list| list.join(&rules.dropped_there, lacking)).await?;
         let more = letters.dropped().get().len().saturating_sub(before);
         if more > 0 {
-            tracing::warn!(tree = %self.0.identity.tree, writes = more, "the giver of a snapshot had dropped writes, which are missing here now; a snapshot of a cluster that has them brings them");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                writes = more,
+                "the sender of a seed had dropped writes, so this site lacks them too; reseed from a site that has them"
+            );
         }
         Ok(())
     }
 
-    /// Takes off the list what the giver had, or knows to be deleted.
+    /// Removes the writes that the sender had or knows to be deleted.
     pub(super) async fn settle_dropped(&self, rules: &MergeRules) {
         let Some(letters) = &self.0.letters else { return };
         let settled = letters.dropped().change(|list| {
@@ -32,7 +36,11 @@ impl Tree {
             });
         });
         if let Err(error) = settled.await {
-            tracing::warn!(tree = %self.0.identity.tree, %error, "the list of dropped writes cannot be stored; it goes on naming some that are here");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %error,
+                "cannot store the list of dropped writes; it still lists some writes that this site has"
+            );
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Claims about writes whose dead letters were dropped: no seed deletes them elsewhere, and one brings them back.
+//! Tests writes whose dead letters were dropped. A seed never deletes them on another site, and can restore them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! [`Floors`]: for each origin, the position below which the log lacks covered records, because they came with a seed.
+//! [`Floors`]: for each origin, the offsets below which the log may lack records because they arrived in a seed.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::id::{Offset, OriginTag, PartitionId};
 pub(in crate::tree) struct Floors(BTreeMap<(OriginTag, PartitionId), Watermark>);
 
 impl Floors {
-    /// The floors of a cluster that covers `mine` and takes over `theirs`.
+    /// Returns the floors of a site that covers `mine` and imports a seed that covers `theirs`.
     pub(in crate::tree) fn between(mine: &Watermarks, theirs: &Watermarks) -> Self {
         let mut floors = Self::default();
         for (origin, marks) in theirs.iter() {
@@ -29,7 +29,7 @@ impl Floors {
         self.0.get(&(origin, partition)).copied().unwrap_or_default()
     }
 
-    /// Raises a mark; the higher one counts.
+    /// Raises a mark, unless it is already higher.
     pub(in crate::tree) fn raise(&mut self, origin: OriginTag, partition: PartitionId, mark: Watermark) {
         let known = self.0.entry((origin, partition)).or_default();
         if mark.next >= known.next {

@@ -1,8 +1,8 @@
-//! [`SeedReader`]: the state of a tree as a stream of bytes, for a cluster that needs entries which the log here no
-//! longer holds.
+//! [`SeedReader`]: streams the state of a tree to a site that needs writes which the local log no longer contains.
 //!
-//! The bytes are those of a snapshot file, read from memory: its header first, with the position, then chunks of
-//! entries, then the footer. The entries may be newer than the position; the log from the position on gives the rest.
+//! The stream has the format of a snapshot file but is generated from memory: a header with the position, chunks of
+//! entries, and a footer. The entries may be newer than the position. The receiver gets the remaining writes from the
+//! log, starting at that position.
 
 use crate::tree::{SEED_PIECE_BYTES, SeedReader, Tree};
 use async_trait::async_trait;
@@ -16,7 +16,7 @@ use crate::record::Interest;
 use crate::tree::lifecycle::snapshot::{ChunkBuilder, ChunkPlace, SnapshotFooter, SnapshotHeader, read_some};
 use crate::tree::store::ReapGuard;
 
-/// A seed of a tree.
+/// An outgoing seed.
 pub(in crate::tree) struct Giving {
     tree: Tree,
     epoch: u64,
@@ -28,20 +28,20 @@ pub(in crate::tree) struct Giving {
     chunk: ChunkBuilder,
     /// Encoded bytes that are not handed out yet.
     made: BytesMut,
-    /// How many bytes were made.
+    /// The number of bytes generated so far.
     at: u64,
     after: Option<Bytes>,
-    /// Nothing is left to be made.
+    /// Whether the whole seed has been generated.
     whole: bool,
     _reading: ReapGuard,
 }
 
 impl Tree {
-    /// Begins a seed at the present position, of the keys that the taker holds.
+    /// Starts a seed at the current position, limited to the receiver's interest.
     pub(in crate::tree) fn give_seed(&self, interest: &Interest) -> Result<Giving, Error> {
         if !self.0.seeds.holes().is_empty() {
-            // It would claim writes of its own that it does not have.
-            let said = "this log went back to an older copy, and waits for a seed itself";
+            // The seed would claim to cover local writes that this site has lost.
+            let said = "this log was restored from an older copy and is waiting for a seed itself";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         let epoch = self.0.seeds.epoch();
@@ -51,7 +51,7 @@ impl Tree {
             let state = self.0.applied.read();
             header.progress.frontier = state.parked().claimed(&header.progress.frontier);
             header.progress.watermarks = state.parked().covered(&header.progress.watermarks);
-            // It covers those that were dropped, and says which.
+            // The seed covers dropped writes, so it has to list them.
             self.dropped_for(&state, interest).encode()
         };
         header.ranges.retain(|range| interest.overlaps(&range.from, &range.to));
@@ -77,19 +77,19 @@ impl Tree {
 }
 
 impl Giving {
-    /// Whether what was read until now can be given. A state that is joined with a seed at this moment is of no history.
+    /// Checks that the data read so far may be sent. A state that is partly merged with another seed is inconsistent.
     fn check(&self) -> Result<(), Error> {
         let (seeds, interest) = (&self.tree.0.seeds, &self.interest);
         if !seeds.whole().is_some_and(|whole| whole.includes(interest)) {
-            // The receiver deletes every key that the seed covers and lacks. Keys that are not held any more leave the
-            // state only after this check fails.
-            let said = format!("not all of {interest} is whole here: seed from a cluster that holds it");
+            // The receiver deletes every key that the seed covers but lacks. Keys outside a narrowed interest are
+            // removed only after this check has started to fail.
+            let said = format!("this site does not have all of {interest}; seed from a site that does");
             return Err(Error::new(ErrorKind::Refused, said));
         }
         if seeds.epoch() == self.epoch && !seeds.is_joining() {
             return Ok(());
         }
-        Err(Error::new(ErrorKind::Unavailable, "this tree takes over a seed itself: ask again in a moment"))
+        Err(Error::new(ErrorKind::Unavailable, "this tree is importing a seed itself; try again shortly"))
     }
 
     fn put(&mut self, bytes: &[u8]) {

@@ -1,9 +1,13 @@
 //! [`Tree::import_seed`]: merges a complete seed into the tree.
 //!
-//! A crash at any step leaves the tree as it was before the import or after it. (1) Every row of the seed is checked,
-//! and the clock moves above it. (2) A snapshot of the merged state is written beside the existing ones. (3) The record
-//! of seeds names that snapshot, and from then on the tree opens from it. (4) The rows are merged in memory, where
-//! readers see them. No page is applied meanwhile; local writes go on, and are newer than every row of the seed.
+//! A crash at any step leaves the tree in its state either before or after the import. The steps are:
+//!
+//! - Check every row of the seed, and advance the clock past it.
+//! - Write a snapshot of the merged state next to the existing snapshots.
+//! - Name that snapshot in the seed record. From then on, the tree opens from it.
+//! - Merge the rows in memory, where readers see them.
+//!
+//! No pages from peers are applied during the import. Local writes continue, and are newer than every row of the seed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,23 +28,23 @@ use crate::tree::lifecycle::snapshot::{
 use crate::tree::store::{NewEntry, RangeImage, State};
 use crate::tree::{Imported, Tree};
 
-/// Chunks after which what is joined is written and synced, and others get the processor.
+/// The number of merged chunks to write before syncing and yielding.
 const CHUNKS_PER_STEP: usize = 4;
 /// How many times faster than a snapshot a seed is joined.
 const FASTER: u64 = 4;
 /// How often to check whether the writes in flight are applied.
 const LOOK: Duration = Duration::from_millis(5);
-/// How long to wait before a step is done again that must not be left half done.
+/// The delay before retrying a step that must not be left incomplete.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The merge in memory, as far as it is not done.
+/// The progress of the in-memory merge.
 struct Joining {
     join: Join,
     changed: u64,
 }
 
 impl Tree {
-    /// Joins the seed that lies staged, of so many bytes.
+    /// Imports the staged seed, whose size is `bytes`.
     pub(super) async fn import_seed(&self, bytes: u64, dropped: DroppedWrites) -> Result<Imported, Error> {
         let (file, theirs) = self.survey().await?;
         let theirs = Arc::new(theirs);
@@ -63,13 +67,17 @@ impl Tree {
         Ok(Imported { rows: theirs.rows, bytes, changed, rewritten })
     }
 
-    /// A second snapshot, so that damage to the first one costs nothing but time, as always.
+    /// Takes a second snapshot in the background, so that the tree survives damage to the first.
     fn take_another_snapshot(&self) {
         let tree = self.clone();
         let name = format!("snapshot after a seed of {}", self.0.identity.tree);
         self.0.tasks.spawn(name, async move {
             if let Err(error) = tree.snapshot().await {
-                tracing::warn!(tree = %tree.0.identity.tree, %error, "no second snapshot after a seed; the next one comes by itself");
+                tracing::warn!(
+                    tree = %tree.0.identity.tree,
+                    %error,
+                    "cannot write a second snapshot after a seed; the next one will be written automatically"
+                );
             }
         });
     }
@@ -78,7 +86,7 @@ impl Tree {
         let tree = &self.0.identity.tree;
         Error::new(
             ErrorKind::Corrupt,
-            format!("a seed of {tree} arrived damaged: {fault}; it is asked for again"),
+            format!("a seed of {tree} arrived damaged: {fault}; it will be requested again"),
         )
     }
 
@@ -107,9 +115,9 @@ impl Tree {
         })
     }
 
-    /// From here on local writes stand above everything that the seed holds: by their clock, by what they may have seen,
-    /// and where the giver holds more of this cluster's writes than are here, by their offsets. Answers an HLC between
-    /// the local writes before and those after.
+    /// Orders all later local writes after the contents of the seed. This advances the clock and the observed versions,
+    /// and also the offsets if the sender has more of this site's writes. Returns an HLC that separates earlier local
+    /// writes from later ones.
     async fn step_above(&self, theirs: &SeedSummary, rules: &MergeRules) -> Result<Hlc, Error> {
         let own = rules.own;
         let held = theirs.progress.watermarks.origin(own);
@@ -120,7 +128,7 @@ impl Tree {
             }
         }
         if !floors.is_empty() {
-            // Durable before a record stands above the hole, and visible to the readers of the log.
+            // Make the hole durable and visible to readers of the log before any record is written after it.
             let seeds = self.0.seeds.clone();
             self.0
                 .tasks
@@ -150,7 +158,7 @@ impl Tree {
         }
     }
 
-    /// Writes the snapshot of both, and names it in the record: the one step that counts.
+    /// Writes the merged snapshot and names it in the seed record. This step commits the import.
     async fn keep_joined(
         &self,
         file: &Arc<SnapshotFile>,
@@ -163,7 +171,7 @@ impl Tree {
         let mut floors = seeds.floors();
         floors.join(&Floors::between(&rules.mine.watermarks, &theirs.progress.watermarks));
         if rules.widening.is_some() {
-            // The log lacks the records that were left out of it before, for every reader.
+            // The log lacks the records that were filtered out under the narrower interest.
             let foreign = rules.mine.watermarks.iter().filter(|(origin, _)| *origin != rules.own);
             foreign.for_each(|(origin, marks)| floors.raise_to(origin, marks));
         }
@@ -186,7 +194,7 @@ impl Tree {
                     .await
             }
             Err(error) => {
-                // While the file may be there, the record goes on to name it.
+                // The record must keep naming the snapshot for as long as its file may exist.
                 let given_up = tasks.blocking(move || {
                     snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error))?;
                     seeds.change(|record| record.pending = None)
@@ -197,14 +205,14 @@ impl Tree {
         }
     }
 
-    /// Takes the pending seed over in the record. The snapshot is there, so there is no way back any more.
+    /// Marks the pending seed as complete. The snapshot already exists, so this retries until it succeeds.
     async fn settle(&self) -> Result<(), Error> {
         loop {
             let seeds = self.0.seeds.clone();
             match self.0.tasks.blocking(move || seeds.change(SeedRecord::settle)).await? {
                 Ok(()) => return Ok(()),
                 Err(error) => {
-                    tracing::warn!(tree = %self.0.identity.tree, %error, "a seed cannot be completed, tried again");
+                    tracing::warn!(tree = %self.0.identity.tree, %error, "cannot complete a seed; retrying");
                     tokio::time::sleep(PAUSE).await;
                 }
             }
@@ -263,7 +271,8 @@ impl Tree {
         finished.await?.map_err(|error| self.failed(error))
     }
 
-    /// Leaves the disk and the state to the writes for a moment: a seed goes a few times as fast as a snapshot.
+    /// Pauses to leave the disk and the state to writers. A seed is merged a few times faster than a snapshot is
+    /// written.
     async fn rest(&self, bytes: u64) {
         let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(FASTER);
         match bytes.saturating_mul(1_000_000).checked_div(pace) {
@@ -279,7 +288,7 @@ impl Tree {
         }
     }
 
-    /// Does in memory what the snapshot holds already.
+    /// Applies to the in-memory state the merge that the snapshot already contains.
     async fn join_in_memory(
         &self,
         file: &Arc<SnapshotFile>,
@@ -308,9 +317,9 @@ impl Tree {
                     joining = back;
                     self.rest(bytes).await;
                 }
-                // There is no way back; what is joined twice is the same.
+                // The import cannot be undone, and merging a row twice is harmless, so start over.
                 Err(fault) => {
-                    tracing::warn!(tree = %self.0.identity.tree, %fault, "a seed cannot be read, tried again");
+                    tracing::warn!(tree = %self.0.identity.tree, %fault, "cannot read a seed; retrying");
                     tokio::time::sleep(PAUSE).await;
                     joining = Joining { join: Join::new(file, &self.interest()), changed: 0 };
                 }
@@ -327,7 +336,7 @@ impl Tree {
             let progress = joined(state.progress(), &theirs.progress, partitions);
             state.set_progress(progress);
             self.0.seeds.has_joined();
-            // In one moment with the marks: who reads the log from before never sees a record from after.
+            // Advance the epoch together with the marks, so that an earlier reader never sees a later record.
             self.0.seeds.next_epoch();
         }
         self.0.seeds.set_joining(false);
@@ -336,8 +345,7 @@ impl Tree {
 }
 
 impl State {
-    /// Makes of a key what the rules say, given what a seed says of it and what is here now. Says whether that changed
-    /// it.
+    /// Merges one key of the seed into the state according to `rules`. Returns whether the key changed.
     fn take_pair(&mut self, rules: &MergeRules, pair: &JoinedKey) -> bool {
         let here =
             self.find(&pair.key).map(|entry| KeyStatus { version: entry.version, live: entry.is_live() });
@@ -371,7 +379,7 @@ fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
     writer.settle();
 }
 
-/// One reading of the clock, as soon as it can give one.
+/// Returns a new timestamp, waiting until the clock can issue one.
 async fn tick(clock: &HybridClock) -> Result<Hlc, Error> {
     loop {
         clock.ready().await?;

@@ -1,4 +1,4 @@
-//! [`Join`]: walks through a staged seed and the state here at once, key by key.
+//! [`Join`]: iterates over a staged seed and the local state together, in key order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use crate::tree::write::applied_state::AppliedState;
 
 /// Bytes of entries that are copied out of the state under one lock.
 const PIECE_BYTES: usize = 64 * 1024;
-/// The memory of a key beside its bytes.
+/// The memory overhead of a key.
 const KEY_BYTES: usize = 32;
 
-/// A key, as it stands here and in the seed.
+/// A key with its local entry and its row in the seed.
 #[derive(Debug)]
 pub(super) struct JoinedKey {
     pub(super) key: Bytes,
@@ -25,10 +25,10 @@ pub(super) struct JoinedKey {
     pub(super) row: Option<EntryImage>,
 }
 
-/// A walk in key order. Changes made here meanwhile may be seen or not.
+/// An iterator in key order. It may or may not see concurrent local changes.
 pub(super) struct Join {
     file: Arc<SnapshotFile>,
-    /// The keys that are held here: an older giver sends more.
+    /// The local interest. A sender that runs an older release also sends keys outside it.
     interest: Interest,
     chunk: usize,
     rows: VecDeque<EntryImage>,
@@ -52,7 +52,8 @@ impl Join {
         }
     }
 
-    /// The next keys of either side, about `most` bytes of them; none at the end. With how many bytes they have. Blocks.
+    /// Returns about `most` bytes of the next keys from either side, and their actual size. The list is empty at the
+    /// end. Blocks.
     pub(super) fn some(
         &mut self,
         applied: &AppliedState,
@@ -104,7 +105,7 @@ impl Join {
                         key: Bytes::copy_from_slice(entry.key),
                         value: entry.value.map(Bytes::copy_from_slice),
                         version: entry.version,
-                        // It lies nowhere in this log.
+                        // The row has no position in this log.
                         lsn: Lsn::ZERO,
                         deadline_ms: entry.deadline_ms,
                     });
@@ -129,7 +130,7 @@ impl Join {
     }
 }
 
-/// How an image stands.
+/// Returns the version and liveness of an entry.
 pub(super) fn stand(image: &EntryImage) -> KeyStatus {
     KeyStatus { version: image.version, live: image.value.is_some() }
 }

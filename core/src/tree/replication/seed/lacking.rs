@@ -1,10 +1,9 @@
-//! When a tree starts to hold more keys: what the giver of a seed must have itself first, and which origins it need not
-//! wait for.
+//! Checks that the sender of a seed has the writes that a tree needs after its interest was widened.
 //!
-//! Records that were left out while fewer keys were held count as covered here, so no link sends them again: only the
-//! seed can bring them. A giver that lacks some of them is asked again later, and the status names the missing origin.
-//! A sealed origin is not waited for: the seed brings what the giver has of it. If the origin returns, another seed
-//! brings the rest.
+//! Records that were filtered out under the narrower interest count as covered, so no link sends them again and only
+//! the seed can bring them. If a sender lacks some of them, the seed is requested again later, and the status names the
+//! origin. The tree does not wait for a sealed origin, and accepts whichever of its writes the sender has. If that
+//! origin returns, another seed brings the rest.
 
 use std::collections::BTreeSet;
 
@@ -15,29 +14,29 @@ use crate::id::{ClusterId, Incarnation, Offset, OriginTag, PartitionId};
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotHeader;
 
-/// Why a seed of a giver is not taken yet: writes that were passed over here, and that the giver does not have.
+/// The error for a seed whose sender lacks writes that this site skipped under a narrower interest.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{giver} has yet to get writes of {origin}, which were passed over here when fewer keys were held (in partition \
-     {partition} it has {there}, and {owed} are covered here): it is asked again. If {origin} is gone for good, seal it out \
-     here: tidewire peers seal {origin}"
+    "{giver} has not yet received writes from {origin} that this site skipped before its interest was widened \
+     (partition {partition}: it has {there} of {owed}). The seed will be requested again. If {origin} is \
+     permanently lost, run `tidewire peers seal {origin}` on this site."
 )]
 pub struct SeedLack {
-    /// The cluster that gives the seed.
+    /// The site that sends the seed.
     pub giver: String,
-    /// The origin whose writes it lacks.
+    /// The origin whose writes the sender lacks.
     pub origin: String,
-    /// Where, or in one place of several.
+    /// A partition in which the sender is behind. There may be others.
     pub partition: PartitionId,
-    /// How many offsets are covered here.
+    /// The number of offsets that this site covers in the partition.
     pub owed: Offset,
-    /// How many the giver covers.
+    /// The number of offsets that the sender covers in the partition.
     pub there: Offset,
-    /// Since when that is known, in milliseconds since 1970.
+    /// The time at which this was first noticed, in milliseconds since the Unix epoch.
     pub since_ms: u64,
 }
 
-/// The watermarks of a seed, without those of another log under this cluster's name.
+/// Returns the watermarks of a seed, excluding those for another incarnation of this site's log.
 pub(super) fn covered_by(header: &SnapshotHeader, own: OriginTag, incarnation: Incarnation) -> Watermarks {
     let mut watermarks = Watermarks::default();
     for (origin, marks) in header.progress.watermarks.iter() {
@@ -49,7 +48,7 @@ pub(super) fn covered_by(header: &SnapshotHeader, own: OriginTag, incarnation: I
 }
 
 impl Tree {
-    /// Whether the giver of a seed covers what it has to, by what the seed begins with.
+    /// Checks from the header of a seed that its sender covers all required writes.
     pub(super) fn check_served(&self, header: &SnapshotHeader) -> Result<(), Error> {
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let sealed = self.sealed_origins();
@@ -60,12 +59,20 @@ impl Tree {
         let Some(first) = owed.first() else { return Ok(()) };
         let lack = self.lack(giver, first, self.0.clock.wall_millis());
         if new {
-            tracing::warn!(tree = %self.0.identity.tree, giver = lack.giver, origin = lack.origin, partition = %lack.partition, owed = %lack.owed, there = %lack.there, "the giver of a snapshot for more keys has yet to get writes; it is asked again");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                giver = lack.giver,
+                origin = lack.origin,
+                partition = %lack.partition,
+                owed = %lack.owed,
+                there = %lack.there,
+                "the sender of a seed lacks writes needed for the wider interest; the seed will be requested again"
+            );
         }
         Err(Error::new(ErrorKind::Unavailable, lack.to_string()))
     }
 
-    /// The writes that asked givers of a seed must get first, as far as they are still waited for.
+    /// Returns the writes that the senders of a seed must receive first, excluding those from sealed origins.
     #[doc(hidden)]
     pub fn seed_lacks(&self) -> Vec<SeedLack> {
         let sealed = self.sealed_origins();
@@ -73,18 +80,24 @@ impl Tree {
         lacks.map(|(giver, owed, since_ms)| self.lack(giver, &owed, since_ms)).collect()
     }
 
-    /// Asks for another seed if this cluster, which was sealed out, wrote what no seed has brought since more keys are held.
-    /// Durable when it returns; to be called before anything of that cluster is taken again. Says whether that is so.
+    /// Prepares for the return of a sealed site, and returns whether another seed is needed.
+    ///
+    /// A seed is requested if the interest was widened and no seed has brought all of that site's writes since. The
+    /// request is durable when this returns. Call this before accepting writes from the site again.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
         let (seeds, origin) = (self.0.seeds.clone(), cluster.tag());
         let covered = self.0.applied.read().progress().watermarks.clone();
         let wanted = self.0.tasks.blocking(move || seeds.let_return(origin, &covered)).await??;
         if wanted {
-            tracing::warn!(tree = %self.0.identity.tree, %cluster, "a snapshot is asked for: what this cluster wrote before it was sealed out may be lacking here");
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %cluster,
+                "requesting a seed, because writes that the returning site made before it was sealed may be missing"
+            );
         }
         Ok(wanted)
     }
@@ -99,10 +112,10 @@ impl Tree {
         members.iter().flat_map(|members| &members.sealed).map(ClusterId::tag).collect()
     }
 
-    /// The giver of a seed, by the incarnation of its log.
+    /// Identifies the sender of a seed by the incarnation of its log.
     fn giver_of(&self, header: &SnapshotHeader) -> String {
         let known_log = self.0.known.get();
         let found = known_log.origins.values().find(|(_, incarnation)| *incarnation == header.incarnation);
-        found.map_or_else(|| "the giver of a snapshot".to_owned(), |(name, _)| name.to_string())
+        found.map_or_else(|| "the sender of the seed".to_owned(), |(name, _)| name.to_string())
     }
 }

@@ -1,10 +1,12 @@
-//! Seeding: a tree takes over the state of another cluster's tree, when that cluster's log no longer holds the entries
-//! that it lacks.
+//! Seeding: a tree imports the state of another site's tree when that site's log no longer contains the writes that it
+//! needs.
 //!
-//! The giver notes its position, then sends the entries in key order, in the bytes of a snapshot ([`SeedReader`]). The
-//! receiver stages them in a file. Once they are complete it merges them with its own entries, first into a snapshot,
-//! then in memory ([`Staging`]). A crash leaves it before the import or after it, never in between. Seeded rows are not
-//! in the log here: [`Floors`] say so to peers that want them from here, and [`SeedBook`] stores the floors.
+//! The sender (`giver` in the code) records its position and sends its entries in key order, in the snapshot format
+//! ([`SeedReader`]). The receiver stages them in a file. Once the file is complete, the receiver merges it with its own
+//! entries, first into a snapshot and then in memory ([`Staging`]). The import is atomic with respect to crashes.
+//!
+//! Seeded rows are not in the receiver's log. [`Floors`] record this for peers that ask for those records, and
+//! [`SeedBook`] stores the floors.
 
 mod book;
 #[cfg(any(test, feature = "test-util"))]

@@ -1,5 +1,7 @@
-//! [`SeedRecord`]: what a tree must know of its seeds after a crash. One small file beside its log and its snapshots,
-//! so that a copy of the directory includes it. Byte by byte: `docs/format.md`.
+//! [`SeedRecord`]: the seed state of a tree that must survive a crash.
+//!
+//! It is a small file next to the log and the snapshots, so a copy of the directory includes it. See `docs/format.md`
+//! for the layout.
 
 pub(crate) use crate::tree::SeedWish;
 use std::collections::BTreeSet;
@@ -14,62 +16,61 @@ use crate::id::{ClusterId, Hlc, Incarnation, Offset, OriginTag, PartitionId, See
 use crate::record::{Fields, FormatError, Interest, checksum};
 
 const MAGIC: &[u8; 4] = b"TWR1";
-/// The same, with the keys that are held: written where that is not all of them.
+/// Adds the interest. Used if the tree does not store all keys.
 const MAGIC_WITH_INTEREST: &[u8; 4] = b"TWR2";
-/// The same, with the origins that were sealed out when a seed brought more keys: written where there are some.
+/// Also adds the origins that were sealed when a seed widened the interest. Used if there are any.
 const MAGIC_WITH_FORGONE: &[u8; 4] = b"TWR3";
-/// One of the three before, behind when the tree was restored: written where it was.
+/// Precedes the restore time and one of the three formats above. Used if the tree was restored.
 const MAGIC_OF_RESTORED: &[u8; 4] = b"TWR4";
-const WHAT: &str = "the record of seeds";
+const WHAT: &str = "the seed record";
 const NAME: &str = "SEED";
 
-/// More keys are held than before, and no seed has brought the rest yet.
+/// The state of a tree whose interest was widened and that has not received a seed since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::tree) struct Widening {
-    /// The keys of which everything is here; None: there are none.
+    /// The keys for which this site has all data, or `None` if there are none.
     pub(in crate::tree) whole: Option<Interest>,
 }
 
-/// Origins that were sealed out when a seed brought more keys, and of which the giver lacked what was left out here: if they
-/// return, another seed brings it.
+/// The sealed origins whose writes the sender lacked when a seed widened the interest. If one of them returns, another
+/// seed brings its writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::tree) struct Forgone {
     pub(in crate::tree) origins: BTreeSet<OriginTag>,
-    /// The keys of which everything of theirs is here; None: there are none.
+    /// The keys for which this site has all writes of these origins, or `None` if there are none.
     pub(in crate::tree) whole: Option<Interest>,
 }
 
-/// The seeds of a tree, and the keys that it holds.
+/// The stored seed state and interest of a tree.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SeedRecord {
-    /// A seed was asked for, or one was begun, and none was finished since.
+    /// Set from the time that a seed is requested or started until one completes.
     pub(in crate::tree) wish: Option<SeedWish>,
-    /// The snapshot that holds the last seed. Those with lower numbers are of before it, and the log does not lead from
-    /// them to here.
+    /// The snapshot that contains the latest seed. The log cannot rebuild the current state from earlier snapshots.
     pub(in crate::tree) base: Option<u64>,
     /// The positions below which the log lacks records.
     pub(in crate::tree) floors: Floors,
-    /// The partitions in which this log went back and goes on above what it lost, which no seed has brought yet.
+    /// The partitions in which a restored log continues after lost writes that no seed has brought back yet.
     pub(in crate::tree) holes: BTreeSet<PartitionId>,
-    /// The snapshot that will hold a seed if it becomes durable, and what the log lacks then.
+    /// The snapshot that will contain a seed once it is durable, and the floors that will apply then.
     pub(in crate::tree) pending: Option<(u64, Floors)>,
-    /// Which keys are held.
+    /// The interest of the tree.
     pub(in crate::tree) held: Interest,
-    /// More of them than before.
+    /// Set if the interest was widened and no seed has completed since.
     pub(in crate::tree) widening: Option<Widening>,
     /// Sealed origins whose writes of newly held keys may be missing.
     pub(in crate::tree) forgone: Option<Forgone>,
-    /// When the tree was last restored from a backup, in milliseconds since 1970; 0: never.
+    /// The time of the last restore from a backup, in milliseconds since the Unix epoch, or 0 if there was none.
     pub(in crate::tree) restored_ms: u64,
 }
 
-/// The keys of which everything is here, by two accounts.
+/// Returns the keys that are complete according to both arguments.
 fn both(one: Option<Interest>, other: Option<Interest>) -> Option<Interest> {
     one.zip(other).and_then(|(one, other)| one.common(&other))
 }
 
 impl SeedRecord {
-    /// Takes over that the pending seed is complete.
+    /// Marks the pending seed as complete.
     pub(in crate::tree) fn settle(&mut self) {
         if let Some((number, floors)) = self.pending.take() {
             self.base = Some(number);
@@ -80,14 +81,14 @@ impl SeedRecord {
         }
     }
 
-    /// The last seed that was taken over. A restore counts as one: the time makes its number one that no other copy of the tree
-    /// has given.
+    /// Returns the number of the latest imported seed. A restore counts as a seed, and its time makes the number differ
+    /// from those of any other copy of the tree.
     pub(in crate::tree) fn number(&self) -> SeedNumber {
         SeedNumber::new(self.restored_ms + self.base.map_or(0, |snapshot| snapshot + 1))
     }
 
-    /// Takes over which keys are held from now on. If some were not before, a seed is wanted, unless the tree is new. Says
-    /// whether anything has changed.
+    /// Sets the interest, and requests a seed if it was widened and the tree is not new. Returns whether anything
+    /// changed.
     pub(in crate::tree) fn hold(&mut self, interest: &Interest, new: bool) -> bool {
         if self.held == *interest {
             return false;
@@ -97,19 +98,19 @@ impl SeedRecord {
         if !new {
             self.widen_from(whole);
         }
-        // More keys are no longer wanted, and a seed from any peer was wanted for nothing else.
+        // The widening was undone, and it was the only reason to request a seed from any peer.
         if widened && self.widening.is_none() && self.holes.is_empty() {
             self.wish.take_if(|wish| wish.from.is_none());
         }
         true
     }
 
-    /// The keys of which everything is here; None: there are none.
+    /// Returns the keys for which this site has all data, or `None` if there are none.
     pub(in crate::tree) fn whole(&self) -> Option<Interest> {
         self.widening.as_ref().map_or_else(|| Some(self.held.clone()), |widening| widening.whole.clone())
     }
 
-    /// Asks for a seed unless everything that is held is whole.
+    /// Requests a seed unless `whole` includes the entire interest.
     fn widen_from(&mut self, whole: Option<Interest>) {
         if !whole.as_ref().is_some_and(|whole| whole.includes(&self.held)) {
             let whole = whole.and_then(|whole| whole.common(&self.held));
@@ -118,8 +119,8 @@ impl SeedRecord {
         }
     }
 
-    /// Cancels the seed that was ordered from this peer alone. If more keys or a log with holes need a seed, the first
-    /// peer that offers one gives it.
+    /// Cancels a seed that was requested from this specific peer. If a widened interest or a hole in the log still
+    /// needs a seed, any peer may provide it.
     pub(in crate::tree) fn withdraw(&mut self, giver: &ClusterId) {
         if self.wish.as_ref().is_some_and(|wish| wish.from.as_ref() == Some(giver)) {
             let needed = self.widening.is_some() || !self.holes.is_empty();
@@ -127,7 +128,7 @@ impl SeedRecord {
         }
     }
 
-    /// The seed that comes for more keys lacks writes of these origins, which were sealed out.
+    /// Records that the seed for a widened interest lacks writes from these sealed origins.
     pub(in crate::tree) fn forgo(&mut self, origins: BTreeSet<OriginTag>) {
         if origins.is_empty() {
             return;
@@ -143,12 +144,12 @@ impl SeedRecord {
         });
     }
 
-    /// Whether writes of an origin may be lacking because it was sealed out.
+    /// Returns whether writes from an origin may be missing because it was sealed.
     pub(in crate::tree) fn has_forgone(&self, origin: OriginTag) -> bool {
         self.forgone.as_ref().is_some_and(|forgone| forgone.origins.contains(&origin))
     }
 
-    /// An origin that was sealed out may return: what is lacking of it takes a seed.
+    /// Requests a seed for the missing writes of a sealed origin that is about to return.
     pub(in crate::tree) fn let_return(&mut self, origin: OriginTag) {
         if !self.has_forgone(origin) {
             return;
@@ -161,12 +162,12 @@ impl SeedRecord {
         self.widen_from(whole);
     }
 
-    /// Whether everything about a key is here.
+    /// Returns whether this site has all data for a key.
     pub(in crate::tree) fn is_whole(widening: Option<&Widening>, key: &[u8]) -> bool {
         widening.is_none_or(|widening| widening.whole.as_ref().is_some_and(|whole| whole.contains(key)))
     }
 
-    /// Reads it, if there ever was a seed.
+    /// Loads the record, or returns the default if there is no file.
     pub(in crate::tree) fn load(
         disk: &dyn Disk,
         dir: &Path,
@@ -174,7 +175,7 @@ impl SeedRecord {
     ) -> Result<Self, StorageError> {
         let path = Self::path(dir);
         let io = |error: io::Error| {
-            StorageError::new(StorageErrorKind::Io, format!("{} cannot be read", path.display()))
+            StorageError::new(StorageErrorKind::Io, format!("cannot read {}", path.display()))
                 .with_source(error)
         };
         if !disk.exists(&path).map_err(io)? {
@@ -183,14 +184,15 @@ impl SeedRecord {
         let bytes = read_whole(disk, &path).map_err(io)?;
         Self::decode(&bytes, incarnation).map_err(|error| {
             let said = format!(
-                "{}: {error}; put the directory of this tree back from a copy, or remove it whole and let the peers seed it",
+                "{}: {error}; restore the tree's directory from a copy, or delete all of it so that the peers \
+                 seed the tree again",
                 path.display()
             );
             StorageError::new(StorageErrorKind::Corrupt, said)
         })
     }
 
-    /// Replaces it; durable when it returns.
+    /// Replaces the stored record atomically and durably.
     pub(in crate::tree) fn store(
         &self,
         disk: &dyn Disk,
@@ -199,7 +201,7 @@ impl SeedRecord {
     ) -> Result<(), StorageError> {
         let path = Self::path(dir);
         write_atomically(disk, &path, &self.encode(incarnation)).map_err(|error| {
-            StorageError::new(StorageErrorKind::Io, format!("{} cannot be written", path.display()))
+            StorageError::new(StorageErrorKind::Io, format!("cannot write {}", path.display()))
                 .with_source(error)
         })
     }
@@ -274,7 +276,7 @@ impl SeedRecord {
             return Err(FormatError::Checksum(WHAT));
         }
         let mut fields = Fields::new(WHAT, &body[MAGIC.len()..]);
-        let odd = || FormatError::Field("the record of seeds has a field that cannot be");
+        let odd = || FormatError::Field("the seed record has an invalid field");
         let flag = |byte: u8| if byte > 1 { Err(odd()) } else { Ok(byte == 1) };
         fields.u64()?;
         let wish = if flag(fields.u8()?)? {
@@ -308,19 +310,19 @@ impl SeedRecord {
     }
 }
 
-/// What is whole: nothing, or these keys.
+/// Encodes the set of complete keys, which may be empty.
 fn put_whole(bytes: &mut Vec<u8>, whole: Option<&Interest>) {
     bytes.push(if whole.is_some() { 2 } else { 1 });
     whole.into_iter().for_each(|whole| put_interest(bytes, whole));
 }
 
-/// The same; None: everything.
+/// Decodes the output of `put_whole`. The outer `None` means that all keys are complete.
 fn read_part(fields: &mut Fields<'_>) -> Result<Option<Option<Interest>>, FormatError> {
     match fields.u8()? {
         0 => Ok(None),
         1 => Ok(Some(None)),
         2 => Ok(Some(Some(read_interest(fields)?))),
-        _ => Err(FormatError::Field("the record of seeds has a field that cannot be")),
+        _ => Err(FormatError::Field("the seed record has an invalid field")),
     }
 }
 
@@ -336,7 +338,7 @@ fn put_interest(bytes: &mut Vec<u8>, interest: &Interest) {
 fn read_interest(fields: &mut Fields<'_>) -> Result<Interest, FormatError> {
     let prefixes = (0..fields.count(4)?).map(|_| fields.string().map(<[u8]>::to_vec));
     let prefixes = prefixes.collect::<Result<Vec<_>, _>>()?;
-    Interest::new(prefixes).map_err(|_| FormatError::Field("the record of seeds has a field that cannot be"))
+    Interest::new(prefixes).map_err(|_| FormatError::Field("the seed record has an invalid field"))
 }
 
 fn put_floors(bytes: &mut Vec<u8>, floors: &Floors) {

@@ -1,4 +1,4 @@
-//! Claims about the record of a seed: round trips, older versions, and what it decides.
+//! Tests the seed record: round trips, older format versions, and its state transitions.
 
 use super::*;
 

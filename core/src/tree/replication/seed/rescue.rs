@@ -1,5 +1,7 @@
-//! Saves local writes after a log was restored from an older copy. Their offsets are known to the peers as other
-//! writes, so they are written anew before a seed brings those others.
+//! Preserves the local writes that were made after a log was restored from an older copy.
+//!
+//! Peers already know different writes at the same offsets. The local writes are therefore written again, at new
+//! offsets, before a seed brings back the earlier ones.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,12 +18,12 @@ use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotFile;
 use crate::tree::store::RangeTombstones;
 
-/// Writes that are made anew at once.
+/// The number of writes that are repeated concurrently.
 const AT_ONCE: usize = 32;
 
 impl Tree {
-    /// Writes anew what the giver does not have of the writes of this cluster up to `line`, in the partitions that went
-    /// back. Keys that were deleted there are left out: the giver has their tombstones.
+    /// Repeats the local writes up to `line` that the sender lacks, in the partitions that went back. Skips keys for
+    /// which the sender has a newer tombstone.
     pub(super) async fn rescue(
         &self,
         file: &Arc<SnapshotFile>,
@@ -53,7 +55,7 @@ impl Tree {
         }
     }
 
-    /// Deleted ranges, as far as they are newer than everything that the giver has of this cluster.
+    /// Returns the local range deletes that are newer than every write that the sender has from this site.
     fn lost_ranges(&self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> Vec<Mutation> {
         let known = rules.theirs.watermarks.origin(rules.own);
         let newest = known.and_then(|marks| marks.iter().map(|(_, mark): (_, Watermark)| mark.hlc).max());
@@ -75,7 +77,7 @@ fn lost(pair: &JoinedKey, rules: &MergeRules, theirs: &RangeTombstones, line: Hl
     let here = pair.here.as_ref()?;
     let partition = PartitionId::of(&pair.key, rules.partitions);
     let version = here.version;
-    // What is reaped there was had, and is dead.
+    // If the sender has reaped past this version, it had the write, and the key has since been deleted.
     let had = version.hlc <= rules.own_covered(&rules.theirs, partition)
         || pair.row.as_ref().is_some_and(|row| row.version >= version)
         || theirs.covering(&pair.key).is_some_and(|cut| cut.version >= version);

@@ -1,10 +1,11 @@
-//! [`MergeRules`]: how a key of a seed and the same key here are merged. Pure.
+//! [`MergeRules`]: decides how a row of a seed is merged with the local entry for the same key. Does no I/O.
 //!
-//! The higher version wins, as everywhere. Beyond that, a side that covers a write and does not have it has deleted it:
-//! a row that the giver covers and lacks is deleted here, and a row that this side covers and lacks is not taken. Writes
-//! whose dead letters were dropped are no such case: a side that lists one has never had it. A
-//! write of this cluster itself counts as covered by the giver up to the giver's watermark for it, whatever its
-//! frontier says.
+//! As usual, the higher version wins. In addition, a side that covers a write but does not have it must have deleted
+//! it. A local entry that the sender covers but lacks is therefore deleted, and a row that this site covers but lacks
+//! is ignored. The exception is a write whose dead letter was dropped, because a side that lists it as dropped never
+//! had it.
+//!
+//! The sender covers this site's own writes up to its watermark for this site, regardless of its frontier.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::id::{Hlc, Lsn, OriginTag, PartitionId, Version};
 use crate::tree::store::RangeTombstones;
 
-/// How a key stands on one side.
+/// The state of a key on one side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct KeyStatus {
     pub(super) version: Version,
@@ -26,13 +27,13 @@ pub(super) struct KeyStatus {
 /// The result for one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MergeChoice {
-    /// It is not there.
+    /// The key is absent.
     Nothing,
-    /// It stays what it is here.
+    /// The local entry is kept.
     Here,
-    /// It is what the giver says.
+    /// The row from the seed is used.
     Row,
-    /// It is deleted, by this version.
+    /// The key is deleted with this version.
     Grave(Version, Lsn),
 }
 
@@ -44,16 +45,16 @@ pub(super) struct MergeRules {
     pub(super) mine: Progress,
     /// The giver's progress at its position.
     pub(super) theirs: Progress,
-    /// The partitions in which the giver holds other writes of this cluster than are here: this log went back to an
-    /// older copy.
+    /// The partitions in which the sender has different writes from this site than the local log, which means that the
+    /// log was restored from an older copy.
     pub(super) gone_back: BTreeSet<PartitionId>,
     /// The deleted ranges of both.
     pub(super) ranges: RangeTombstones,
-    /// More keys are held here than before: of the rest nothing is covered, whatever was left out of it.
+    /// Set if the interest was widened. No write to the newly included keys counts as covered locally.
     pub(super) widening: Option<Widening>,
     /// Writes that this side covers and never had.
     pub(super) dropped_here: DroppedWrites,
-    /// The same of the giver.
+    /// Writes that the sender covers but never had.
     pub(super) dropped_there: DroppedWrites,
 }
 
@@ -61,7 +62,7 @@ impl MergeRules {
     /// Decides the result for a key, from its entry here and its row in the seed.
     pub(super) fn resolve(&self, key: &[u8], here: Option<KeyStatus>, row: Option<KeyStatus>) -> MergeChoice {
         let dead = here.is_some_and(|here| {
-            // What was found dead at the giver in the same way has the version of what it was.
+            // A tombstone from an earlier merge has the same version as the value that it replaced.
             let lacks =
                 row.is_none_or(|row| row.version < here.version || row.version == here.version && !row.live);
             let covered = here.live && lacks && self.covers(&self.theirs, key, here.version);
@@ -92,7 +93,7 @@ impl MergeRules {
     pub(super) fn covers_dropped(&self, side: &Progress, dropped: Dropped<'_>) -> bool {
         match dropped {
             Dropped::Write(version, key) => self.covers(side, key, version),
-            // Which partition is not known; this cluster has what it wrote, unless its log went back.
+            // The partition is unknown. This site has all of its own writes unless its log went back.
             Dropped::Until(last) if last.origin == self.own => self.gone_back.is_empty(),
             Dropped::Until(last) => self.covers(side, &[], last),
         }
@@ -106,31 +107,31 @@ impl MergeRules {
         version.hlc <= self.own_covered(side, PartitionId::of(key, self.partitions))
     }
 
-    /// Up to which HLC a side has, or had, every write of this cluster in a partition.
+    /// Returns the HLC up to which a side has received every write from this site in a partition.
     pub(super) fn own_covered(&self, side: &Progress, partition: PartitionId) -> Hlc {
         let marks = side.watermarks.origin(self.own);
         let known = marks.map_or(Hlc::ZERO, |marks| marks.get(partition).hlc);
         if !self.gone_back.contains(&partition) {
             return known;
         }
-        // The two sides do not mean the same writes by their marks. But up to where a side has reaped it had everything
-        // that was written before this log went back, and here nothing is reaped of what was written after. That ends
-        // with the last write that the side knows: what is written after, by a clock that is slow, it never had.
+        // The marks of the two sides refer to different writes. However, up to its `reaped` HLC a side had every write
+        // from before this log went back, and this site has reaped nothing that was written since. The last write that
+        // the side knows is also a limit, because it never had later writes that were stamped by a slow clock.
         side.reaped.min(known)
     }
 }
 
-/// Whether a live row of a seed that is missing here is stale, as a record would be: its origin was no member when
-/// tombstones were removed here, so the row may have been deleted.
+/// Returns whether a live row that is missing locally is stale. Its origin was not a member when tombstones were
+/// removed, so the row may have been deleted.
 pub(super) fn comes_too_late(mine: &Progress, own: OriginTag, version: Version) -> bool {
     version.origin != own && version.hlc <= mine.reaped && version.hlc > mine.frontier.get(version.origin)
 }
 
-/// The progress after the merge: of each partition the mark that reaches further.
+/// Returns the progress after the merge, using the higher mark for each partition.
 pub(super) fn joined(mine: &Progress, theirs: &Progress, partitions: u16) -> Progress {
     let mut progress = mine.clone();
     progress.frontier.join(&theirs.frontier);
-    // Tombstones that were removed there are missing here, too.
+    // Tombstones that the sender has removed are missing from the merged state too.
     progress.reaped = mine.reaped.max(theirs.reaped);
     for (origin, marks) in theirs.watermarks.iter() {
         let mut both = OriginMarks::new(marks.incarnation(), partitions);

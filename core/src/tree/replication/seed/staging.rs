@@ -16,9 +16,9 @@ use crate::id::ClusterId;
 use crate::record::Interest;
 use crate::tree::lifecycle::snapshot::{SnapshotHeader, SnapshotName};
 
-/// Bytes after which what came is written and synced.
+/// The number of received bytes to buffer before writing and syncing them.
 const SLICE_BYTES: usize = 1024 * 1024;
-/// Bytes of the disk that a seed leaves free at least: the log needs room too.
+/// The disk space that a seed must leave free for the log.
 const ROOM_LEFT: u64 = 32 * 1024 * 1024;
 
 pub(super) struct TreeStaging {
@@ -27,43 +27,44 @@ pub(super) struct TreeStaging {
     /// Bytes that are written.
     at: u64,
     slice: Vec<u8>,
-    /// Which keys were held when it began.
+    /// The interest of the tree when the seed started.
     interest: Interest,
-    /// What it begins with was looked at, or is too long for that.
+    /// Whether the header has been checked, or is too long to be checked early.
     looked: bool,
-    /// What the giver covers and never had.
+    /// The writes that the sender covers but never had.
     dropped: DroppedWrites,
     one: OwnedMutexGuard<()>,
 }
 
 impl Tree {
-    /// The seed that this tree wants, whatever its givers' logs hold.
+    /// Returns the pending request for a seed, which applies even if the peers' logs are complete.
     #[doc(hidden)]
     pub fn seed_wish(&self) -> Option<SeedWish> {
         self.0.seeds.wish()
     }
 
-    /// Whether a seed is coming in.
+    /// Returns whether a seed is being received.
     #[doc(hidden)]
     pub fn is_being_seeded(&self) -> bool {
         self.0.seeds.is_staging()
     }
 
-    /// Asks for a seed, durably, whether or not the givers' logs would do.
+    /// Durably requests a seed, even if the tree could catch up from its peers' logs.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
         let seeds = self.0.seeds.clone();
         Ok(self.0.tasks.blocking(move || seeds.change(|record| record.wish = Some(wish))).await??)
     }
 
-    /// Cancels, durably, the seed that was ordered from this giver alone. Call it once no seed of the giver can arrive
-    /// any more.
+    /// Durably cancels a seed that was requested from this specific peer.
+    ///
+    /// Call this only when no seed from that peer can arrive anymore.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the change cannot be stored.
     #[doc(hidden)]
     pub async fn withdraw_seed(&self, giver: &ClusterId) -> Result<(), Error> {
         let (seeds, giver) = (self.0.seeds.clone(), giver.clone());
@@ -74,19 +75,19 @@ impl Tree {
         self.0.seeds.dir.join("seed")
     }
 
-    /// Begins to take a seed. From here on it is wanted until one is finished, also after a crash.
+    /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
     pub(in crate::tree) async fn stage_seed(&self) -> Result<Box<dyn Staging>, Error> {
         self.check_memory(0)?;
         let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else {
             return Err(Error::new(
                 ErrorKind::Busy,
-                "another cluster seeds this tree now; the log is enough then, or ask again",
+                "another site is already seeding this tree; try again when it has finished",
             ));
         };
         let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
         let opened = self.0.tasks.blocking(move || {
             let io = |error: std::io::Error| {
-                let said = format!("{} takes no seed", dir.display());
+                let said = format!("cannot create a file for a seed in {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
             };
             seeds.change(|record| {
@@ -107,7 +108,7 @@ impl Tree {
 }
 
 impl TreeStaging {
-    /// Looks at what the seed begins with as soon as that has come: most of what can be wrong shows there.
+    /// Checks the header as soon as it has arrived, which detects most problems early.
     fn look(&mut self) -> Result<(), Error> {
         if self.looked {
             return Ok(());
@@ -125,14 +126,14 @@ impl TreeStaging {
             let free = seeds.disk.available(&dir).ok().flatten();
             if let Some(free) = free.filter(|free| *free < slice.len() as u64 + ROOM_LEFT) {
                 let said = format!(
-                    "{} has no room for a seed: {free} bytes are free, and the log needs some; make room",
+                    "not enough space for a seed in {}: only {free} bytes are free, and the log needs space too",
                     dir.display()
                 );
                 return Err(StorageError::new(StorageErrorKind::Full, said));
             }
             file.write_all_at(&mut [IoSlice::new(&slice)], at).and_then(|()| file.sync_data()).map_err(
                 |error| {
-                    let said = format!("a seed cannot be kept in {}", dir.display());
+                    let said = format!("cannot write a seed to {}", dir.display());
                     StorageError::new(StorageErrorKind::Io, said).with_source(error)
                 },
             )
@@ -150,7 +151,7 @@ impl Staging for TreeStaging {
     }
 
     fn dropped(&mut self, list: Bytes) -> Result<(), Error> {
-        let said = "what a seed says of dropped writes cannot be read";
+        let said = "cannot decode the seed's list of dropped writes";
         self.dropped = DroppedWrites::decode(&list).ok_or_else(|| Error::new(ErrorKind::Corrupt, said))?;
         Ok(())
     }
@@ -163,10 +164,10 @@ impl Staging for TreeStaging {
         self.flush().await?;
         let Self { tree, at, one, interest, dropped, .. } = *self;
         if interest != tree.interest() {
-            let said = "other keys are held here than when this seed began: it is asked for again";
+            let said = "the tree's interest changed during the seed; it will be requested again";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        // The merge runs to its end even if the caller is gone: half of it would match no history.
+        // The merge must finish even if the caller is dropped, because a partial merge is inconsistent.
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
             let imported = tree.import_seed(at, dropped).await;

@@ -1,4 +1,4 @@
-//! [`SeedSummary`]: the parts of a staged seed besides its rows, once every row of it has been checked.
+//! [`SeedSummary`]: validates every row of a staged seed and collects its metadata.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use crate::tree::lifecycle::snapshot::{
 };
 use crate::tree::store::{RangeImage, RangeTombstones};
 
-/// Far more than a tree may know. Entries have numbers of 16 bits for their origins.
+/// The maximum number of origins in a seed, far more than a tree may know. Entries store their origin in 16 bits.
 const MOST_ORIGINS: usize = 16 * MAX_KNOWN_CLUSTERS;
 
-/// The parts of a seed besides its rows.
+/// The metadata of a seed.
 pub(super) struct SeedSummary {
     pub(super) progress: Progress,
     pub(super) observed: VersionVector,
@@ -34,13 +34,13 @@ pub(super) struct SeedSummary {
 }
 
 impl Tree {
-    /// Reads the staged seed through: everything in it is checked before anything is taken over.
+    /// Reads and validates the whole staged seed before any of it is imported.
     pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
         let (disk, dir) = (self.0.seeds.disk.clone(), self.seed_dir());
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let applied = self.0.applied.clone();
         let surveyed = self.0.tasks.blocking(move || {
-            // Nothing is reaped while a seed is wanted, and no page is applied: it stays what it is.
+            // The progress cannot change, because nothing is reaped and no page is applied while a seed is pending.
             let mine = applied.read().progress().clone();
             let late = |row: &EntryView<'_>| {
                 row.value.is_some()
@@ -57,10 +57,10 @@ impl Tree {
         Ok((file, theirs))
     }
 
-    /// What can be said of a seed by what it begins with.
+    /// Runs the checks that need only the header of a seed.
     pub(super) fn check_header(&self, header: &SnapshotHeader) -> Result<(), Error> {
         if header.partitions != self.0.identity.partitions {
-            let said = "a seed of a tree with another number of partitions";
+            let said = "the seed has a different number of partitions than this tree";
             return Err(Error::new(ErrorKind::Corrupt, said));
         }
         let known_log = self.0.known.get();
@@ -70,7 +70,8 @@ impl Tree {
             if known.is_some_and(|known| known != marks.incarnation()) {
                 let name = self.origin_name(origin);
                 let said = format!(
-                    "the giver of a seed knows another log of {name} than this cluster: it was created anew under the old name"
+                    "the sender of the seed and this site know different incarnations of {name}: its log was \
+                     recreated under the same name"
                 );
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
@@ -84,7 +85,7 @@ impl Tree {
         if let Some((first, rows)) = theirs.late {
             let reaped = self.0.applied.read().progress().reaped;
             let late = LateRows { origin: self.origin_name(first.origin), rows, reaped };
-            let said = format!("a seed of {} is not taken", self.0.identity.tree);
+            let said = format!("refused a seed of {}", self.0.identity.tree);
             return Err(Error::new(ErrorKind::Conflict, said).with_source(late));
         }
         self.check_clock(theirs.newest)
@@ -96,7 +97,8 @@ impl Tree {
             Some(ahead) => Err(Error::new(
                 ErrorKind::Refused,
                 format!(
-                    "a seed is {} ms ahead of the clock of this cluster, more than is accepted: synchronise the clocks",
+                    "a seed is {} ms ahead of this site's clock, which exceeds the allowed skew; synchronize \
+                     the clocks",
                     ahead.as_millis()
                 ),
             )),
@@ -105,7 +107,7 @@ impl Tree {
 }
 
 impl SeedSummary {
-    /// What the header says, without what it says of another log under this cluster's name.
+    /// Creates a summary from the header, ignoring the watermarks for another incarnation of this site's log.
     fn of(header: &SnapshotHeader, own: OriginTag, incarnation: Incarnation) -> Self {
         let watermarks = covered_by(header, own, incarnation);
         let ranges: Vec<RangeImage> =
@@ -116,7 +118,8 @@ impl SeedSummary {
         }
         let mut observed = header.observed.clone();
         for (origin, marks) in header.progress.watermarks.iter() {
-            // Of records, never of closed timestamps: a reader that waits for this HLC must be sure that it arrives.
+            // Use the HLCs of records, not closed timestamps, because a reader that waits for this HLC must be sure
+            // that it arrives.
             let newest = marks.iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
             observed.raise(origin, newest);
         }
@@ -149,7 +152,9 @@ impl SeedSummary {
                     last = Some(entry.key.to_vec());
                     self.observed.raise(entry.version.origin, entry.version.hlc);
                     if self.observed.len() > MOST_ORIGINS {
-                        return Err(FormatError::Field("a seed of more origins than a tree can have").into());
+                        return Err(
+                            FormatError::Field("the seed has more origins than a tree can have").into()
+                        );
                     }
                     self.newest = self.newest.max(entry.version.hlc);
                     self.rows += 1;

@@ -1,4 +1,4 @@
-//! Claims about what becomes of a key when a seed is joined with what is here.
+//! Tests the outcome for each key when a seed is merged with the local state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -46,8 +46,8 @@ fn progress(frontier: &[(OriginTag, u64)], mine: (u64, u64)) -> Progress {
     Progress { frontier, watermarks, reaped: Hlc::ZERO }
 }
 
-/// Here the third cluster is complete up to 10, at the giver up to 50; of this cluster the giver has what it wrote up to
-/// 20, of 40.
+/// Here the third cluster is complete up to 10, at the giver up to 50; of this cluster the giver has what it wrote up
+/// to 20, of 40.
 fn rules() -> MergeRules {
     MergeRules {
         own: ME,
@@ -258,7 +258,7 @@ async fn a_giver_that_lacks_what_was_passed_over_is_found_out_by_its_first_bytes
     let error = refused(&tree).await;
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let said = error.to_string();
-    assert!(said.contains("b has yet to get writes of z") && said.contains("peers seal z"), "{said}");
+    assert!(said.contains("b has not yet received writes from z") && said.contains("peers seal z"), "{said}");
     let since = tree.seed_lacks()[0].since_ms;
     tokio::time::sleep(Duration::from_secs(9)).await;
     refused(&tree).await;
@@ -273,7 +273,7 @@ async fn a_giver_that_lacks_what_was_passed_over_is_found_out_by_its_first_bytes
     // What it wrote is covered here: it comes with another seed or never.
     assert!(!tree.let_return(&b).await.expect("stored") && tree.let_return(&z).await.expect("stored"));
     tree.declare_members(Members::default());
-    assert!(refused(&tree).await.to_string().contains("writes of z"));
+    assert!(refused(&tree).await.to_string().contains("writes from z"));
     giver.enroll(&z, other.identity().incarnation).await.expect("enrolled");
     giver.apply(ready_groups(&other).await).await.expect("applied");
     seed(&tree, &giver).await.expect("taken");

@@ -1,11 +1,11 @@
-//! Damages the state of a running tree, for tests: its log and its peers know nothing of that.
+//! Test helpers that damage the in-memory state of a running tree without affecting its log or its peers.
 
 use crate::id::{Hlc, Version};
 use crate::tree::Tree;
 use crate::tree::store::{Entry, NewEntry};
 
 impl Tree {
-    /// Flips one bit in the value of a key, in memory. Says whether there was one.
+    /// Flips one bit in the in-memory value of a key. Returns `false` if the key has no value or an empty one.
     pub fn flip_value(&self, key: &[u8]) -> bool {
         self.damage(key, |entry| {
             let mut value = entry.value().filter(|value| !value.is_empty())?.to_vec();
@@ -14,7 +14,8 @@ impl Tree {
         })
     }
 
-    /// Puts an older value in the place of a key's, in memory, as if its last write had never been applied.
+    /// Replaces the in-memory entry of a key with an older value, as if its last write had never been applied. Returns
+    /// `false` if the key has no entry.
     pub fn lose_write(&self, key: &[u8]) -> bool {
         self.damage(key, |entry| Some((b"lost".to_vec(), Version { hlc: Hlc::new(1), ..entry.version })))
     }

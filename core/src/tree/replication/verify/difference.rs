@@ -1,26 +1,29 @@
-//! Decides whether two sites differ in a key, from what each shows of it and how far each was. Pure.
+//! Decides whether two sites differ in a key, from each site's entry and progress. Does no I/O.
 //!
-//! A frontier says that every write of an origin up to an HLC was applied. So the site must show that write or a newer
-//! one, unless a newer delete was forgotten there. What a site shows may be newer than its frontier, never older.
+//! A frontier guarantees that every write from an origin up to an HLC has been applied. The site must therefore have
+//! that write or a newer one, unless it has removed the tombstone of a newer delete. A site's entries may be newer than
+//! its frontier, but never older.
 
 use crate::causal::VersionVector;
 use crate::id::{Hlc, Version};
 
-/// Why a key differs, for good.
+/// A difference between two sites in one key that replication will not resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
-    /// One site lacks a write that it had.
+    /// One site has lost a write that it had applied.
     Different,
-    /// Both show the same write, with different values.
+    /// Both sites have the same write, but with different values.
     Corrupt,
-    /// One site shows a value, the other nothing: either it lost the value, or it knew of a delete that the first one lost.
+    /// One site has a value and the other has nothing. Either the second site lost the value, or it applied a delete
+    /// that the first site lost.
     DeletedOrLost,
-    /// One site lacks what it set aside as a dead letter, or dropped: no damage. See the dead letters there.
+    /// One site stored the write as a dead letter, or dropped it. This is not damage. Check the dead letters on that
+    /// site.
     DeadLetter,
 }
 
 impl Difference {
-    /// Its name, for programs.
+    /// Returns the machine-readable name of the difference, such as `deleted_or_lost`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Different => "different",
@@ -40,38 +43,38 @@ pub(super) enum Verdict {
     Found(Difference),
 }
 
-/// What a site shows of a key.
+/// The state of a key on one site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Shown {
     pub(super) version: Version,
     /// Hash of value and deadline; None if it shows no value: deleted or expired.
     pub(super) value: Option<u64>,
-    /// The value expires soon: by a clock that was ahead it may have, and may be forgotten.
+    /// Whether the value expires soon. A site whose clock was ahead may already have expired and removed it.
     pub(super) fades: bool,
 }
 
-/// One site, when a key is judged.
+/// One site's inputs to the comparison of a key.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Side<'a> {
     pub(super) shown: Option<Shown>,
-    /// How far it had applied each origin before the first entry was read; dead letters are passed over.
+    /// The HLC up to which each origin was applied before the first entry was read, ignoring dead letters.
     pub(super) frontier: &'a VersionVector,
-    /// The same up to the first dead letter.
+    /// Like `frontier`, but ending before the first dead letter.
     pub(super) claimed: &'a VersionVector,
-    /// Up to which HLC deletes may be forgotten there.
+    /// The HLC up to which the site may have removed tombstones.
     pub(super) reaped: Hlc,
     /// Whether it lists the newer write of the key as dropped.
     pub(super) dropped: bool,
 }
 
 impl Side<'_> {
-    /// Whether it has every delete that another site may have forgotten.
+    /// Returns whether this site has every delete whose tombstone the other site may have removed.
     fn has_what_is_forgotten_at(&self, other: &Self) -> bool {
         other.frontier.iter().all(|(origin, hlc)| self.claimed.get(origin) >= hlc.min(other.reaped))
     }
 }
 
-/// Compares what two sites show of a key.
+/// Compares the state of a key on two sites.
 pub(super) fn judge(one: &Side<'_>, two: &Side<'_>) -> Verdict {
     let rank = |side: &Side<'_>| side.shown.map(|shown| (shown.version, shown.value.is_some()));
     let (newer, other) = if rank(one) >= rank(two) { (one, two) } else { (two, one) };
@@ -88,8 +91,8 @@ pub(super) fn judge(one: &Side<'_>, two: &Side<'_>) -> Verdict {
     if other.frontier.get(origin) < hlc {
         return Verdict::OnItsWay;
     }
-    // A delete of the same version is what a seed leaves of a value that the giver had deleted. One that may be forgotten says
-    // nothing of a later one, which may be forgotten already.
+    // A seed leaves a tombstone with the value's own version if the sender had deleted that value. A tombstone that is
+    // old enough to be removed does not rule out a later one that has already been removed.
     let shows_nothing = old.is_none_or(|old| {
         old.value.is_none() && (old.version == new.version || old.version.hlc <= other.reaped)
     });

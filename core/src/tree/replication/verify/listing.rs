@@ -1,4 +1,4 @@
-//! [`Listing`]: the entries of some ranges without their values, and how far the site was before the first was read.
+//! [`Listing`]: the entries of some key ranges without their values, and the site's progress before they were read.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,23 +14,25 @@ use crate::id::{Hlc, Version};
 use crate::tree::Tree;
 use crate::tree::store::{Entry, ReapGuard};
 
-/// Bytes of a list. With more, the last ranges are left out.
+/// The maximum size of a listing. The last ranges are omitted to stay within it.
 const LIST_BYTES: usize = 1024 * 1024;
-/// The bytes of a listed key beside the key.
+/// The size of a listed entry without its key.
 const ROW_BYTES: usize = 40;
 
-/// How far a site was before the first entry was read: what it shows may be newer, never older.
+/// The progress of a site before the first entry of a listing was read.
+///
+/// The listed entries may be newer than this, but never older.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reach {
-    /// How far each origin was applied, dead letters passed over.
+    /// The HLC up to which each origin was applied, ignoring dead letters.
     pub frontier: VersionVector,
-    /// The same up to the first dead letter.
+    /// Like `frontier`, but ending before the first dead letter.
     pub claimed: VersionVector,
-    /// Up to which HLC deletes may be forgotten. Does not rise while the entries are read.
+    /// The HLC up to which tombstones may have been removed. It does not advance while the entries are read.
     pub reaped: Hlc,
-    /// What its clock said, in milliseconds since 1970.
+    /// The time on the site's clock, in milliseconds since the Unix epoch.
     pub clock_ms: u64,
-    /// The writes that it has dropped, as a seed lists them (docs/format.md).
+    /// The writes that the site has dropped, encoded as in a seed (see `docs/format.md`).
     pub dropped: Bytes,
 }
 
@@ -39,11 +41,11 @@ pub struct Reach {
 pub struct ListedKey {
     /// The key.
     pub key: Bytes,
-    /// The write that set or deleted it.
+    /// The version of the write that set or deleted the key.
     pub version: Version,
-    /// Hash of the value and its deadline; None for a deleted key.
+    /// The hash of the value and its expiry time, or `None` for a deleted key.
     pub value: Option<u64>,
-    /// When it expires, in milliseconds since 1970.
+    /// The expiry time in milliseconds since the Unix epoch, if there is one.
     pub deadline_ms: Option<u64>,
 }
 
@@ -65,31 +67,31 @@ impl ListedKey {
     }
 }
 
-/// A range of keys that was deleted at once. Holds for keys that have no entry, too.
+/// A range of keys that was deleted by one write. It also applies to keys that have no entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeletedRange {
-    /// Its first key.
+    /// The start of the range, inclusive.
     pub from: Bytes,
-    /// The key behind the last.
+    /// The end of the range, exclusive.
     pub to: Bytes,
-    /// The delete.
+    /// The version of the delete.
     pub version: Version,
 }
 
-/// What a site shows in some ranges.
+/// The entries that a site has in some key ranges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listing {
-    /// The ranges that are whole in it.
+    /// The ranges that are listed completely.
     pub ranges: BTreeSet<u32>,
-    /// How far the site was before.
+    /// The progress of the site before the entries were read.
     pub reach: Reach,
     /// The deleted ranges.
     pub deleted: Vec<DeletedRange>,
-    /// The entries, deleted ones included.
+    /// The entries, including tombstones.
     pub rows: Vec<ListedKey>,
 }
 
-/// A list in the making, bounded in bytes.
+/// A listing under construction, limited in size.
 #[derive(Debug)]
 pub(in crate::tree) struct Collected {
     terms: SumTerms,
@@ -109,7 +111,7 @@ impl Collected {
         Self { terms, wanted, rows: BTreeMap::new(), bytes: 0 }
     }
 
-    /// Takes an entry, if it is one of those.
+    /// Adds an entry if it is in a wanted range and within the interest.
     pub(in crate::tree) fn take(&mut self, entry: Entry<'_>) {
         let range = self.terms.ranges.of(entry.key());
         if !self.wanted[range as usize] || !self.terms.interest.contains(entry.key()) {
@@ -119,7 +121,7 @@ impl Collected {
         self.rows.entry(range).or_default().push(ListedKey::of(entry));
         while self.bytes > LIST_BYTES && self.rows.len() > 1 {
             let Some((last, rows)) = self.rows.pop_last() else { return };
-            // All from there on, also those of which nothing has come yet.
+            // Drop this range and all later ones, including those that have no entries yet.
             self.wanted[last as usize..].fill(false);
             self.bytes -= rows.iter().map(|row| row.key.len() + ROW_BYTES).sum::<usize>();
         }
@@ -127,10 +129,10 @@ impl Collected {
 }
 
 impl Tree {
-    /// Lists the entries of some ranges, as many of them as fit.
+    /// Lists the entries of the given ranges. Omits the last ranges if the listing would exceed its size limit.
     ///
     /// # Errors
-    /// As [`range_sums`](Self::range_sums).
+    /// Fails for the same reasons as [`range_sums`](Self::range_sums).
     #[doc(hidden)]
     pub async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
         let mut turn = self.0.applied.comparing.turn(true).await?;
@@ -143,7 +145,7 @@ impl Tree {
         self.0.tasks.finish(format!("list ranges of {}", self.0.identity.tree), listing).await
     }
 
-    /// The list, how long it took, and how many bytes it has.
+    /// Returns the listing, the time spent on it, and its size in bytes.
     async fn list(
         &self,
         terms: &SumTerms,
@@ -173,9 +175,9 @@ impl Tree {
         Ok((Listing { ranges: whole.collect(), reach, deleted, rows }, took, bytes as u64))
     }
 
-    /// Notes how far this site is. Nothing more is forgotten until the guard is dropped.
+    /// Captures the progress of this site. No more tombstones are removed until the guard is dropped.
     async fn reach(&self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
-        // Before the look at the state: what is written after it has a higher HLC.
+        // Get the promise before reading the state. Any later write has a higher HLC.
         let closed = self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO);
         let (own, clock_ms) = (self.0.identity.origin(), self.0.clock.shown_millis());
         let state = self.0.applied.read();

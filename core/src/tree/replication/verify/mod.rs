@@ -1,9 +1,12 @@
-//! Comparing: names the keys in which two sites differ, while both take writes.
+//! Finds the keys in which two sites differ, while both keep accepting writes.
 //!
-//! Each site sums its entries by [`KeyRanges`] (`sums`); the entries of unequal ranges are listed with how far the site
-//! had applied every origin before the first of them was read (`listing`). A key differs only if one site shows an older
-//! value although it had the newer write (`difference`, pure). All other keys are on their way, and are asked for again
-//! (`run`). So the two sites need no common moment, and a cut link makes no difference. `pace` bounds what that costs.
+//! Each site computes a checksum for each of the [`KeyRanges`] (`sums`). For the ranges whose checksums differ, it
+//! lists its entries together with its progress before reading them (`listing`). A key differs only if one site has an
+//! older value although it has applied the newer write (`difference`). Other mismatches are writes in transit, and are
+//! checked again (`run`).
+//!
+//! The sites therefore need no common point in time, and a broken link causes no false differences. `pace` limits the
+//! cost of comparisons.
 
 #[cfg(any(test, feature = "test-util"))]
 mod damage;

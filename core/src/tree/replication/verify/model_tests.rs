@@ -1,5 +1,5 @@
-//! A model of three sites with links of their own, deletes and reaping, compared while writes flow. A correct system is never
-//! reported; a write that was lost is found once all is quiet.
+//! Compares three modeled sites, with independent links, deletes and reaping, while writes continue. A correct system
+//! never shows a difference, and a lost write is found once writes have stopped.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! [`ComparisonPace`]: bounds what comparing costs a site, by construction: 2 % of one core, 64 KiB of lists a second.
+//! [`ComparisonPace`]: limits comparisons to 2% of one core and 64 KiB of listings per second.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,34 +8,35 @@ use tokio::time::Instant;
 
 use crate::error::{Error, ErrorKind};
 
-/// After a scan a site rests for so many times its duration.
+/// The pause after a scan, as a multiple of the scan's duration.
 const REST: u32 = 50;
 /// Bytes of lists in a second.
 const BYTES_PER_SECOND: u64 = 64 * 1024;
-/// A caller that would have to wait longer is refused, and learns when to ask again.
+/// The longest wait for a turn. Beyond that, the caller gets an error that says when to retry.
 const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// One scan at a time, and a rest between two of them.
 #[derive(Debug, Default)]
 pub(in crate::tree) struct ComparisonPace(Arc<Mutex<Turn>>);
 
-/// The right to scan now. What was scanned counts even if its caller is gone: keep it until the scan has ended.
+/// The permission to scan. Hold it until the scan has ended, so that the scan is accounted for even if its caller is
+/// dropped.
 #[derive(Debug, Default)]
 pub(super) struct Turn {
     rests_until: Option<Instant>,
-    /// The list that belongs to the last sums needs no rest before it.
+    /// Whether the last scan computed sums, so that a listing may follow without a pause.
     follows: bool,
 }
 
 impl ComparisonPace {
-    /// Waits for the turn. `follows`: it is for a list, which may follow sums at once.
+    /// Waits for permission to scan. Set `follows` for a listing, which may run immediately after the sums.
     ///
     /// # Errors
-    /// `Busy` if that takes long.
+    /// Returns `Busy` if the wait would be too long.
     pub(super) async fn turn(&self, follows: bool) -> Result<OwnedMutexGuard<Turn>, Error> {
         let busy = |rest: Duration| {
             let said = format!(
-                "the last comparison took a while here, and the next may begin in {} s: one core is used to 2 % at most",
+                "this site can run the next comparison in {} s, because comparisons are limited to 2% of one core",
                 rest.as_secs() + 1
             );
             Error::new(ErrorKind::Busy, said)
@@ -55,13 +56,13 @@ impl ComparisonPace {
 }
 
 impl Turn {
-    /// Sums were computed; that took so long.
+    /// Accounts for a scan that computed sums.
     pub(super) fn summed(&mut self, took: Duration) {
         self.follows = true;
         self.rest(took * REST);
     }
 
-    /// Entries were listed.
+    /// Accounts for a scan that listed entries.
     pub(super) fn listed(&mut self, took: Duration, bytes: u64) {
         self.rest((took * REST).max(Duration::from_millis(bytes * 1_000 / BYTES_PER_SECOND)));
     }

@@ -1,53 +1,53 @@
-//! [`KeyRanges`]: the ranges of keys that are compared as wholes, by hash. Two sites need no borders to agree on.
+//! [`KeyRanges`]: divides keys into ranges by their hash, so that two sites need not agree on key boundaries.
 
 use xxhash_rust::xxh3::xxh3_64;
 
-/// More ranges than these make the sums too large.
+/// The maximum number of hash bits. More ranges would make the list of sums too large.
 const MOST_BITS: u32 = 20;
-/// A write on its way makes so many others be listed.
+/// The target number of keys per range. One write in transit causes this many keys to be listed.
 const KEYS_PER_RANGE: u64 = 32;
 
-/// All keys, divided by the upper bits of their 64-bit xxh3.
+/// A division of all keys into ranges by the upper bits of their 64-bit xxh3 hash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeyRanges {
     bits: u32,
 }
 
 impl KeyRanges {
-    /// 2^`bits` ranges; None for more than 2^20.
+    /// Creates 2^`bits` ranges. Returns `None` if `bits` is greater than 20.
     pub fn new(bits: u32) -> Option<Self> {
         (bits <= MOST_BITS).then_some(Self { bits })
     }
 
-    /// As many as suit so many keys: a range for about 32 of them.
+    /// Creates enough ranges for a tree with this number of keys, at about 32 keys per range.
     pub fn for_keys(keys: u64) -> Self {
         let ranges = (keys / KEYS_PER_RANGE).max(1).next_power_of_two();
         Self { bits: ranges.trailing_zeros().min(MOST_BITS) }
     }
 
-    /// How many bits of the hash count.
+    /// Returns the number of hash bits that select a range.
     pub fn bits(self) -> u32 {
         self.bits
     }
 
-    /// How many ranges there are.
+    /// Returns the number of ranges.
     pub fn count(self) -> usize {
         1 << self.bits
     }
 
-    /// The range of a key.
+    /// Returns the index of the range that contains `key`.
     pub fn of(self, key: &[u8]) -> u32 {
         let upper = if self.bits == 0 { 0 } else { xxh3_64(key) >> (u64::BITS - self.bits) };
         u32::try_from(upper).expect("at most 20 bits")
     }
 }
 
-/// The sum over the live entries of a range, modulo 2^128, and their number.
+/// The checksum and number of the live entries in one range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RangeSum {
-    /// The sum of their digests.
+    /// The sum of the entries' digests, modulo 2^128.
     pub sum: u128,
-    /// How many there are, modulo 2^32.
+    /// The number of entries, modulo 2^32.
     pub count: u32,
 }
 

@@ -1,4 +1,4 @@
-//! [`Tree::verify`]: one comparison with another site, from the sums to the keys that differ.
+//! [`Tree::verify`]: runs one comparison with another site, from the range sums to the list of differing keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,41 +20,41 @@ use crate::tree::Tree;
 use crate::tree::store::{RangeDeletion, RangeTombstones};
 use crate::tree::streams::{Append, Appended};
 
-/// Ranges that are asked for at once: a request is the first frame of a link, and those are small.
+/// The maximum number of ranges per request. A request is the first frame of a link, which must be small.
 const RANGES_AT_ONCE: usize = 8_192;
-/// How long keys on their way are asked for again.
+/// How long keys with writes in transit are rechecked.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause before that.
+/// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(250);
-/// Differences after which a comparison ends: such a tree is to be seeded anew.
+/// The number of differences at which a comparison stops. Such a tree should be reseeded.
 const MOST_FOUND: usize = 10_000;
 
-/// Another site that holds the same tree.
+/// Access to the same tree on another site.
 #[async_trait]
 pub trait Replica: Send + Sync {
-    /// Its name.
+    /// Returns the ID of the site.
     fn site(&self) -> &ClusterId;
 
-    /// Its sums over the live entries of each range, of one moment.
+    /// Returns the site's checksum of the live entries in each range, all at a single point in time.
     ///
     /// # Errors
-    /// When it cannot be reached, or answers nothing of this tree now.
+    /// Fails if the site is unreachable or cannot currently serve this tree.
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error>;
 
-    /// Its entries in some ranges, in as many of them as fit.
+    /// Lists the site's entries in the given ranges. The listing may omit ranges to stay within its size limit.
     ///
     /// # Errors
-    /// As [`range_sums`](Self::range_sums).
+    /// Fails for the same reasons as [`range_sums`](Self::range_sums).
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error>;
 
-    /// Appends to a stream whose home it is. If the future is dropped, that happens or not.
+    /// Appends to a stream whose home is that site. If the future is dropped, the append may or may not happen.
     ///
     /// # Errors
-    /// When it cannot be reached, or refuses; with the detail [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown) when
-    /// its answer is lost.
+    /// Fails if the site is unreachable or refuses the append. If its response is lost, the error has the detail
+    /// [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
     async fn append(&self, path: &str, append: &Append) -> Result<Appended, Error> {
         let said =
-            format!("{} takes no appends from here ({path}, {} items)", self.site(), append.items.len());
+            format!("cannot forward an append to {} ({path}, {} items)", self.site(), append.items.len());
         Err(Error::new(ErrorKind::Unavailable, said))
     }
 }
@@ -64,30 +64,32 @@ pub trait Replica: Send + Sync {
 pub struct KeyDifference {
     /// The key.
     pub key: Bytes,
-    /// Why it differs; None: the newer write is on its way to the other site.
+    /// How the key differs, or `None` if the newer write is still being replicated.
     pub difference: Option<Difference>,
-    /// The last write of the key as it is here, and whether that shows a value; None if there is nothing.
+    /// The version of the key's last write on this site, and whether the key has a live value. `None` if this site has
+    /// no entry.
     pub here: Option<(Version, bool)>,
-    /// The same of the other site.
+    /// Like `here`, for the other site.
     pub there: Option<(Version, bool)>,
 }
 
-/// The result of a comparison.
+/// The result of comparing a tree with its copy on another site.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verified {
-    /// How many live keys were compared.
+    /// The number of live keys that were compared.
     pub keys: u64,
-    /// The digests of the compared keys, here and there. They are of two moments, so writes on their way make them differ.
+    /// The digests of the compared keys on this site and on the other site. They are computed at different times, so
+    /// writes in transit make them differ.
     pub digests: (u128, u128),
     /// The keys that differ, in key order.
     pub differences: Vec<KeyDifference>,
-    /// The keys whose newer write was on its way all the time, in key order.
+    /// The keys whose newer write was still being replicated when the comparison ended, in key order.
     pub on_their_way: Vec<KeyDifference>,
-    /// Of how many keys, about, nothing is known: their ranges differ, and the lists were full.
+    /// The approximate number of keys that were not compared. Their ranges differ, but did not fit into the listings.
     pub left_out: u64,
-    /// Up to which HLC this site had applied each origin.
+    /// The HLC up to which this site had applied each origin's writes.
     pub here: VersionVector,
-    /// The same of the other site.
+    /// The HLC up to which the other site had applied each origin's writes.
     pub there: VersionVector,
 }
 
@@ -95,13 +97,17 @@ pub struct Verified {
 pub(in crate::tree) type FindReplica = Arc<dyn Fn(&str) -> Result<Arc<dyn Replica>, Error> + Send + Sync>;
 
 impl Tree {
-    /// Compares this tree with the same tree of a peer, while both take writes, and names the keys that really differ. Takes
-    /// some seconds more while writes are on their way. Cancel-safe.
+    /// Compares this tree with a peer's copy and returns the keys that differ.
+    ///
+    /// Both sites keep accepting writes. Writes that are still being replicated do not count as differences, but make
+    /// the comparison take some seconds longer. This method is cancel-safe.
     ///
     /// # Errors
-    /// `NotFound` for a peer to which the tree is not sent; `Unavailable` when it cannot be reached, runs an older version, or
-    /// when either tree is being seeded; `Busy` soon after a long comparison; `Refused` if the peer lets this cluster read
-    /// nothing; `Conflict` if the two hold no common keys.
+    /// - `NotFound` if the tree is not replicated to this peer.
+    /// - `Unavailable` if the peer is unreachable or runs an older release, or if either tree is being seeded.
+    /// - `Busy` shortly after a long comparison.
+    /// - `Refused` if the peer does not allow this site to read the tree.
+    /// - `Conflict` if the interests of the two sites do not overlap.
     pub async fn verify(&self, peer: &str) -> Result<Verified, Error> {
         self.compare(&*self.replica(peer)?).await
     }
@@ -110,11 +116,11 @@ impl Tree {
     pub(in crate::tree) fn replica(&self, peer: &str) -> Result<Arc<dyn Replica>, Error> {
         let find = self.0.applied.replicas.lock().clone();
         let alone =
-            || Error::new(ErrorKind::NotFound, format!("there is no peer {peer}: this tree has none"));
+            || Error::new(ErrorKind::NotFound, format!("there is no peer {peer}: this tree has no peers"));
         find.ok_or_else(alone)?(peer)
     }
 
-    /// From now on the trees of peers are found like this.
+    /// Sets the function that finds this tree's copy on a peer, given the peer's name.
     #[doc(hidden)]
     pub fn declare_replicas(
         &self,
@@ -123,7 +129,7 @@ impl Tree {
         *self.0.applied.replicas.lock() = Some(Arc::new(find));
     }
 
-    /// As [`verify`](Self::verify), with any site.
+    /// Like [`verify`](Self::verify), but compares with any [`Replica`].
     #[doc(hidden)]
     pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
         let at_ms = self.0.clock.shown_millis();
@@ -131,14 +137,17 @@ impl Tree {
         let asked = SumTerms { ranges, at_ms, interest: self.interest() };
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
-            let said =
-                format!("{} holds no keys of tree {} that are held here", other.site(), self.0.identity.tree);
+            let said = format!(
+                "{} and this site store no common keys of tree {}",
+                other.site(),
+                self.0.identity.tree
+            );
             return Err(Error::new(ErrorKind::Conflict, said));
         };
         let terms = SumTerms { interest: common, ..asked };
         let ours = self.range_sums(&terms).await?;
         if theirs.sums.len() != ours.sums.len() {
-            let said = format!("{} has sent sums of other ranges than it was asked for", other.site());
+            let said = format!("{} sent checksums for different ranges than requested", other.site());
             return Err(Error::new(ErrorKind::Invalid, said));
         }
         let unequal =
@@ -157,7 +166,7 @@ impl Tree {
         loop {
             let (here, there) = match self.list_both(other, &terms, &run.next()).await {
                 Ok(both) => both,
-                // One of the two has to rest for long: what was found counts.
+                // One site needs a long pause, so return the results so far.
                 Err(error) if error.kind() == ErrorKind::Busy && !run.seen.is_empty() => {
                     return Ok(run.finish(terms.ranges));
                 }
@@ -171,7 +180,7 @@ impl Tree {
         }
     }
 
-    /// Lists ranges here, then what fitted of them there.
+    /// Lists the ranges locally, then asks the other site for those that fit into the local listing.
     async fn list_both(
         &self,
         other: &dyn Replica,
@@ -184,7 +193,7 @@ impl Tree {
     }
 }
 
-/// What one site shows, by key.
+/// One site's listing, indexed by key.
 struct Shows<'l> {
     reach: &'l Reach,
     rows: BTreeMap<&'l [u8], &'l ListedKey>,
@@ -199,7 +208,7 @@ impl<'l> Shows<'l> {
             deleted.insert(&range.from, &range.to, RangeDeletion { version: range.version, lsn: Lsn::ZERO });
         }
         let dropped = DroppedWrites::decode(&listing.reach.dropped);
-        let unread = || Error::new(ErrorKind::Invalid, "a list of dropped writes that cannot be read");
+        let unread = || Error::new(ErrorKind::Invalid, "cannot decode the list of dropped writes");
         Ok(Self {
             reach: &listing.reach,
             rows: listing.rows.iter().map(|row| (&row.key[..], row)).collect(),
@@ -208,7 +217,8 @@ impl<'l> Shows<'l> {
         })
     }
 
-    /// The last write of a key, when the clocks say `now`, and none of them said more than `most`.
+    /// Returns the last write to a key. `now` is the current time, and `most` is the latest time that any clock may
+    /// have shown.
     fn shown(&self, key: &[u8], (now, most): (u64, u64)) -> Option<Shown> {
         let entry = self.rows.get(key).map(|row| Shown {
             version: row.version,
@@ -240,7 +250,7 @@ struct Run {
     open: BTreeSet<u32>,
     /// Those that were listed once.
     seen: BTreeSet<u32>,
-    /// Keys on their way, with the newest write of each when it was first looked at.
+    /// The keys with writes in transit, each with its newest version at the first check.
     waiting: BTreeMap<Bytes, (Version, KeyDifference)>,
     result: Verified,
     /// How far clocks may be apart.
@@ -248,14 +258,16 @@ struct Run {
 }
 
 impl Run {
-    /// The ranges to list next. Those that were not listed yet go first: others may stay open as long as somebody writes.
+    /// Returns the ranges to list next. Unlisted ranges come first, because others may stay open for as long as writes
+    /// continue.
     fn next(&self) -> BTreeSet<u32> {
         let unseen: BTreeSet<u32> = self.open.difference(&self.seen).copied().take(RANGES_AT_ONCE).collect();
         if unseen.is_empty() { self.open.iter().copied().take(RANGES_AT_ONCE).collect() } else { unseen }
     }
 
-    /// Judges the keys of the ranges that both sites list. Of those that were listed before, only the keys that were on their way:
-    /// of a key that is written all the time, the write that was looked at first counts.
+    /// Compares the keys in the ranges that both sites listed. In a range that was listed before, only keys with writes
+    /// in transit are rechecked. For a key that is written continuously, only the write from the first check has to
+    /// arrive.
     fn compare(&mut self, ranges: KeyRanges, here: &Listing, there: &Listing) -> Result<(), Error> {
         let (ours, theirs) = (Shows::of(here)?, Shows::of(there)?);
         let now = here.reach.clock_ms.max(there.reach.clock_ms);
@@ -287,7 +299,7 @@ impl Run {
                 Verdict::Found(difference) => self.result.differences.push(found(Some(difference))),
                 Verdict::OnItsWay => {
                     let first = before.map(|(first, _)| first).or(newest);
-                    // The other site has it, or what came after it.
+                    // Both sites have that write or a later one.
                     let arrived = version(our).min(version(their)) >= first;
                     if let Some(first) = first.filter(|_| !arrived) {
                         let found = found(None);

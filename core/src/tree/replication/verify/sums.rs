@@ -1,4 +1,4 @@
-//! Sums over the live entries of each range of keys, of one moment.
+//! Computes the checksum of the live entries in each key range, at a single point in time.
 
 use tokio::time::Instant;
 
@@ -10,27 +10,28 @@ use crate::tree::Tree;
 /// Entries that are summed under one lock.
 const SUMMED_AT_ONCE: usize = 4_096;
 
-/// What is compared.
+/// The parameters that both sites use for a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SumTerms {
-    /// The ranges.
+    /// The division of the keys into ranges.
     pub ranges: KeyRanges,
-    /// Entries that have expired by then do not count. In milliseconds since 1970.
+    /// The time of the comparison, in milliseconds since the Unix epoch. Entries that have expired by then are ignored.
     pub at_ms: u64,
-    /// The keys that the other site holds: no others count.
+    /// The keys that the other site stores. All other keys are ignored.
     pub interest: Interest,
 }
 
-/// The sums of a site.
+/// The range checksums of one site.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RangeSums {
-    /// The keys that it holds.
+    /// The keys that the site stores.
     pub interest: Interest,
-    /// One for each range.
+    /// The checksum of each range, by index.
     pub sums: Vec<RangeSum>,
 }
 
-/// What must not change while entries are read: two histories in one list would make differences.
+/// The state that must not change while entries are read. A listing that mixed two histories would show false
+/// differences.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::tree) struct Era {
     epoch: u64,
@@ -38,13 +39,13 @@ pub(in crate::tree) struct Era {
 }
 
 impl Tree {
-    /// The present era, if the tree can be compared.
+    /// Returns the current era, or an error if the tree cannot be compared at the moment.
     pub(in crate::tree) fn era(&self) -> Result<Era, Error> {
         let (seeds, name) = (&self.0.seeds, &self.0.identity.tree);
         if seeds.wish().is_some() || !seeds.holes().is_empty() || seeds.is_joining() || self.is_dropping() {
             let cluster = &self.0.identity.cluster;
             let said =
-                format!("tree {name} of {cluster} is being seeded, or gives up keys: compare it afterwards");
+                format!("tree {name} on {cluster} is being seeded or is dropping keys; try again later");
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         Ok(Era { epoch: seeds.epoch(), interest: self.interest() })
@@ -55,15 +56,17 @@ impl Tree {
         if self.era()? == *era {
             return Ok(());
         }
-        let said =
-            format!("tree {} was seeded, or holds other keys since: compare again", self.0.identity.tree);
+        let said = format!("tree {} was seeded or its interest changed; try again", self.0.identity.tree);
         Err(Error::new(ErrorKind::Unavailable, said))
     }
 
-    /// Sums the live entries of each range, of one moment. Reads the whole state, in steps between which writes go on.
+    /// Computes the checksum of the live entries in each range, at a single point in time.
+    ///
+    /// This reads the whole state. It works in steps, so writes continue in the meantime.
     ///
     /// # Errors
-    /// `Busy` soon after a long comparison, `Unavailable` while the tree is seeded or stops.
+    /// Returns `Busy` shortly after a long comparison, and `Unavailable` while the tree is being seeded or shutting
+    /// down.
     #[doc(hidden)]
     pub async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
         let mut turn = self.0.applied.comparing.turn(false).await?;

@@ -1,4 +1,4 @@
-//! Two trees, compared in one process.
+//! Tests the comparison of two trees in one process.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
