@@ -1,31 +1,32 @@
-//! The core of Tidewire: a write-ahead log, the tree that applies it, and the feed that everything else reads.
+//! The core of Tidewire: the write-ahead log, the tree that applies it, and the change feed.
 //!
-//! A write is encoded once, into a [`record::Block`], and the block keeps its bytes on every disk and every link. The
-//! [`wal`] makes groups of blocks durable; the [`tree`] applies what is durable and answers reads; every consumer of
-//! the log, for example the shipper to another cluster, is a [`sink`] of the [`feed`].
+//! A write is encoded once, into a [`record::Block`], and the same bytes are stored on every disk and sent over
+//! every link. The [`wal`] makes groups of blocks durable. The [`tree`] applies durable groups and serves reads.
+//! Everything that consumes the log, such as the shipper that replicates to another site, is a [`sink`] of the
+//! [`feed`].
 //!
-//! This crate holds the [`tree`] and garbage collection ([`gc`]). It re-exports the other modules from its two lower
-//! layers, `tidewire-core-log` and `tidewire-core-feed`. Programs that embed Tidewire use the crate `tidewire`. This one
-//! is for code that implements a disk, a metadata store, a transport or a sink.
+//! This crate contains the [`tree`] and garbage collection ([`gc`]). It re-exports the other modules from its two
+//! lower layers, `tidewire-core-log` and `tidewire-core-feed`. Use this crate to implement a disk, a metadata
+//! store, a transport or a sink. To embed Tidewire in a program, use the `tidewire` crate instead.
 //!
 //! ```
 //! use tidewire_core::causal::VersionVector;
 //! use tidewire_core::id::{ClusterId, Hlc, Incarnation, Offset, PartitionId};
 //! use tidewire_core::record::{Block, BlockBuilder, Mutation};
 //!
-//! // A block of one write of eu-west, as it lies in the log and travels to other clusters.
+//! // Encode one write from eu-west as a block, the form in which it is stored and replicated.
 //! let (origin, incarnation) = (ClusterId::new("eu-west")?.tag(), Incarnation::new(7));
 //! let partition = PartitionId::of(b"order-17", 8);
 //! let mut builder = BlockBuilder::new(origin, 8, 0, 256);
 //! builder.push(&Mutation::set("order-17", "paid"), partition, Offset::ZERO, Hlc::new(1), false);
 //! let sealed = builder.seal(&VersionVector::default(), incarnation);
 //!
-//! // The receiver checks the bytes and reads them in place.
+//! // The receiver verifies the bytes and reads them in place.
 //! let block = Block::parse(sealed.bytes().clone())?;
 //! block.verify(incarnation)?;
-//! let record = block.records().next().expect("there is one")?;
+//! let record = block.records().next().expect("the block has one record")?;
 //! assert_eq!((record.key, record.value), (&b"order-17"[..], &b"paid"[..]));
-//! assert!(block.verify(Incarnation::new(8)).is_err(), "of another log");
+//! assert!(block.verify(Incarnation::new(8)).is_err(), "the block belongs to another log");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
@@ -44,7 +45,7 @@ pub use tidewire_core_log::{
     units, wal,
 };
 
-// Names of earlier versions.
+// Aliases for names from earlier releases.
 #[doc(hidden)]
 pub use dead_letters as letters;
 #[cfg(any(test, feature = "test-util"))]

@@ -1,12 +1,13 @@
-//! Decoders under fire: whatever the bytes, no panic, no memory beyond a bound, and nothing believed that a checksum
-//! denies.
+//! Fuzzes the decoders. For any input, a decoder must not panic, exceed its memory limit, or accept data with a wrong
+//! checksum.
 //!
-//! Each decoder that a room lists in its `DECODERS` reads its corpus, `corpus/<decoder>/`, and bytes that grow out of it by seeded mutation, as
-//! they are and with their checksums made right again. Files of the corpus that begin with `good` are read; those that
-//! begin with `bad` are refused: put there what was once taken wrongly. `TIDEWIRE_REGENERATE=1` writes the good ones anew
-//! as long as the format may change; longer runs: [`Seeds`](tidewire_core::testing::Seeds).
+//! Each decoder in a module's `DECODERS` list reads its corpus, `corpus/<decoder>/`, and seeded mutations of it, both
+//! with and without corrected checksums. Corpus files whose names start with `good` must be accepted. Those that start
+//! with `bad` must be rejected, so add an input there if a decoder wrongly accepts it. `TIDEWIRE_REGENERATE=1`
+//! regenerates the good files while the format may still change. For longer runs, see
+//! [`Seeds`](tidewire_core::testing::Seeds).
 //!
-//! The allocator counts for the whole process: this test is alone in its binary.
+//! The allocator counts the memory of the whole process, so this is the only test in its binary.
 #![expect(clippy::disallowed_methods, reason = "reads and writes files of the source tree")]
 #![expect(clippy::panic, reason = "a claim that fails")]
 

@@ -7,7 +7,8 @@ use crate::dead_letters::DroppedWrites;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::testing::Decoder;
 
-/// Everything that reads what a tree keeps beside its log, and what clients carry from one to another.
+/// The decoders for the files that a tree stores in addition to its log, and for the tokens that clients pass between
+/// sites.
 pub const DECODERS: &[&[Decoder]] = &[snapshot::DECODERS, seed::DECODERS, TOKENS, DROPPED];
 
 const TOKENS: &[Decoder] = &[Decoder {
@@ -31,7 +32,7 @@ const DROPPED: &[Decoder] = &[Decoder {
     fixed_bytes: 16 * 1024,
 }];
 
-/// Writes of two origins, and a span.
+/// Returns a sample with writes from two origins and a span.
 fn dropped() -> Vec<Vec<u8>> {
     let mut list = DroppedWrites::default();
     for (origin, hlc, key) in [(7, 9, "key"), (7, 10, ""), (8, 9, "another")] {
@@ -41,7 +42,7 @@ fn dropped() -> Vec<Vec<u8>> {
     vec![list.encode().to_vec()]
 }
 
-/// One that asks for nothing, and one that asks for two origins.
+/// Returns an empty token and a token with two origins.
 fn tokens() -> Vec<Vec<u8>> {
     let of = |frontier: &[(u64, u64)]| {
         let frontier = frontier.iter().map(|(origin, hlc)| (OriginTag::new(*origin), Hlc::new(*hlc)));

@@ -29,39 +29,40 @@ use crate::record::Interest;
 use crate::tasks::Tasks;
 use crate::wal::{Bounds, LogState, WalStorage, Writer};
 
-/// Entries of the state that a digest takes in under one lock.
+/// The number of entries added to a digest each time the state is locked.
 const DIGESTED_AT_ONCE: usize = 4_096;
 
-/// A digest of the state. Two clusters have the same one when they hold the same live keys, values, versions and
-/// deadlines.
+/// A checksum of the contents of a tree.
+///
+/// Two sites have the same digest if they have the same live keys, values, versions and expiry times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Digest {
-    /// How far every origin was applied at that moment.
+    /// The timestamp up to which each origin's writes had been applied when the digest was computed.
     pub frontier: VersionVector,
-    /// The digest, 128 bits.
+    /// The 128-bit checksum.
     pub digest: u128,
-    /// How many keys are live.
+    /// The number of live keys.
     pub entries: u64,
 }
 
-/// How large a tree is.
+/// The size of a tree in memory and on disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TreeSize {
-    /// Live keys.
+    /// The number of live keys.
     pub entries: u64,
-    /// Bytes of keys and values in memory, tombstones included.
+    /// The size of the keys and values in memory, in bytes, including tombstones.
     pub state_bytes: u64,
-    /// Tombstones, expired entries and deleted ranges that are not reaped yet.
+    /// The numbers of tombstones, expired entries and deleted ranges that have not been removed yet.
     pub graves: Graves,
-    /// The bounds of the log.
+    /// The first and next positions of the log, and its size.
     pub log: Bounds,
 }
 
 pub(super) struct TreeInner {
     pub(super) identity: TreeIdentity,
-    /// Which keys are held here: reported to peers, and required of local writes.
+    /// The keys that this site stores. Reported to peers, and local writes must stay within it.
     pub(super) interest: RwLock<Interest>,
-    /// Keys that are not held any more are being removed.
+    /// Whether keys outside the interest are being removed.
     pub(super) dropping: AtomicBool,
     pub(super) gauges: TreeGauges,
     pub(super) limits: Limits,
@@ -72,7 +73,7 @@ pub(super) struct TreeInner {
     pub(super) applied: Arc<AppliedState>,
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) seeds: Arc<SeedBook>,
-    /// None: not declared yet.
+    /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reaper: Reaper,
     pub(super) streams: Arc<Streams>,
@@ -81,15 +82,57 @@ pub(super) struct TreeInner {
     pub(super) readers: OnceLock<Weak<Readers>>,
     pub(super) letters: Option<Arc<TreeLetters>>,
     pub(super) tasks: Tasks,
-    /// Fires when the tree is deleted: who follows it learns that nothing more will come.
+    /// Cancelled when the tree is deleted, which tells its readers that no more changes will come.
     pub(super) deleted: CancellationToken,
 }
 
-/// A replicated key space. Cheap to clone; all clones are the same tree.
+/// A named, replicated set of keys and values, sorted by key.
 ///
-/// **Cancellation.** A write whose future is dropped happens wholly or not at all, here and on every other cluster. What
-/// only reads or waits can be dropped at any time.
-// Calls that the cluster makes are hidden from the docs. They go on working.
+/// A `Tree` is a handle that is cheap to clone. All clones refer to the same tree. Applications get one from
+/// `Cluster::tree` in the `tidewire` crate.
+///
+/// # Cancellation
+///
+/// If the future of a write is dropped, the write either takes effect completely or not at all, on this site and
+/// on every other. Futures that only read or wait can be dropped at any time.
+///
+/// # Examples
+///
+/// ```
+/// # use std::{path::PathBuf, sync::Arc, time::Duration};
+/// # use tidewire_core::{clock, disk, id, limits, meta, metrics, random, record, tasks, tree, wal};
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let (disk, dir) = (Arc::new(disk::MemDisk::new()), PathBuf::from("/orders"));
+/// # let (limits, metrics) = (limits::Limits::default(), metrics::Metrics::default());
+/// # let tasks = tasks::Tasks::new(tasks::Threads::Inline);
+/// # let ceiling = Arc::new(meta::StoredCeiling::new(Arc::new(meta::MemMeta::new())));
+/// # let clock = clock::HybridClock::open(Arc::new(clock::SystemClock), ceiling, Duration::from_secs(30));
+/// # let tree = tree::Tree::open(tree::TreeConfig {
+/// #     cluster: id::ClusterId::new("eu-west")?, name: id::TreeName::new("orders")?, partitions: 8,
+/// #     merge: record::MergeMode::LastWriterWins, consistency: tree::Consistency::Causal,
+/// #     interest: record::Interest::all(), clock: Arc::new(clock.await?), letters: None,
+/// #     log: Arc::new(wal::file::FileSource::new(disk.clone(), &dir, limits.clone(), tasks.clone())),
+/// #     runner: wal::CommitRunner::new(tasks.clone()), random: random::Random::from_seed(1),
+/// #     wal_metrics: wal::WalMetrics::new(&metrics), tree_metrics: tree::TreeMetrics::new(&metrics),
+/// #     dir, limits, disk, tasks,
+/// # }).await?;
+/// // A write returns its version once it is durable and visible on this site.
+/// let version = tree.put("order-17", "paid").await?;
+/// tree.put("order-18", "open").await?;
+///
+/// // Reads are served from memory.
+/// let found = tree.get("order-17").expect("the key was just written");
+/// assert_eq!(found.value, "paid");
+/// assert_eq!(found.version, version);
+/// assert_eq!(tree.scan(b"order-", None, 10).len(), 2);
+///
+/// tree.delete("order-17").await?;
+/// assert!(tree.get("order-17").is_none());
+/// # Ok(())
+/// # }
+/// ```
+// Methods that only `Cluster` needs are hidden from the docs, but remain supported.
 #[derive(Clone)]
 pub struct Tree(pub(super) Arc<TreeInner>);
 
@@ -100,7 +143,9 @@ impl std::fmt::Debug for Tree {
 }
 
 impl Tree {
-    /// The digest of everything live, of one moment. Reads the whole state, in steps between which writes go on. Blocks.
+    /// Computes the digest of all live entries at a single point in time.
+    ///
+    /// This reads the whole state and blocks the calling thread. It works in steps, so writes continue in the meantime.
     pub fn digest(&self) -> Digest {
         let applied = &self.0.applied;
         let _one = applied.digesting.lock();
@@ -114,7 +159,7 @@ impl Tree {
         }
     }
 
-    /// How large it is. Also brings the gauges of its log up to date.
+    /// Returns the size of the tree, and updates the gauges that report it.
     pub fn size(&self) -> TreeSize {
         let log = self.0.storage.bounds();
         self.0.gauges.retained.set(i64::try_from(log.retained_bytes).unwrap_or(i64::MAX));
@@ -126,57 +171,57 @@ impl Tree {
         TreeSize { entries: state.live(now), state_bytes: state.bytes(), graves, log }
     }
 
-    /// Updates the metrics of its buffers.
+    /// Updates the metrics of the tree's buffers.
     #[doc(hidden)]
     pub fn show_buffers(&self, buffers: &BufferMetrics) {
         let TreeInner { limits, writer, applied, identity, .. } = &*self.0;
         let tree = identity.tree.as_str();
-        // A record or a group of another cluster may be larger than the bound, alone.
+        // A single record, or a single group from another site, may exceed the limit.
         let pending = limits.pending_bytes.max(limits.max_record_bytes) as u64;
         buffers.show(tree, "pending", writer.pending_bytes(), pending);
         buffers.show(tree, "recent", applied.log.recent_bytes(), limits.recent_bytes as u64);
     }
 
-    /// How far every origin is applied here.
+    /// Returns the timestamp up to which each origin's writes have been applied on this site.
     pub fn frontier(&self) -> VersionVector {
         self.0.applied.shown().claimed.frontier.clone()
     }
 
-    /// The identity of the tree.
+    /// Returns the identity of the tree, which includes its name, site and incarnation.
     pub fn identity(&self) -> &TreeIdentity {
         &self.0.identity
     }
 
-    /// Why writes fail at present, if they do.
+    /// Returns the error that currently makes writes fail, if there is one.
     #[doc(hidden)]
     pub fn failure(&self) -> Option<Error> {
         self.0.writer.failure()
     }
 
-    /// Whether the log takes writes; if not, the cause and the state of its repair.
+    /// Returns whether the log accepts writes and, if it does not, the cause and the progress of its repair.
     #[doc(hidden)]
     pub fn log_state(&self) -> LogState {
         self.0.writer.log_state()
     }
 
-    /// Shows an observer every effective write from now on, until what is returned is dropped.
+    /// Registers an observer that is called for every write that takes effect, until the returned guard is dropped.
     pub fn observe(&self, observer: Arc<dyn Observer>) -> Observing {
         self.0.applied.observers.add(observer)
     }
 
-    /// Makes durable what is pending and takes no more writes; gives up on what is left after `budget`.
+    /// Stops accepting writes and makes the pending writes durable. Abandons any that remain after `budget`.
     #[doc(hidden)]
     pub async fn drain(&self, budget: Duration) {
         self.0.writer.drain(budget).await;
     }
 
-    /// Stops where it stands; what is in flight may or may not become durable, as in a crash.
+    /// Stops the writer immediately. As in a crash, writes in flight may or may not become durable.
     #[doc(hidden)]
     pub async fn kill(&self) {
         self.0.writer.kill().await;
     }
 
-    /// Takes no more writes and fails what is pending, without waiting.
+    /// Stops accepting writes and fails the pending writes, without waiting.
     #[doc(hidden)]
     pub fn abandon(&self) {
         self.0.writer.abandon();

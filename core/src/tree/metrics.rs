@@ -1,4 +1,4 @@
-//! [`TreeMetrics`]: the metrics of a tree, beside those of its log.
+//! [`TreeMetrics`]: the metrics of a tree, in addition to those of its log.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -11,7 +11,7 @@ use super::streams::StreamMetrics;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 
-/// The families of all trees of a cluster.
+/// The metric families shared by all trees of a site.
 #[derive(Clone, Debug)]
 pub struct TreeMetrics {
     pub(super) conflicts: Family<Labels, Counter>,
@@ -28,18 +28,18 @@ pub struct TreeMetrics {
     pub(super) consumers: ConsumerMetrics,
 }
 
-/// The gauges of one tree, brought up to date when its size is asked for.
+/// The metrics of one tree. The gauges are updated by each call to `Tree::size`.
 #[derive(Debug)]
 pub(super) struct TreeGauges {
     pub(super) retained: Gauge,
     pub(super) physical: Gauge,
     pub(super) trimmed: Counter,
-    /// Keys that were there and are not held any more.
+    /// Counts the keys that were removed because they left the interest.
     pub(super) dropped: Counter,
     pub(super) gc: GcMetrics,
     tombstones: Gauge,
     ranges: Gauge,
-    /// Tombstones, expired entries, deleted ranges.
+    /// The counters for removed tombstones, expired entries and deleted ranges, in that order.
     reaped: [Counter; 3],
 }
 
@@ -75,7 +75,7 @@ impl TreeGauges {
 }
 
 impl TreeMetrics {
-    /// Registers the families.
+    /// Registers the metric families in `metrics`.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
             gc: GcMetrics::new(metrics),
@@ -83,33 +83,33 @@ impl TreeMetrics {
             consumers: ConsumerMetrics::new(metrics),
             conflicts: metrics.counters(
                 "tidewire_conflicts",
-                "Writes that met a concurrent write of the same key; one of the two lost",
+                "Writes that conflicted with a concurrent write to the same key; one of the two lost",
             ),
-            retained: metrics.gauges("tidewire_wal_retained_bytes", "Bytes of the groups that a log retains"),
-            physical: metrics.gauges("tidewire_wal_physical_bytes", "Bytes that the files of a log occupy"),
+            retained: metrics.gauges("tidewire_wal_retained_bytes", "Size of the groups that the log retains"),
+            physical: metrics.gauges("tidewire_wal_physical_bytes", "Size of the log's files"),
             trimmed: metrics.counters("tidewire_wal_trimmed_records", "Records that were trimmed from a log"),
             tombstones: metrics
-                .gauges("tidewire_tombstones", "Deleted keys that are kept so that nothing older wins"),
+                .gauges("tidewire_tombstones", "Deleted keys remembered so that older writes cannot restore them"),
             ranges: metrics.gauges(
                 "tidewire_range_tombstones",
-                "Deleted ranges that are kept so that nothing older wins",
+                "Deleted ranges remembered so that older writes cannot restore their keys",
             ),
             reaped: metrics.counters(
                 "tidewire_reaped",
-                "Deleted keys, expired keys and deleted ranges that were removed from the state",
+                "Deleted keys, expired keys and deleted ranges removed from memory",
             ),
             dropped: metrics.counters(
                 "tidewire_interest_dropped_keys",
-                "Keys that were there and are not held any more: of the snapshot that a tree was opened by, and while it is open",
+                "Keys removed because they are outside this site's interest, at startup or later",
             ),
             passed_over: metrics.counters(
                 "tidewire_interest_passed_over_records",
-                "Records in a log that have no effect because their keys are not held, when it is opened and since",
+                "Log records ignored because their keys are outside this site's interest, at startup or later",
             ),
         }
     }
 
-    /// Shows no sizes any more of a tree that was deleted. Its counters stay.
+    /// Removes the gauges of a deleted tree. Its counters remain.
     pub fn forget(&self, tree: &TreeName) {
         let sizes = [&self.retained, &self.physical, &self.tombstones, &self.ranges, &self.gc.interval];
         for gauges in sizes.into_iter().chain(self.streams.gauges()).chain(self.consumers.gauges()) {

@@ -1,8 +1,8 @@
-//! The tree: takes writes into its log, applies what is durable, answers reads.
+//! The [`Tree`]: appends writes to its log, applies them once they are durable, and serves reads.
 //!
-//! Nothing else writes its log, and nothing outside changes its state but through [`ApplyTarget::apply`]. A durable
-//! group is applied whole, in log order, before its writers are woken: if a caller drops its write, the write happens
-//! wholly or not at all, and the state agrees with the log either way.
+//! Only the tree writes to its log, and replication changes its state only through [`ApplyTarget::apply`]. Each durable
+//! group is applied completely and in log order before its writers are woken. If a caller drops a write, the write
+//! either takes effect completely or not at all, and the state matches the log in both cases.
 
 mod consumers;
 #[cfg(any(test, feature = "test-util"))]

@@ -1,4 +1,4 @@
-//! Claims about the tree over a disk in memory: crashes, failures, cancelled callers, reading back.
+//! Tests the tree on an in-memory disk: crashes, failures, cancelled callers and reading the log back.
 
 mod conditions;
 mod digests;

@@ -1,4 +1,4 @@
-//! Writes under conditions: no update is lost, and a refusal is as durable as what it rests on.
+//! Tests conditional writes. No update is lost, and a rejection is based only on durable writes.
 
 use super::*;
 use crate::error::{Error, ErrorDetail};

@@ -1,4 +1,4 @@
-//! Claims about digests that are computed in steps while the tree takes writes.
+//! Tests digests that are computed in steps while the tree accepts writes.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,12 @@
-//! [`History`]: every write that was asked for, the answer that its caller got, and the log as it was read so far.
+//! [`History`]: records every requested write, its result, and the log as read so far.
 //!
-//! Every read of a log is checked against it: each record belongs to one requested write, complete and in the order of
-//! its version; every acknowledged write is there; a write that was given up on never comes back; and a record reads
-//! the same for ever. A write that was answered as not having happened is in no log, at no time.
+//! Every read of the log is checked against the history:
+//!
+//! - Each record belongs to one requested write, which is complete and in version order.
+//! - Every acknowledged write is present.
+//! - An abandoned write never reappears.
+//! - A record never changes.
+//! - A write that was reported as not having happened never appears in any log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

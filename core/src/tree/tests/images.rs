@@ -1,4 +1,5 @@
-//! What a crash can leave: after every operation of the disk, the durable bytes with any part of the unsynced.
+//! Tests every disk image that a crash can leave: after each disk operation, the durable bytes plus any part of the
+//! unsynced bytes.
 
 use std::sync::Arc;
 use std::time::Duration;

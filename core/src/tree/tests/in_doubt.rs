@@ -1,4 +1,4 @@
-//! What a restart finds of writes that failed on a disk which allowed no repair.
+//! Tests the outcome, after a restart, of writes that failed when the log could not be repaired.
 
 use std::sync::Arc;
 

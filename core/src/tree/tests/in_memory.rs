@@ -1,4 +1,4 @@
-//! The tree on a log that is not in files: the same model, with one and with many groups in flight.
+//! Runs the model test on an in-memory log, with one and with many groups in flight.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A full memory: what would need more is refused, everything else goes on.
+//! Tests the memory limit. Operations that need more memory are rejected, and all others continue.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,6 +1,8 @@
-//! The tree against a small model of what was acknowledged: writes, batches, range deletes and pages of another cluster,
-//! snapshots, trims, failing operations, full disks, kills and losses of power in any order, with bounds so small that
-//! segments roll over, go and come back all the time.
+//! Checks the tree against a small model of the acknowledged writes.
+//!
+//! The test mixes writes, batches, range deletes, pages from another site, snapshots, trims, failing operations, full
+//! disks, kills and power failures in random order. The limits are small enough that segments are constantly rolled
+//! over, trimmed and reused.
 
 use std::time::Duration;
 
@@ -18,8 +20,8 @@ async fn whole_run(seed: u64) -> Run {
     run
 }
 
-/// A snapshot that could not be removed stood in for one that could not be read, which went; then writes were said to be
-/// lost because the last one could not be read for once.
+/// A snapshot that could not be removed stood in for one that could not be read, which went; then writes were said to
+/// be lost because the last one could not be read for once.
 #[tokio::test(start_paused = true)]
 async fn seeds_in_which_a_snapshot_that_was_not_read_was_taken_for_damaged() {
     for seed in [8_200_287, 8_103_299] {

@@ -1,4 +1,5 @@
-//! Dead letters of a tree: left out, not claimed, and what becomes of them, over crashes at every step.
+//! Tests that dead letters are skipped, excluded from the claimed progress, and replayed or dropped correctly, with a
+//! crash at every step.
 
 use super::*;
 use crate::dead_letters::{Fate, Letter, Stretch};

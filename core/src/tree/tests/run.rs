@@ -1,4 +1,5 @@
-//! [`Run`]: one tree under random writes, pages, snapshots, trims, faults and crashes, held against its [`History`].
+//! [`Run`]: subjects one tree to random writes, pages, snapshots, trims, faults and crashes, and checks it against
+//! its [`History`].
 
 use std::sync::Arc;
 use std::time::Duration;

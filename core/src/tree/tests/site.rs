@@ -1,4 +1,4 @@
-//! [`Site`]: one cluster's tree over a disk, for tests.
+//! [`Site`]: a test fixture that opens one site's tree on a given disk.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! [`View`]: what a tree must show, from the records of its log alone, computed in the simplest way.
+//! [`View`]: the expected contents of a tree, computed in the simplest way from the records of its log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
