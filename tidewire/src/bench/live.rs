@@ -1,4 +1,4 @@
-//! Live writes in an open loop, and how long they take to be seen elsewhere.
+//! Writes in an open loop and measures how long the writes take to become visible on another site.
 
 use std::time::Duration;
 
@@ -10,37 +10,37 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::replicate::{BACKLOG, sets};
 use crate::local::{Latencies, PROBE_PREFIX, Probes};
 
-/// Tasks that write.
+/// The number of writing tasks.
 const LANES: u32 = 32;
 /// Entries of one write.
 const BATCH: u64 = 100;
 const PROBE_EVERY: Duration = Duration::from_millis(5);
-/// A rate is held if everything is seen, nothing later than this.
+/// A rate counts as sustained if every probe becomes visible within this time.
 const LAG: Duration = Duration::from_secs(1);
-/// How long a rate is tried that may be the highest.
+/// The duration of a trial while searching for the highest rate.
 const TRY: Duration = Duration::from_secs(3);
-/// How long the highest rate must be held.
+/// How long the highest rate must be sustained.
 const HOLD: Duration = Duration::from_secs(30);
 const STEP: f64 = 1.2;
 const STEPS: usize = 12;
 
-/// What one rate did.
+/// The results of a run at one rate.
 #[derive(Debug)]
 pub(super) struct Live {
     pub(super) entries: u64,
     pub(super) entries_per_second: f64,
-    /// From the answer to the writer to the sight at the other end.
+    /// The time from the acknowledgement of a write until it is visible on the other site.
     pub(super) visible: Latencies,
     pub(super) held: bool,
 }
 
-/// The highest rate that is held for half a minute, of rates a fifth apart, and what it did.
+/// Finds the highest rate that can be sustained for 30 s, in steps of 20%, and returns its results.
 pub(super) async fn peak(from: &Tree, to: &Tree, start: f64) -> Result<Live, Error> {
     let mut rate = start;
     let mut upwards = None;
     for _ in 0..STEPS {
         let held = run(from, to, rate, TRY).await?.held;
-        // Up to the first that is not held, or down to the first that is.
+        // Search upward until a rate fails, or downward until one succeeds.
         if *upwards.get_or_insert(held) != held {
             rate = if held { rate } else { rate / STEP };
             break;
@@ -54,10 +54,13 @@ pub(super) async fn peak(from: &Tree, to: &Tree, start: f64) -> Result<Live, Err
         }
         rate /= STEP;
     }
-    Err(Error::new(ErrorKind::Unavailable, format!("not even {rate:.0} entries/s arrive within a second")))
+    Err(Error::new(
+        ErrorKind::Unavailable,
+        format!("replication lags by over a second even at {rate:.0} entries/s"),
+    ))
 }
 
-/// Writes are due at fixed times, whatever the answers take.
+/// Writes at a fixed rate, regardless of how long the responses take.
 pub(super) async fn run(from: &Tree, to: &Tree, rate: f64, lasting: Duration) -> Result<Live, Error> {
     let (tasks, writers) = (Tasks::new(Threads::Spawn), Tasks::new(Threads::Spawn));
     let probes = Probes::default();
@@ -70,7 +73,7 @@ pub(super) async fn run(from: &Tree, to: &Tree, rate: f64, lasting: Duration) ->
             for at in (lane..batches).step_by(LANES as usize) {
                 sleep_until(began + lasting.mul_f64(f64::from(at) / f64::from(batches))).await;
                 if let Err(error) = tree.batch(sets(u64::from(at) * BATCH % BACKLOG, BATCH)).await {
-                    tracing::warn!(%error, "live writes end");
+                    tracing::warn!(%error, "a write failed; stopping this writer");
                     return;
                 }
             }
@@ -82,7 +85,7 @@ pub(super) async fn run(from: &Tree, to: &Tree, rate: f64, lasting: Duration) ->
         let (probes, tree) = (probes.clone(), from.clone());
         writers.spawn("probe", async move {
             if let Err(error) = probes.write(&tree, &format!("{PROBE_PREFIX}{at}"), "p".into()).await {
-                tracing::warn!(%error, "a probe was not taken");
+                tracing::warn!(%error, "cannot write a probe");
             }
         });
     }

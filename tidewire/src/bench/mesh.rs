@@ -1,5 +1,7 @@
-//! The cost of more clusters and of causal order: all clusters write the same keys at once, until every cluster has
-//! everything. Measured in turn: two clusters, three in a mesh, and the same mesh without causal order.
+//! Measures the cost of more sites and of causal order.
+//!
+//! All sites write the same keys concurrently, and a run ends when every site has every write. Runs alternate between
+//! two sites, a mesh of three, and the same mesh without causal order.
 
 use std::path::Path;
 use std::time::Duration;
@@ -23,13 +25,13 @@ const VALUE_BYTES: usize = 256;
 /// Entries that each cluster writes in a turn.
 const ENTRIES: u64 = 100_000;
 const BATCH: u64 = 1_000;
-/// Keys that all of them write: writes of the same key meet.
+/// The number of keys. All sites write the same keys, so that writes conflict.
 const KEYS: u64 = 20_000;
 /// The first turn of each side opens links and files, and is not counted.
 const WARM_UP: usize = 1;
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// One side.
+/// One of the configurations being compared.
 struct Side {
     name: &'static str,
     clusters: usize,
@@ -42,9 +44,11 @@ const SIDES: [Side; 3] = [
     Side { name: "mesh of three, eventual", clusters: 3, consistency: Consistency::Eventual },
 ];
 
-/// One side's figures. A link is one direction between two clusters; all clusters share this machine, so what all links
-/// carry together is what it has to give, and the share of one link falls with their number. What a link would carry if it
-/// had as much of a processor as before shows in what an entry costs.
+/// The results of one configuration.
+///
+/// A link is one direction between two sites. All sites share this machine, so it limits the total throughput, and each
+/// link gets less as links are added. The processor time per entry gives the capacity of a link with the same share of
+/// a processor.
 #[derive(Debug, Serialize)]
 struct MeshRow {
     side: &'static str,
@@ -54,11 +58,11 @@ struct MeshRow {
     value_bytes: usize,
     entries_per_second_of_all_links: Quartiles,
     entries_per_second_of_a_link: Quartiles,
-    /// Of all clusters together, their own writes included, by the entries that all links carried.
+    /// The processor time of all sites, including their local writes, divided by the entries that all links carried.
     processor_ns_per_entry_of_a_link: Quartiles,
 }
 
-/// One side by another, turn by turn.
+/// The ratio between two configurations, computed per round.
 #[derive(Debug, Serialize)]
 struct MeshRatio {
     what: &'static str,
@@ -66,7 +70,7 @@ struct MeshRatio {
     ratio: Quartiles,
 }
 
-/// All of it.
+/// The results of the whole measurement.
 #[derive(Debug, Serialize)]
 pub(super) struct MeshFigures {
     pairs: usize,
@@ -74,7 +78,7 @@ pub(super) struct MeshFigures {
     ratios: Vec<MeshRatio>,
 }
 
-/// Everybody has a turn in every round; every other round goes backwards.
+/// Runs every configuration once per round, reversing the order in every other round.
 pub(super) async fn measure(dir: &Path) -> Result<MeshFigures, Error> {
     let (mut rates, mut costs): ([Vec<f64>; 3], [Vec<f64>; 3]) = Default::default();
     for round in 0..WARM_UP + PAIRS {
@@ -104,7 +108,7 @@ pub(super) async fn measure(dir: &Path) -> Result<MeshFigures, Error> {
         at_least,
         ratio: Quartiles::of(rates[of].iter().zip(&rates[by]).map(|(of, by)| scale * of / by)),
     };
-    // Six links for two: the machine is the same.
+    // Three sites have six links and two sites have two, on the same machine.
     let links = SIDES[1].links() as f64 / SIDES[0].links() as f64;
     Ok(MeshFigures {
         pairs: PAIRS,
@@ -128,7 +132,7 @@ impl Side {
     }
 }
 
-/// Entries a second of one link, and nanoseconds of processor time for each entry on a link.
+/// Returns the entries per second of one link, and the nanoseconds of processor time per entry on a link.
 async fn turn(side: &Side, dir: &Path) -> Result<(f64, f64), Error> {
     let mut sites = Vec::new();
     for name in &NAMES[..side.clusters] {
@@ -143,7 +147,7 @@ async fn turn(side: &Side, dir: &Path) -> Result<(f64, f64), Error> {
     for (salt, tree) in (0_u64..).zip(trees.iter().cloned()) {
         let done = done.clone();
         tasks.spawn("writer", async move {
-            // Nobody waits any more if the measurement was given up.
+            // The receiver is gone if the measurement was aborted.
             let _ = done.send(write(&tree, salt).await).await;
         });
     }
@@ -182,12 +186,12 @@ async fn all_have(trees: &[Tree], tokens: &[Token]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Writes one cluster's entries; the token of the last.
+/// Writes one site's entries, and returns the token of the last write.
 async fn write(tree: &Tree, salt: u64) -> Result<Token, Error> {
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
     let mut last = Err(Error::new(ErrorKind::Invalid, "there is nothing to write"));
     for first in (0..ENTRIES).step_by(usize::try_from(BATCH).unwrap_or(1)) {
-        // The same keys everywhere, each cluster at another place of the round.
+        // All sites write the same keys, but each starts at a different offset.
         let from = first + salt * KEYS / 3;
         let set = |at: u64| Operation::Set(format!("key-{:09}", at % KEYS).into(), value.clone());
         last = Ok(tree.token(tree.batch((from..from + BATCH).map(set).collect()).await?));
@@ -195,7 +199,7 @@ async fn write(tree: &Tree, salt: u64) -> Result<Token, Error> {
     last
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(figures: &MeshFigures) -> Table {
     let mut table =
         Table::new(["WRITES ON ALL, SAME KEYS", "LINKS", "ENTRIES/S, ALL", "A LINK", "QUARTILES", "CPU NS"]);

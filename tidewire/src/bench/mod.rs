@@ -1,5 +1,6 @@
-//! `bench`: figures of this machine, as a table or as JSON. Files lie in the current directory, so that its disk is what is
-//! measured.
+//! The `bench` command: measures this machine and prints a table or JSON.
+//!
+//! Files are created in the current directory, so the results apply to that directory's disk.
 
 mod live;
 mod mesh;
@@ -29,29 +30,29 @@ pub(crate) struct BenchArgs {
     /// What to measure
     #[arg(value_enum)]
     pub(crate) what: Measurement,
-    /// For `sink`: the brokers of a Kafka to measure with
+    /// For `sink`: the Kafka brokers to deliver to
     #[arg(long, conflicts_with = "mock")]
     pub(crate) brokers: Option<String>,
-    /// For `sink`: deliver in transactions, each change once
+    /// For `sink`: deliver each change exactly once, using transactions
     #[arg(long, requires = "brokers")]
     pub(crate) exactly_once: bool,
-    /// For `sink`: measure with the mock cluster of the client library instead of a Kafka
+    /// For `sink`: use the client library's mock cluster instead of real brokers
     #[arg(long)]
     pub(crate) mock: bool,
-    /// For `sink`: how many entries a run delivers
+    /// For `sink`: the number of entries to deliver in each run
     #[arg(long, default_value_t = 500_000, value_parser = clap::value_parser!(u64).range(1_000..))]
     pub(crate) entries: u64,
-    /// For `replicate`: compare a backlog under TLS with one without it, in turns, and nothing else
+    /// For `replicate`: only compare the throughput of a backlog with and without TLS, in alternating runs
     #[arg(long)]
     pub(crate) tls: bool,
-    /// For `wal`: how many write at once, a row for each number
+    /// For `wal`: the numbers of concurrent writers, each of which gets one row
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,8,64,256")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=4_096))]
     pub(crate) writers: Vec<u16>,
-    /// For `wal`: write for so long before each row, so that the log reuses its files as it does in service
+    /// For `wal`: write for this long before each row, so that the log reuses its files as it does in production
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3_600))]
     pub(crate) warm_up: u64,
-    /// Measure each comparison once, without the longer phases: for scripts that take turns between two builds
+    /// Run each comparison once and skip the longer phases, for scripts that alternate between two builds
     #[arg(long)]
     pub(crate) quick: bool,
     /// Print JSON instead of a table
@@ -64,22 +65,23 @@ pub(crate) struct BenchArgs {
 pub(crate) enum Measurement {
     /// Durable puts per second, by the number of writers
     Wal,
-    /// Entries per second from one cluster to another; between two and three that all write, causal and eventual; and what
-    /// shipping costs in processor time
+    /// Entries per second from one site to another, between two or three writing sites with and without causal order,
+    /// and the processor time of shipping
     Replicate,
-    /// Appends to streams and writes with a condition, beside plain puts
+    /// Stream appends and conditional writes, compared with plain puts
     Streams,
-    /// Opening a tree of 1,000,000 entries by replay and by snapshot, and what a snapshot costs the writes beside it
+    /// Time to open a tree of 1,000,000 entries by replay and from a snapshot, and the effect of a snapshot on
+    /// concurrent writes
     Recover,
-    /// Entries per second into Kafka, beside a bare producer loop
+    /// Entries per second into Kafka, compared with a bare producer loop
     #[cfg(feature = "kafka")]
     Sink,
 }
 
-/// Runs it.
+/// Runs the selected benchmark and prints its results.
 pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
     let dir = tempfile::tempdir_in(".").map_err(|error| {
-        Error::new(ErrorKind::Unavailable, "the current directory cannot be written to").with_source(error)
+        Error::new(ErrorKind::Unavailable, "cannot write to the current directory").with_source(error)
     })?;
     let runtime = runtime()?;
     match args.what {
@@ -139,7 +141,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "the figures are what the command prints")]
+#[expect(clippy::print_stdout, reason = "the results are the command's output")]
 fn print(
     json: bool,
     what: &str,

@@ -1,5 +1,5 @@
-//! How long a tree takes to open, by a replay of its log and by a snapshot; and what a snapshot costs the writes that
-//! go on meanwhile. Alternating pairs, so that whatever else the machine does falls on both sides.
+//! Measures how long a tree takes to open by replaying its log and from a snapshot, and how a snapshot affects
+//! concurrent writes. Runs alternate, so that other load on the machine affects both sides equally.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -24,14 +24,14 @@ const TREE: &str = "bench";
 const VALUE_BYTES: usize = 256;
 const ENTRIES: u64 = 1_000_000;
 const BATCH: u64 = 1_000;
-/// How often each key is written into a log that is longer than the state: what snapshots are for.
+/// The number of writes per key in the case where the log is larger than the state, which snapshots are meant for.
 const REWRITES: u64 = 3;
 const PAIRS: usize = 7;
 const WRITERS: u64 = 64;
-/// Writes go on for so long before either side of a pair is counted.
+/// How long writes run before each side of a pair is measured.
 const REST: Duration = Duration::from_secs(2);
 
-/// The figures of one comparison: the ratio is that of each pair, the second over the first.
+/// The results of one comparison. The ratio is the second figure divided by the first, computed per pair.
 #[derive(Debug, Serialize)]
 pub(super) struct RecoverRow {
     what: &'static str,
@@ -46,13 +46,13 @@ pub(super) struct RecoverRow {
     ratio: Quartiles,
 }
 
-/// One cluster in a directory of its own, whose snapshots are written only when this program says so.
+/// One site in its own directory, with automatic snapshots disabled.
 struct Bench {
     dir: PathBuf,
 }
 
-/// Opening with a log in which each key stands once, the best that a replay can find, then with each key rewritten; and
-/// writing.
+/// Measures opening with each key written once, which is the best case for a replay. Then measures opening with each
+/// key rewritten, and writing during a snapshot.
 pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<RecoverRow>, Error> {
     let bench = Bench { dir: dir.join("recover") };
     bench.fill(1).await?;
@@ -69,7 +69,7 @@ pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<RecoverRow>, 
 }
 
 impl Bench {
-    /// Writes each key so many times, and takes a snapshot.
+    /// Writes each key `rounds` times and takes a snapshot.
     async fn fill(&self, rounds: u64) -> Result<(), Error> {
         let (cluster, _) = self.open().await?;
         let tree = cluster.tree(TREE).await?;
@@ -110,7 +110,7 @@ impl Bench {
         if found == ENTRIES {
             Ok(took)
         } else {
-            Err(Error::new(ErrorKind::Corrupt, format!("{found} entries where {ENTRIES} were written")))
+            Err(Error::new(ErrorKind::Corrupt, format!("found {found} entries, but {ENTRIES} were written")))
         }
     }
 
@@ -118,7 +118,7 @@ impl Bench {
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
         let dir = self.dir.join("trees").join(TREE).join("snapshots");
         let failed =
-            |error| Error::new(ErrorKind::Unavailable, "the snapshots cannot be renamed").with_source(error);
+            |error| Error::new(ErrorKind::Unavailable, "cannot rename the snapshots").with_source(error);
         for name in RealDisk.list(&dir).map_err(failed)? {
             if let Some(stem) = name.strip_suffix(from) {
                 RealDisk.rename(&dir.join(&name), &dir.join(format!("{stem}{to}"))).map_err(failed)?;
@@ -141,11 +141,11 @@ async fn fill(tree: &Tree) -> Result<(), Error> {
 }
 
 fn key(at: u64) -> Bytes {
-    // Not in the order in which they are written, as keys are.
+    // Scramble the order, because real keys are rarely written in sorted order.
     format!("key-{:016x}", at.wrapping_mul(0x9e37_79b9_7f4a_7c15)).into()
 }
 
-/// Half of it packs well, half does not.
+/// Returns a value of which half is compressible.
 fn value(at: u64) -> Bytes {
     let mut value = vec![b'v'; VALUE_BYTES];
     let words = value[..VALUE_BYTES / 2].chunks_exact_mut(8);
@@ -156,13 +156,13 @@ fn value(at: u64) -> Bytes {
     value.into()
 }
 
-/// Puts a second while nothing else happens, and then while a snapshot is written, for as long as that takes.
+/// Measures puts per second with and without a concurrent snapshot, over the duration of that snapshot.
 async fn writing(tree: &Tree) -> Result<RecoverRow, Error> {
     let (mut quiet, mut during) = (Vec::new(), Vec::new());
     let mut span = Duration::from_secs(3);
     let load = Load::start(tree);
     for pair in 0..PAIRS {
-        // Either comes first in turn, and what the one before left to the disk is not counted.
+        // Alternate the order, and let the disk finish the previous run's work before measuring.
         for snapshot in [pair % 2 == 0, pair % 2 == 1] {
             tokio::time::sleep(REST).await;
             if snapshot {
@@ -178,7 +178,7 @@ async fn writing(tree: &Tree) -> Result<RecoverRow, Error> {
     Ok(RecoverRow::of("write beside a snapshot", "puts/s", ("without", quiet), ("during", during)))
 }
 
-/// Writers that put one entry after the other, to keys that are there.
+/// Writers that continuously overwrite existing keys.
 struct Load {
     tasks: Tasks,
     stop: Arc<AtomicBool>,
@@ -203,7 +203,7 @@ impl Load {
         load
     }
 
-    /// Puts a second while something lasts.
+    /// Measures puts per second until `lasts` completes.
     async fn rate<T>(&self, lasts: std::pin::Pin<Box<impl Future<Output = T>>>) -> (f64, T) {
         let (began, before) = (Instant::now(), self.puts.load(Ordering::Relaxed));
         let result = lasts.await;
@@ -240,7 +240,7 @@ impl RecoverRow {
     }
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(rows: &[RecoverRow]) -> Table {
     let mut table = Table::new(["WHAT", "FIRST", "SECOND", "RATIO", "QUARTILES"]);
     for row in rows {

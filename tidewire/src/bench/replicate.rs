@@ -1,4 +1,5 @@
-//! Entries per second from one cluster to another: a backlog first, then live writes at half of the most that is held.
+//! Measures entries per second from one site to another: first for a backlog, then for live writes at the highest
+//! sustainable rate and at half of it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,11 +19,11 @@ use crate::local::{LocalSite, Quartiles, connect_all, millis};
 pub(super) const VALUE_BYTES: usize = 256;
 pub(super) const BACKLOG: u64 = 500_000;
 const BATCH: u64 = 1_000;
-/// At half of the peak: so many runs, each so long. The medians count, so one stall of the machine does not.
+/// The number and duration of the runs at half the peak rate. Medians are reported, so a single stall has no effect.
 const RUNS: usize = 7;
 const LIVE: Duration = Duration::from_secs(5);
 const PATIENCE: Duration = Duration::from_secs(120);
-/// How often each side has its turn where TLS is compared.
+/// The number of rounds in the TLS comparison.
 const TLS_ROUNDS: usize = 15;
 
 /// The figures of one phase.
@@ -58,13 +59,13 @@ pub(super) async fn measure(dir: &Path) -> Result<Vec<PhaseRow>, Error> {
 /// The names of the two clusters.
 pub(super) const NAMES: [&str; 2] = ["sender", "receiver"];
 
-/// The backlog alone, between two clusters of its own.
+/// Measures only the backlog, between two new sites.
 pub(super) async fn quickly(dir: &Path) -> Result<Vec<PhaseRow>, Error> {
     let [sender, receiver] = NAMES;
     alone("backlog", vec![LocalSite::start(sender, dir).await?, LocalSite::start(receiver, dir).await?]).await
 }
 
-/// The same without TLS and with it, in turns, with the certificates of both clusters.
+/// Measures the backlog with and without TLS in alternating runs. `tls` has the certificates of both sites.
 pub(super) async fn beside_tls(dir: &Path, tls: &[TlsFiles; 2]) -> Result<Vec<PhaseRow>, Error> {
     let mut rows = Vec::new();
     for round in 0..TLS_ROUNDS {
@@ -110,10 +111,11 @@ impl PhaseRow {
     }
 }
 
-/// Live writes at a rate, and in turn with them what the disk alone takes for as many bytes.
+/// Alternates live writes at `rate` with runs that only sync the same number of bytes to disk.
 async fn at_half(from: &Tree, to: &Tree, rate: f64, dir: &Path) -> Result<[PhaseRow; 3], Error> {
-    let alone = TwoSyncs::start(dir)
-        .map_err(|error| Error::new(ErrorKind::Unavailable, "no files to sync").with_source(error))?;
+    let alone = TwoSyncs::start(dir).map_err(|error| {
+        Error::new(ErrorKind::Unavailable, "cannot create the files to sync").with_source(error)
+    })?;
     let (mut half, mut both, mut second) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..RUNS {
         let [two, one] = alone.run(rate, LIVE).await;
@@ -129,7 +131,7 @@ async fn at_half(from: &Tree, to: &Tree, rate: f64, dir: &Path) -> Result<[Phase
     ])
 }
 
-/// Entries whose keys lie in a window that a backlog fills.
+/// Returns `count` puts to consecutive keys, in the key range that the backlog fills.
 pub(super) fn sets(first: u64, count: u64) -> Vec<Operation> {
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);
     (first..first + count).map(|at| Operation::Set(format!("key-{at:09}").into(), value.clone())).collect()
@@ -153,7 +155,7 @@ async fn backlog(from: &Tree, to: &Tree, sites: &[LocalSite]) -> Result<PhaseRow
     })
 }
 
-/// Waits until a tree has so many live keys.
+/// Waits until a tree has at least `entries` live keys.
 async fn arrive(tree: &Tree, entries: u64, end: Instant) -> Result<(), Error> {
     while tree.size().entries < entries {
         if Instant::now() > end {
@@ -168,7 +170,7 @@ async fn arrive(tree: &Tree, entries: u64, end: Instant) -> Result<(), Error> {
     Ok(())
 }
 
-/// The rate under TLS by that without it, turn by turn.
+/// Returns the rate with TLS divided by the rate without it, computed per round.
 pub(super) fn cost_of_tls(rows: &[PhaseRow]) -> Quartiles {
     let ratio = |pair: &[PhaseRow]| {
         let [one, other] = [&pair[0], &pair[1]].map(|row| row.entries_per_second);
@@ -177,7 +179,7 @@ pub(super) fn cost_of_tls(rows: &[PhaseRow]) -> Quartiles {
     Quartiles::of(rows.chunks_exact(2).map(ratio))
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(rows: &[PhaseRow]) -> Table {
     let mut table = Table::new(["PHASE", "ENTRIES", "ENTRIES/S", "P50", "P99"]);
     let ms = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.2} ms"));

@@ -1,6 +1,8 @@
-//! The processor time of shipping: a shipper sends a log to a far end that takes everything and applies nothing. A bare
-//! loop runs in turn with it: it reads as many bytes of the same files, computes their checksum, and sends them over
-//! the same transport to the same far end.
+//! Measures the processor time of shipping.
+//!
+//! A shipper sends a log to a receiver that acknowledges everything and applies nothing. It alternates with a bare
+//! loop, which reads the same number of bytes from the same files, computes their checksum, and sends them over the
+//! same transport to the same receiver.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,10 +30,10 @@ use crate::local::{LocalSite, Quartiles};
 
 const ENTRIES: u64 = 200_000;
 const BATCH: u64 = 1_000;
-/// The small and the large value of the other figures.
+/// The small and large value sizes that the other benchmarks use.
 const VALUES: [usize; 2] = [256, 1024];
 const PAIRS: usize = 7;
-/// Of the bare loop: what a page of a shipper is about.
+/// The message size of the bare loop, which is about the size of a shipper's page.
 const PIECE: usize = 256 * 1024;
 /// The bytes that the far end allows in flight.
 const CREDIT: u64 = 64 << 20;
@@ -60,7 +62,8 @@ pub(super) async fn measure(dir: &Path) -> Result<Vec<ShippingRow>, Error> {
 
 async fn of_values(dir: &Path, value_bytes: usize) -> Result<ShippingRow, Error> {
     let mut site = LocalSite::start("sender", dir).await?;
-    let tree = site.tree().cloned().ok_or_else(|| Error::new(ErrorKind::Unavailable, "it does not run"))?;
+    let tree =
+        site.tree().cloned().ok_or_else(|| Error::new(ErrorKind::Unavailable, "the site is not running"))?;
     let value = Bytes::from(vec![b'v'; value_bytes]);
     for first in (0..ENTRIES).step_by(usize::try_from(BATCH).unwrap_or(1)) {
         let set = |at: u64| Operation::Set(format!("key-{at:09}").into(), value.clone());
@@ -71,7 +74,7 @@ async fn of_values(dir: &Path, value_bytes: usize) -> Result<ShippingRow, Error>
     let far = FarEnd::listen(&tasks).await?;
     let (mut shipped, mut bare, mut bytes) = (Vec::new(), Vec::new(), 0);
     for round in 0..=PAIRS {
-        // Every other round the other way about; the first one warms up.
+        // Reverse the order in every other round. The first round is a warm-up.
         for turn in [round % 2, 1 - round % 2] {
             if turn == 0 {
                 let (cost, all) = ship(&site, &far, round).await?;
@@ -98,8 +101,7 @@ async fn of_values(dir: &Path, value_bytes: usize) -> Result<ShippingRow, Error>
     })
 }
 
-/// Processor time of the whole process so far, all threads.
-/// Processor time of this process, all threads together.
+/// Returns the processor time that all threads of this process have used so far.
 pub(super) fn processor_time() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
     Duration::new(u64::try_from(now.tv_sec).unwrap_or(0), u32::try_from(now.tv_nsec).unwrap_or(0))
@@ -109,8 +111,8 @@ fn per_byte(began: Duration, bytes: u64) -> f64 {
     (processor_time() - began).as_nanos() as f64 / bytes as f64
 }
 
-/// One turn of the shipper, to a peer that has nothing yet: nanoseconds of processor time for a byte of blocks, and how
-/// many bytes they were.
+/// Runs the shipper once, to an empty peer. Returns the nanoseconds of processor time per byte of blocks, and the
+/// number of bytes.
 async fn ship(site: &LocalSite, far: &FarEnd, round: usize) -> Result<(f64, u64), Error> {
     let name = format!("far-{round}");
     far.begin(&name);
@@ -126,7 +128,7 @@ async fn ship(site: &LocalSite, far: &FarEnd, round: usize) -> Result<(f64, u64)
 }
 
 fn segments(dir: &Path) -> Result<Vec<Arc<dyn DiskFile>>, Error> {
-    let failed = |error| Error::new(ErrorKind::Unavailable, "the log cannot be read").with_source(error);
+    let failed = |error| Error::new(ErrorKind::Unavailable, "cannot read the log").with_source(error);
     let names = RealDisk.list(dir).map_err(failed)?;
     let paths = names.iter().filter(|name| name.ends_with(".seg")).map(|name| -> PathBuf { dir.join(name) });
     paths.map(|path| RealDisk.open(&path, OpenMode::Read).map_err(failed)).collect()
@@ -134,7 +136,7 @@ fn segments(dir: &Path) -> Result<Vec<Arc<dyn DiskFile>>, Error> {
 
 /// One turn of the bare loop.
 async fn send(files: &[Arc<dyn DiskFile>], far: &FarEnd, most: u64) -> Result<f64, Error> {
-    let failed = |error| Error::new(ErrorKind::Unavailable, "the log cannot be read").with_source(error);
+    let failed = |error| Error::new(ErrorKind::Unavailable, "cannot read the log").with_source(error);
     let target = DialTarget { peer: ClusterId::new("far-bare")?, url: far.url() };
     far.begin("far-bare");
     let began = processor_time();
@@ -158,7 +160,7 @@ async fn send(files: &[Arc<dyn DiskFile>], far: &FarEnd, most: u64) -> Result<f6
     }
     far.until(|taken| taken.bytes >= sent).await?;
     let cost = per_byte(began, sent);
-    tracing::debug!(sums, sent, "the bare loop is through");
+    tracing::debug!(sums, sent, "the bare loop has finished");
     link.sender.close().await;
     Ok(cost)
 }
@@ -173,7 +175,7 @@ struct Taken {
     records: u64,
 }
 
-/// A peer that takes everything, acknowledges it, and keeps nothing.
+/// A peer that acknowledges everything and stores nothing.
 struct FarEnd {
     transport: GrpcTransport,
     address: String,
@@ -214,7 +216,7 @@ impl FarEnd {
         format!("http://{}", self.address)
     }
 
-    /// From now on it is that cluster, and has nothing.
+    /// Resets the receiver to an empty site with this name.
     fn begin(&self, name: &str) {
         *self.state.lock() = (name.to_owned(), Taken::default());
     }
@@ -227,7 +229,7 @@ impl FarEnd {
         let end = Instant::now() + PATIENCE;
         while !done(self.taken()) {
             if Instant::now() > end {
-                return Err(Error::new(ErrorKind::Unavailable, "the far end did not get everything in time"));
+                return Err(Error::new(ErrorKind::Unavailable, "the receiver did not get all data in time"));
             }
             sleep(Duration::from_millis(2)).await;
         }
@@ -235,7 +237,7 @@ impl FarEnd {
     }
 }
 
-/// Takes one link.
+/// Serves one link.
 async fn take(mut link: Link, state: &Mutex<(String, Taken)>) -> Result<(), LinkError> {
     let mut marks = BTreeMap::new();
     while let Some(frame) = link.receiver.receive().await? {
@@ -280,7 +282,7 @@ fn acknowledgement(origin: u64, incarnation: u64, marks: &BTreeMap<u32, u64>) ->
     })
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(rows: &[ShippingRow]) -> Table {
     let mut table = Table::new(["SHIPPING, CPU A BYTE", "SHIPPER", "BARE LOOP", "RATIO", "QUARTILES"]);
     for row in rows {

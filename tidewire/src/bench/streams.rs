@@ -1,4 +1,4 @@
-//! Appends to streams and writes with a condition, beside plain puts of the same tree, in turns.
+//! Measures stream appends and conditional writes, alternating with plain puts to the same tree.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,10 +13,10 @@ use tokio::time::Instant;
 use crate::local::{LocalSite, Quartiles};
 
 const VALUE: &[u8] = &[b'v'; 256];
-/// Of the figure for many streams.
+/// The number of streams in the case with many streams.
 const STREAMS: usize = 1_000;
 
-/// What a writer does again and again.
+/// The operation that each writer repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Work {
@@ -28,13 +28,13 @@ pub(super) enum Work {
 
 const WORK: [Work; 4] = [Work::Put, Work::PutIf, Work::AppendToOne, Work::AppendToMany];
 
-/// One kind of work by so many writers.
+/// The results for one operation and one number of writers.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Row {
     writers: usize,
     work: Work,
     per_second: Quartiles,
-    /// Turn by turn.
+    /// The rate divided by that of plain puts, computed per round.
     beside_puts: Quartiles,
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<Row>, Error> 
         if quick { (5, Duration::from_millis(400)) } else { (15, Duration::from_secs(1)) };
     let mut site = LocalSite::start("a", dir).await?;
     let tree =
-        site.tree().cloned().ok_or_else(|| Error::new(ErrorKind::Unavailable, "the site does not run"))?;
+        site.tree().cloned().ok_or_else(|| Error::new(ErrorKind::Unavailable, "the site is not running"))?;
     let streams: Vec<Stream> = (0..STREAMS).map(|number| tree.stream(format!("many/{number}"))).collect();
     for stream in &streams {
         stream.append(VALUE).await?;
@@ -68,7 +68,7 @@ pub(super) async fn measure(dir: &Path, quick: bool) -> Result<Vec<Row>, Error> 
     Ok(rows)
 }
 
-/// How much of it is done in a second.
+/// Returns the number of operations per second.
 async fn rate(
     tree: &Tree,
     streams: &[Stream],

@@ -1,5 +1,5 @@
-//! The best that replication could do on this disk: the bytes of live writes are synced in one file and then in
-//! another, as at the two ends of a link, with no other work.
+//! Measures the best replication latency that this disk allows. The bytes of live writes are synced to one file and
+//! then to another, as at the two ends of a link, with no other work.
 
 use std::io;
 use std::path::Path;
@@ -15,7 +15,7 @@ use super::replicate::VALUE_BYTES;
 use super::wal::{Bare, written_over};
 use crate::local::Latencies;
 
-/// A group of writes is due so often.
+/// The interval between two groups of writes.
 const EVERY: Duration = Duration::from_millis(2);
 
 /// Two bare loops.
@@ -39,8 +39,9 @@ impl TwoSyncs {
         Ok(Self { tasks, ends })
     }
 
-    /// How long it takes until a group is synced in both files, and how much of that the second takes: as from the answer
-    /// to a writer to the sight at the other end. Groups are due at fixed times, whatever the disk does.
+    /// Measures the time until a group is synced to both files, and the time of the second sync alone. The latter
+    /// corresponds to the delay from acknowledgement to visibility on the other site. Groups start at fixed times,
+    /// regardless of the disk's speed.
     pub(super) async fn run(&self, entries_per_second: f64, lasting: Duration) -> [Live; 2] {
         let (timed, groups) = (Timed::default(), Tasks::new(Threads::Spawn));
         let entries = (entries_per_second * EVERY.as_secs_f64()).max(1.0) as usize;
@@ -51,7 +52,7 @@ impl TwoSyncs {
             let (ends, timed) = (self.ends.clone(), timed.clone());
             groups.spawn("two syncs", async move {
                 if let Err(error) = timed.sync(&ends, entries).await {
-                    tracing::warn!(%error, "the disk fails");
+                    tracing::warn!(%error, "cannot write to the disk");
                 }
             });
         }

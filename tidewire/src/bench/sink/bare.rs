@@ -1,4 +1,4 @@
-//! The bare loop: a minimal producer of messages to Kafka, with the same client.
+//! The bare loop: a minimal Kafka producer that uses the same client library as the sink.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::{PATIENCE, VALUE_BYTES, key};
 
-/// Whether the messages carry the headers of the sink's.
+/// Whether the messages have the same headers as those of the sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Headers {
     Same,
@@ -45,7 +45,7 @@ impl ProducerContext for Counting {
     }
 }
 
-/// From the creation of the client to the last message delivered.
+/// Produces the messages, and returns the time from creating the client to the last delivery.
 pub(super) async fn produce(
     config: KafkaConfig,
     topic: &str,
@@ -64,7 +64,7 @@ fn work(config: &KafkaConfig, topic: &str, entries: u64, headers: Headers) -> Re
     };
     let began = Instant::now();
     let mut client = config.client().map_err(Error::from)?;
-    // The same function of the key as the sink's own, in the client.
+    // Use the client's implementation of the same partitioner that the sink uses.
     client.set("partitioner", "murmur2");
     let count = Arc::new(Count::default());
     let producer: ThreadedProducer<Counting> =
@@ -96,7 +96,7 @@ fn work(config: &KafkaConfig, topic: &str, entries: u64, headers: Headers) -> Re
     Ok(began.elapsed())
 }
 
-/// As many bytes as the sink's; the numbers are the entry's own.
+/// Returns headers of the same size as the sink's, with numbers derived from the entry.
 fn same_headers(at: u64) -> OwnedHeaders {
     let hlc = (117_000_000_000_000_000 + at).to_string();
     let dot = format!("sender/{}/{}", at % 8, at / 8);

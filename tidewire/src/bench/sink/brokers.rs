@@ -1,4 +1,4 @@
-//! [`Brokers`]: the Kafka that is measured with: a real one, or the mock of librdkafka.
+//! [`Brokers`]: the Kafka cluster used for the benchmark, either real or the mock of librdkafka.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ impl Brokers {
         }
     }
 
-    /// Creates a topic and hands its name back. Blocks, between two runs.
+    /// Creates a topic and returns its name. Blocks, so call it only between runs.
     pub(super) fn create(&self, topic: &str, partitions: i32) -> Result<String, Error> {
         match self {
             Self::Real { admin, .. } => {
@@ -57,12 +57,12 @@ impl Brokers {
         Ok(topic.to_owned())
     }
 
-    /// Removes it again; a mock cluster forgets everything at its end.
+    /// Deletes a topic. A mock cluster needs no cleanup.
     pub(super) fn remove(&self, topic: &str) {
         if let Self::Real { admin, .. } = self
             && let Err(error) = futures::executor::block_on(admin.delete_topics(&[topic], &options()))
         {
-            tracing::warn!(%error, topic, "the topic was not removed");
+            tracing::warn!(%error, topic, "cannot delete the topic");
         }
     }
 }
@@ -72,6 +72,6 @@ fn options() -> AdminOptions {
 }
 
 fn refused(error: KafkaError) -> Error {
-    let said = "the brokers did not do as they were asked; look at --brokers";
+    let said = "a request to the Kafka brokers failed; check --brokers";
     Error::new(ErrorKind::Unavailable, said).with_source(error)
 }

@@ -1,6 +1,7 @@
-//! Entries per second from a prepared log into Kafka, beside a bare producer loop: the same client, the same settings,
-//! topics alike, in turn. The sink's cost above the loop is its own work: reading and checking the log, decoding,
-//! leaving out superseded writes, hashing keys, counting arrived messages.
+//! Measures entries per second from a prepared log into Kafka, compared with a bare producer loop.
+//!
+//! The two alternate, and use the same client, settings and topic layout. The difference is the sink's own work:
+//! reading and verifying the log, decoding, skipping superseded writes, hashing keys and counting delivered messages.
 
 mod bare;
 mod brokers;
@@ -35,7 +36,7 @@ const PAIRS: usize = 7;
 const PARTITIONS: i32 = 6;
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// What is measured, and against what.
+/// The parameters of the benchmark.
 pub(super) struct Plan {
     pub(super) brokers: Option<String>,
     pub(super) entries: u64,
@@ -43,7 +44,7 @@ pub(super) struct Plan {
     pub(super) exactly_once: bool,
 }
 
-/// Entries per second: all runs, and where the middle ones lie.
+/// The entries per second of each run, and their median.
 #[derive(Debug, Serialize)]
 pub(super) struct RateRow {
     who: &'static str,
@@ -53,7 +54,7 @@ pub(super) struct RateRow {
     runs_per_second: Vec<f64>,
 }
 
-/// The sink's rate by the loop's rate, pair by pair.
+/// The sink's rate divided by the loop's rate, computed per pair.
 #[derive(Debug, Serialize)]
 pub(super) struct RateRatio {
     against: &'static str,
@@ -124,7 +125,7 @@ async fn prepare(tree: &Tree, entries: u64) -> Result<(), Error> {
     Ok(())
 }
 
-/// Sink, loop with headers, loop without, and again. The first round warms up and is not counted.
+/// Alternates between the sink, the loop with headers and the loop without. The first round is an uncounted warm-up.
 async fn alternate(tree: &Tree, brokers: &Brokers, plan: &Plan) -> Result<Vec<[Duration; 3]>, Error> {
     let Plan { entries, exactly_once, .. } = *plan;
     let mut runs = Vec::new();
@@ -155,8 +156,8 @@ async fn alternate(tree: &Tree, brokers: &Brokers, plan: &Plan) -> Result<Vec<[D
     Ok(runs)
 }
 
-/// From the start of the sink to the last entry durable. With transactions the first one is left out: before it the sink ends
-/// every earlier client, which takes as long however much there is to deliver.
+/// Returns the time from starting the sink until the last entry is durable. The first transaction is excluded, because
+/// the sink first fences earlier producers, which takes a fixed time regardless of the amount of data.
 async fn drain(tree: &Tree, config: KafkaConfig) -> Result<Duration, Error> {
     let in_transactions = config.delivery == KafkaDelivery::ExactlyOnce;
     let sink = KafkaSink::new(config)?;
@@ -200,11 +201,11 @@ async fn drain(tree: &Tree, config: KafkaConfig) -> Result<Duration, Error> {
     if done {
         return Ok(took);
     }
-    let said = handle.status().error.unwrap_or_else(|| "not within two minutes".to_owned());
+    let said = handle.status().error.unwrap_or_else(|| "timed out after two minutes".to_owned());
     Err(Error::new(ErrorKind::Unavailable, format!("the sink did not deliver everything: {said}")))
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(figures: &SinkFigures) -> Table {
     let mut table = Table::new(["WHO", "ENTRIES", "ENTRIES/S", "SINK BY IT", "QUARTILES"]);
     for row in &figures.rows {

@@ -1,6 +1,7 @@
-//! The bare loop: what a durable write costs when nothing else is done. Tasks write, one thread takes the pending
-//! writes (after a short wait for as many writers as last time): one write into a written-over file, one sync, one
-//! wake.
+//! The bare loop: the minimum cost of a durable write.
+//!
+//! Tasks queue their writes. One thread waits briefly for as many writers as in the previous batch, and then handles
+//! the batch with one write to a preallocated file, one sync and one wakeup.
 
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -13,7 +14,7 @@ use tidewire_core::tasks::Tasks;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// The file is written over from its beginning when so many bytes are written.
+/// The size at which writing wraps around to the start of the file.
 pub(crate) const FILE_BYTES: usize = 64 << 20;
 /// Linux may cache a file in pieces as large as its first writes, and syncs a part of a large piece more slowly.
 const SLICE_BYTES: usize = 128 << 10;
@@ -31,7 +32,7 @@ struct Shared(Mutex<Pending>, Condvar);
 pub(crate) struct Bare(Arc<Shared>);
 
 impl Bare {
-    /// Starts the thread, on a file that is [`written_over`]. It ends when its last writer has gone.
+    /// Starts the thread on a file from [`written_over`]. The thread ends when the last writer is dropped.
     pub(crate) fn start(tasks: &Tasks, file: Arc<dyn DiskFile>) -> Self {
         let (bare, work) = (Self(Arc::default()), tasks.clone());
         let shared = bare.0.clone();
@@ -41,7 +42,7 @@ impl Bare {
         bare
     }
 
-    /// Writes a value so many times, as one unit. Returns when it is durable.
+    /// Writes `count` copies of a value as one unit, and returns once they are durable.
     pub(crate) async fn append(&self, value: &[u8], count: usize) -> io::Result<()> {
         let (batch, first) = {
             let mut pending = self.0.0.lock();
@@ -60,7 +61,7 @@ impl Bare {
     }
 }
 
-/// The file of a bare loop, full of zeros if it is new: writing over it is cheaper than making it grow.
+/// Opens the file of a bare loop, and fills it with zeros if it is new. Overwriting is cheaper than extending a file.
 pub(crate) fn written_over(path: &Path) -> io::Result<Arc<dyn DiskFile>> {
     if RealDisk.exists(path)? {
         return RealDisk.open(path, OpenMode::Write);

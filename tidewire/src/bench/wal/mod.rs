@@ -1,5 +1,7 @@
-//! Durable puts per second, and how long each takes, beside the bare loop: in turn, so that whatever else the machine
-//! does falls on both. The cost of a tree above the loop is its own work: positions, checksums, an index, the state.
+//! Measures the rate and latency of durable puts, compared with the bare loop.
+//!
+//! The two alternate, so that other load on the machine affects both equally. The difference is the tree's own work:
+//! positions, checksums, the index and the state.
 
 mod bare;
 
@@ -33,7 +35,8 @@ struct SideFigures {
     p99_ms: f64,
 }
 
-/// Both sides with one number of writers. The ratio is that of each pair: puts a second of the tree by those of the loop.
+/// The results of both sides for one number of writers. The ratio is the tree's rate divided by the loop's, computed
+/// per pair.
 #[derive(Debug, Serialize)]
 pub(super) struct WalRow {
     writers: usize,
@@ -51,7 +54,7 @@ struct Turn {
     rate: f64,
 }
 
-/// Either side.
+/// The tree or the bare loop.
 #[derive(Clone)]
 enum Target {
     Tree(Tree),
@@ -80,7 +83,7 @@ pub(super) async fn measure(
 ) -> Result<Vec<WalRow>, Error> {
     let tasks = Tasks::new(Threads::Spawn);
     let file = written_over(&dir.join("bare-loop")).map_err(|error| {
-        Error::new(ErrorKind::Unavailable, "no file for the bare loop").with_source(error)
+        Error::new(ErrorKind::Unavailable, "cannot create the file for the bare loop").with_source(error)
     })?;
     let bare = Bare::start(&tasks, file);
     let mut site = LocalSite::start("bench", dir).await?;
@@ -100,7 +103,7 @@ pub(super) async fn measure(
     Ok(rows)
 }
 
-/// Either comes first in turn. A round before warms up both and is not counted.
+/// Runs pairs in alternating order, after one uncounted warm-up round.
 async fn alternate(tree: &Target, bare: &Target, writers: usize, pairs: usize) -> Result<WalRow, Error> {
     let (mut trees, mut loops) = (Vec::new(), Vec::new());
     for pair in 0..=pairs {
@@ -162,7 +165,7 @@ async fn run(target: &Target, writers: usize) -> Result<Turn, Error> {
                 }
                 start = now;
             }
-            // Nobody waits any more if the measurement was given up.
+            // The receiver is gone if the measurement was aborted.
             let _ = done.send(written.map(|()| latencies)).await;
         });
     }
@@ -175,7 +178,7 @@ async fn run(target: &Target, writers: usize) -> Result<Turn, Error> {
     Ok(turn)
 }
 
-/// The figures for people.
+/// Formats the results as a table.
 pub(super) fn table(rows: &[WalRow]) -> Table {
     let mut table =
         Table::new(["WRITERS", "TREE", "P50", "P99", "BARE LOOP", "P50", "P99", "RATIO", "QUARTILES"]);
