@@ -17,7 +17,7 @@ pub struct AccessToken {
     pub name: String,
     /// The secrets that clients may present. Several are valid at once while a token is being rotated.
     pub secrets: Vec<String>,
-    /// What the token allows.
+    /// The role that the token grants.
     pub role: Role,
     /// The trees that it applies to. An empty list means all trees.
     pub trees: Vec<String>,
@@ -59,7 +59,7 @@ pub(crate) fn authenticate<'a>(
     if unrestricted.is_some_and(|secret| constant_time_eq(presented, secret.as_bytes())) {
         caller = Some(Caller::Unrestricted);
     }
-    let message = "this is no token of the server; take one from listen.token_file or [[tokens]]";
+    let message = "unknown access token; use one from listen.token_file or [[tokens]]";
     caller.ok_or_else(|| Error::new(ErrorKind::Unauthorized, message))
 }
 
@@ -73,12 +73,15 @@ impl Caller<'_> {
         let (name, refused) = (&token.name, |message| Err(Error::new(ErrorKind::Refused, message)));
         if token.role < needed {
             return refused(format!(
-                "the token {name} may {}, and this needs one that may {needed}",
+                "the token {name} may {}, but this request needs a token that may {needed}",
                 token.role
             ));
         }
         if tree.is_some_and(|tree| !self.sees(tree)) {
-            return refused(format!("the token {name} is good for these trees: {}", token.trees.join(", ")));
+            return refused(format!(
+                "the token {name} is limited to these trees: {}",
+                token.trees.join(", ")
+            ));
         }
         Ok(())
     }

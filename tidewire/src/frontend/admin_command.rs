@@ -8,186 +8,187 @@ use tidewire_core::tree::Start;
 
 use crate::config::Peer;
 
-/// The actions on a sink.
+/// An action on a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkAction {
-    /// Stop it until it is resumed.
+    /// Stops the sink until it is resumed.
     Pause,
-    /// End the pause.
+    /// Resumes a paused sink.
     Resume,
-    /// Try again at once.
+    /// Makes the sink retry immediately.
     Restart,
-    /// End it and free what it holds.
+    /// Removes the sink and releases the part of the log that it retains.
     Remove,
-    /// Begin somewhere else, whatever its position was.
+    /// Discards the sink's position and starts from the given one.
     Reset(Start),
-    /// Go on with the destination as it is.
+    /// Accepts the current state of the destination and continues delivering.
     Accept,
 }
 
-/// The actions on a peer.
+/// An action on a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerAction {
-    /// Stop its links until it is resumed.
+    /// Stops the links to the peer until it is resumed.
     Pause,
-    /// End a pause, or let it return if it was sealed out.
+    /// Resumes a paused peer, or allows a sealed peer to return.
     Resume,
-    /// Drop its links and dial again.
+    /// Closes the links to the peer and reconnects.
     Restart,
-    /// Count it out of everything.
+    /// Seals the peer, so that this site stops waiting for it and refuses its writes.
     Seal,
 }
 
-/// The actions on the dead letters of a tree or a sink; one of them is named by `ORIGIN/PARTITION/OFFSET`.
+/// An action on the dead letters of a tree or a sink. A dead letter is identified as `ORIGIN/PARTITION/OFFSET`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LetterAction {
-    /// List them.
+    /// Lists the dead letters.
     List,
-    /// Show one, with its bytes.
+    /// Shows one dead letter, including its bytes.
     Show(String),
-    /// Apply or deliver it after all.
+    /// Tries again to apply or deliver one dead letter.
     Replay(String),
-    /// Give it up.
+    /// Discards one dead letter.
     Drop(String),
 }
 
 /// A command from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminCommand {
-    /// Something with a sink; without a tree, the only one of that name.
+    /// Performs an action on a sink.
     Sink {
-        /// Its name.
+        /// The name of the sink.
         name: String,
-        /// Its tree.
+        /// The sink's tree. May be omitted if only one sink has this name.
         tree: Option<String>,
-        /// What.
+        /// The action to perform.
         action: SinkAction,
     },
-    /// Feed a destination with these settings, also after a restart.
+    /// Adds a sink with these settings. The sink persists across restarts.
     AddSink(BTreeMap<String, Value>),
-    /// Change these settings of a sink that was added so.
+    /// Changes the settings of a sink that was added with [`AddSink`](Self::AddSink).
     ChangeSink {
-        /// The sink's name.
+        /// The name of the sink.
         name: String,
-        /// Its tree.
+        /// The sink's tree. May be omitted if only one sink has this name.
         tree: Option<String>,
-        /// The settings that change.
+        /// The settings to change.
         settings: BTreeMap<String, Value>,
     },
-    /// Send a sink's destination some keys once more, as they are now.
+    /// Sends the current values of some keys to a sink's destination again.
     Resend {
-        /// The sink's name.
+        /// The name of the sink.
         name: String,
-        /// Its tree.
+        /// The sink's tree. May be omitted if only one sink has this name.
         tree: Option<String>,
-        /// The keys.
+        /// The keys to send.
         keys: KeyRange,
     },
-    /// Set aside the record at which a sink is halted.
+    /// Sets aside the record at which a sink has stopped, so that the sink can continue.
     Skip {
-        /// The sink's name.
+        /// The name of the sink.
         name: String,
-        /// Its tree.
+        /// The sink's tree. May be omitted if only one sink has this name.
         tree: Option<String>,
-        /// The identity of the record.
+        /// The ID of the record, as `ORIGIN/PARTITION/OFFSET`.
         dot: String,
     },
-    /// Something with what a sink's destination does not take.
+    /// Performs an action on the dead letters of a sink, which are records that its destination rejected.
     DeadLetters {
-        /// The sink's name.
+        /// The name of the sink.
         name: String,
-        /// Its tree.
+        /// The sink's tree. May be omitted if only one sink has this name.
         tree: Option<String>,
-        /// What.
+        /// The action to perform.
         action: LetterAction,
     },
-    /// Name every reader of changes.
+    /// Lists the named readers.
     ListReaders,
-    /// Keep the log for a reader of changes no more.
+    /// Removes a named reader, so that the log is not retained for it anymore.
     RemoveReader {
-        /// Its name.
+        /// The name of the reader.
         name: String,
-        /// Its tree; without one, that of the only reader of this name.
+        /// The reader's tree. May be omitted if only one reader has this name.
         tree: Option<String>,
     },
-    /// Something with what a tree cannot apply.
+    /// Performs an action on the dead letters of a tree, which are records that it cannot apply.
     Letters {
-        /// The tree.
+        /// The name of the tree.
         tree: String,
-        /// What.
+        /// The action to perform.
         action: LetterAction,
     },
-    /// Write a backup.
+    /// Writes a backup.
     Backup {
-        /// Its name.
+        /// The name of the backup.
         name: String,
     },
-    /// Compare a tree with that of a peer.
+    /// Compares a tree with a peer's copy.
     Verify {
-        /// The tree.
+        /// The name of the tree.
         tree: String,
-        /// The peer's id.
+        /// The ID of the peer.
         peer: String,
     },
-    /// Name every tree with its settings.
+    /// Lists the trees and their settings.
     ListTrees,
-    /// Create a tree with these settings and a `name`, also for after a restart.
+    /// Creates a tree with these settings, which must include `name`. The tree persists across restarts.
     CreateTree(BTreeMap<String, Value>),
-    /// Change these settings of a tree.
+    /// Changes the settings of a tree.
     SetTree {
-        /// Its name.
+        /// The name of the tree.
         tree: String,
-        /// The settings that change.
+        /// The settings to change.
         settings: BTreeMap<String, Value>,
-        /// Also if keys go.
+        /// Whether to apply the change even if it removes keys from this site.
         force: bool,
     },
-    /// Delete a tree with its files.
+    /// Deletes a tree and its files.
     DeleteTree {
-        /// Its name.
+        /// The name of the tree.
         tree: String,
-        /// Also while a sink or a peer needs it.
+        /// Whether to delete the tree even if a sink or a peer needs it.
         force: bool,
     },
-    /// Give streams another home.
+    /// Changes the home of some streams.
     StreamHome {
-        /// Their tree.
+        /// The tree that contains the streams.
         tree: String,
-        /// What their paths begin with.
+        /// The path prefix that selects the streams.
         prefix: String,
-        /// The new home of streams that move from here; None: this cluster takes over.
+        /// The site to move the streams to, or `None` to make this site take them over.
         to: Option<String>,
     },
-    /// Show the items of a stream that do not count, or append them again.
+    /// Shows the items that were left out of a stream, or appends them again.
     LeftOut {
-        /// Its tree.
+        /// The tree that contains the stream.
         tree: String,
-        /// Its path.
+        /// The path of the stream.
         path: String,
-        /// Whether they are appended.
+        /// Whether to append the items instead of only showing them.
         append: bool,
     },
-    /// Exchange writes with another cluster, also after a restart.
+    /// Starts replicating with another site. The peer persists across restarts.
     AddPeer(Peer),
-    /// Something with a peer.
+    /// Performs an action on a peer.
     Peer {
-        /// Its id.
+        /// The ID of the peer.
         id: String,
-        /// What.
+        /// The action to perform.
         action: PeerAction,
     },
-    /// Take a snapshot from it.
+    /// Requests a seed from a peer.
     ReseedPeer {
-        /// Its id.
+        /// The ID of the peer.
         id: String,
-        /// Of one tree; else of all.
+        /// The tree to reseed, or `None` for all trees.
         tree: Option<String>,
     },
-    /// End the exchange.
+    /// Stops replicating with a peer.
     RemovePeer {
-        /// Its id.
+        /// The ID of the peer.
         id: String,
-        /// Also one that the configuration lists: it comes back with the next start or reload.
+        /// Whether to remove the peer even if the configuration lists it. Such a peer returns at the next start or
+        /// reload.
         until_restart: bool,
     },
 }

@@ -43,11 +43,11 @@ struct OpenConnections {
     activities: BTreeMap<u64, Arc<Activity>>,
 }
 
-/// What happens on one connection.
+/// The activity state of one connection.
 struct Activity {
-    /// From when on it counts as idle; None while a request is being answered.
+    /// The time from which the connection counts as idle, or `None` while a request is being handled.
     idle_from: Mutex<Option<Instant>>,
-    /// Whether a part of an answer waits for the client to take it.
+    /// Whether part of a response is waiting for the client to read it.
     unsent: Arc<AtomicBool>,
     evicted: Notify,
 }
@@ -75,7 +75,7 @@ impl ConnectionBudget {
                 Some(idle) => idle.evicted.notify_one(),
                 None if warned => {}
                 None => {
-                    tracing::warn!("every {} connection is at work; the next one waits", self.protocol);
+                    tracing::warn!("all {} connections are busy; new connections must wait", self.protocol);
                     warned = true;
                 }
             }

@@ -35,10 +35,14 @@ pub(crate) fn bind_error(protocol: &str, address: SocketAddr, error: io::Error) 
     let setting = format!("listen.{protocol}");
     let advice = match error.kind() {
         io::ErrorKind::AddrInUse => {
-            format!("another process listens there; stop it or set {setting} to a free port (0 picks one)")
+            format!(
+                "the address is already in use; stop the other process or set {setting} to a free port (0 picks one)"
+            )
         }
         io::ErrorKind::AddrNotAvailable => format!("set {setting} to an address of this machine"),
-        io::ErrorKind::PermissionDenied => format!("set {setting} to a port from 1024 up, or allow this one"),
+        io::ErrorKind::PermissionDenied => {
+            format!("set {setting} to a port of 1024 or higher, or allow binding this port")
+        }
         _ => format!("check {setting}"),
     };
     Error::new(ErrorKind::Invalid, format!("cannot serve {protocol} on {address}: {advice}"))

@@ -1,4 +1,4 @@
-//! [`Site`]: the interface through which client protocols use a cluster.
+//! [`Site`]: the interface through which client protocols use a site.
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
@@ -12,64 +12,69 @@ use tokio_util::sync::CancellationToken;
 use super::admin_command::AdminCommand;
 use crate::status::Status;
 
-/// A cluster as the API sees it. Every call but [`gc`](Site::gc) and an order is answered from memory and may happen once
-/// per request.
+/// The interface through which the API server accesses a site.
+///
+/// The server may call these methods once per request. All of them except [`gc`](Site::gc) and
+/// [`carry_out`](Site::carry_out) must therefore be served from memory.
 #[async_trait]
 pub trait Site: Send + Sync + 'static {
-    /// The cluster's name.
+    /// Returns the ID of the site.
     fn id(&self) -> &ClusterId;
 
-    /// A tree that is open. Never creates one.
+    /// Returns the open tree with this name. Never creates a tree.
     fn find_tree(&self, name: &str) -> Option<Tree>;
 
-    /// The trees that are open, by name.
+    /// Returns all open trees, sorted by name.
     fn trees(&self) -> Vec<Tree>;
 
-    /// Everything at one moment. Where it does not know the address of the API, the API puts in its own.
+    /// Returns the current status of the site. If the status lacks the address of the API, the server fills in its own.
     fn status(&self) -> Status;
 
-    /// One pass of the collector over a tree's log.
+    /// Runs one garbage collection pass over a tree's log.
     ///
     /// # Errors
-    /// When there is no such tree, or nothing could be decided or trimmed.
+    /// Fails if the tree does not exist, or if the pass cannot determine what to keep or cannot trim the log.
     fn gc<'a>(&'a self, tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>>;
 
-    /// The registry that `/metrics` shows.
+    /// Returns the metrics registry that `/metrics` serves.
     fn metrics(&self) -> &Metrics;
 
-    /// Whether everything works; if not, one reason for each thing that is wrong.
+    /// Checks that the site is ready.
     ///
     /// # Errors
-    /// The reasons.
+    /// Returns one reason for each problem.
     fn readiness(&self) -> Result<(), Vec<String>>;
 
-    /// The same of this cluster alone: where its sinks deliver to does not count.
+    /// Like [`readiness`](Site::readiness), but ignores problems with the destinations of sinks.
     ///
     /// # Errors
-    /// The reasons.
+    /// Returns one reason for each problem.
     fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
         self.readiness()
     }
 
-    /// Does what an operator orders, and answers with what came of it.
+    /// Runs an admin command and returns its result as JSON.
     ///
     /// # Errors
-    /// When it cannot be done; here, always.
+    /// Fails if the command cannot be carried out. The default implementation always returns `NotFound`.
     async fn carry_out(&self, command: AdminCommand) -> Result<serde_json::Value, Error> {
         drop(command);
-        Err(Error::new(ErrorKind::NotFound, "this server takes no orders"))
+        Err(Error::new(ErrorKind::NotFound, "this server does not support admin commands"))
     }
 
-    /// The time of day, in milliseconds since 1970.
+    /// Returns the current time in milliseconds since the Unix epoch. The default implementation returns 0.
     fn wall_millis(&self) -> u64 {
         0
     }
 
-    /// Bytes that the disk of the data directory still takes; None if that is not known.
+    /// Returns the free space on the disk of the data directory, in bytes, or `None` if it is unknown.
     fn free_bytes(&self) -> Option<u64> {
         None
     }
 
-    /// Fires when the API has to stop: no new connections, streams end, requests in flight have five seconds.
+    /// Returns a token that is cancelled when the API must shut down.
+    ///
+    /// The server then stops accepting connections, ends streaming responses, and gives requests in flight five seconds
+    /// to finish.
     fn stop_token(&self) -> CancellationToken;
 }

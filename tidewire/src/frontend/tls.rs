@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long the handshake may take, from the first byte that is waited for.
+/// The time limit for the handshake, including the wait for its first byte.
 const HANDSHAKE_TIME: Duration = Duration::from_secs(5);
 /// The first byte of a TLS connection: the type of a handshake record.
 const HANDSHAKE: u8 = 0x16;
@@ -56,5 +56,8 @@ async fn refuse(mut stream: TcpStream, reply: &[u8]) -> io::Error {
         while stream.read(&mut rest).await? > 0 {}
         Ok(())
     };
-    replied.await.err().unwrap_or_else(|| io::Error::new(ErrorKind::InvalidData, "a client without TLS"))
+    replied
+        .await
+        .err()
+        .unwrap_or_else(|| io::Error::new(ErrorKind::InvalidData, "the client does not use TLS"))
 }

@@ -8,11 +8,11 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::access::AccessToken;
 use crate::config::{ClusterConfig, Role, TokenConfig};
 
-/// A token that is shorter can be guessed; a longer one does not fit the headers.
+/// The length limits of a token. A shorter one could be guessed, and a longer one does not fit into the headers.
 const MIN_TOKEN_BYTES: usize = 16;
 const MAX_TOKEN_BYTES: usize = 4_096;
 
-/// The tokens that requests may present: that of `listen.token_file` for everything, and `[[tokens]]`.
+/// Reads the accepted tokens: the admin token from `listen.token_file`, and those from `[[tokens]]`.
 pub(crate) fn read_tokens(config: &ClusterConfig) -> Result<Vec<AccessToken>, Error> {
     let mut tokens = Vec::new();
     if let Some(file) = &config.listen.token_file {
@@ -32,10 +32,8 @@ pub(crate) fn read_tokens(config: &ClusterConfig) -> Result<Vec<AccessToken>, Er
     for token in &tokens {
         for secret in &token.secrets {
             if let Some(other) = seen.insert(secret, &token.name) {
-                let message = format!(
-                    "the tokens {other} and {} are the same in one line; give each its own",
-                    token.name
-                );
+                let message =
+                    format!("the tokens {other} and {} share a secret; give each token its own", token.name);
                 return Err(Error::new(ErrorKind::Invalid, message));
             }
         }
@@ -43,12 +41,13 @@ pub(crate) fn read_tokens(config: &ClusterConfig) -> Result<Vec<AccessToken>, Er
     Ok(tokens)
 }
 
-/// The tokens in a file that nobody else should be able to read, one a line: each is valid, for the time of a change.
+/// Reads the secrets from a file, one per line. All of them are valid, which allows rotation. The file should be
+/// readable only by its owner.
 fn read_secrets(key: &str, file: &Path) -> Result<Vec<String>, Error> {
-    #[expect(clippy::disallowed_methods, reason = "what is read once at the start of the process is no data")]
+    #[expect(clippy::disallowed_methods, reason = "a token file is configuration, read once at startup")]
     let text = std::fs::read_to_string(file).map_err(|error| {
         let message = format!(
-            "{key}: {} cannot be read: {error}; write the token into it, or leave the key out",
+            "{key}: cannot read {}: {error}; write the token to this file, or remove the setting",
             file.display()
         );
         Error::new(ErrorKind::Invalid, message)
@@ -60,7 +59,8 @@ fn read_secrets(key: &str, file: &Path) -> Result<Vec<String>, Error> {
     };
     if secrets.is_empty() || !secrets.iter().all(fits) {
         let message = format!(
-            "{key}: {} holds no token: {MIN_TOKEN_BYTES} to {MAX_TOKEN_BYTES} visible ASCII characters on one line, for example of `openssl rand -hex 32`",
+            "{key}: {} does not contain a valid token; each line must have {MIN_TOKEN_BYTES} to {MAX_TOKEN_BYTES} \
+             visible ASCII characters, such as the output of `openssl rand -hex 32`",
             file.display()
         );
         return Err(Error::new(ErrorKind::Invalid, message));

@@ -13,28 +13,29 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Bytes that a client has to take within the time that it is given.
+/// The number of bytes that a client must read within the time limit.
 const SHARE: usize = 64 * 1024;
 
 /// A stream whose writes fail if the client reads too slowly.
 pub(crate) struct WriteTimeout<S> {
     stream: S,
     time: Duration,
-    /// Runs while something waits to be taken.
+    /// The timer, which runs while a write is blocked.
     waiting: Option<Pin<Box<Sleep>>>,
-    /// Bytes that were taken since it runs.
+    /// The number of bytes written since the timer started.
     taken: usize,
-    /// Says to others whether something waits.
+    /// Tells the connection budget whether a write is blocked.
     unsent: Arc<AtomicBool>,
 }
 
 impl<S> WriteTimeout<S> {
-    /// A client of the stream has so long for each share of an answer. `unsent` is true while something waits for it.
+    /// Wraps a stream whose client has `time` to read each [`SHARE`] bytes of a response. `unsent` is set while a write
+    /// is blocked.
     pub(crate) fn new(stream: S, time: Duration, unsent: Arc<AtomicBool>) -> Self {
         Self { stream, time, waiting: None, taken: 0, unsent }
     }
 
-    /// Takes over what became of a write of so many bytes.
+    /// Updates the timer from the result of a write of `offered` bytes.
     fn watch(
         &mut self,
         cx: &mut Context<'_>,
@@ -53,7 +54,7 @@ impl<S> WriteTimeout<S> {
             let time = self.time;
             let waiting = self.waiting.get_or_insert_with(|| Box::pin(sleep(time)));
             ready!(waiting.as_mut().poll(cx));
-            let said = "the client does not take its answer";
+            let said = "the client is reading the response too slowly";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, said)));
         }
         written
