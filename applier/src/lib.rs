@@ -1,12 +1,15 @@
-//! Takes pages from peer clusters into a tree: the receiving side of Tidewire replication.
+//! The receiving side of Tidewire replication: applies the writes that peers send to a tree.
 //!
-//! A [`Server`] accepts links and checks who calls. Each link is a session that checks every frame of its peer. One
-//! [`Applier`] per tree takes the pages of all its links, drops duplicates, waits until the dependencies of a write are
-//! applied, and hands the ready writes to the tree as one group. Acknowledgements say what the tree has made durable,
-//! never more.
+//! A [`Server`] accepts links and authenticates the peers. Each link runs a session that validates every frame.
+//! Peers send log records in batches called *pages*. One [`Applier`] per tree receives the pages from all links,
+//! drops duplicates, waits until each write's dependencies are applied, and submits the ready writes to the tree as
+//! one group. A write is acknowledged only after the tree has made it durable.
 //!
-//! All decisions are pure code: who may connect (`hello`, `boot_history`), the session, the gate, and when to `pause`.
-//! `link`, `applier` and `server` only move frames and wait. Everything that waits is bounded in bytes (`budget`).
+//! The decisions are made by code that does no I/O: admission of peers (`hello`, `boot_history`), the session, the
+//! gate, and flow control (`pause`). The `link`, `applier` and `server` modules only move frames and wait. All
+//! buffers are limited in bytes (`budget`).
+//!
+//! # Examples
 //!
 //! ```
 //! # use std::sync::Arc;

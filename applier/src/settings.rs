@@ -1,4 +1,4 @@
-//! [`Settings`]: the bounds of the receiving side of one tree, and the fixed times of a link.
+//! [`Settings`]: the limits of a tree's applier, and the fixed timeouts of incoming links.
 
 use std::time::Duration;
 
@@ -10,43 +10,58 @@ use tidewire_core::limits::Limits;
 pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// Links that may be open without having said Hello; further ones wait to be accepted.
 pub(crate) const MAX_STRANGERS: usize = 64;
-/// How long the last words on a link may take, and then how long the far side may take to end it.
+/// The time limit for sending the final frames of a link, and then for the peer to close it.
 pub(crate) const FAREWELL: Duration = Duration::from_secs(1);
 /// First and longest wait before groups are offered again to a log that failed.
 pub(crate) const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
 /// A call of the tree that takes longer shows as a busy log, and peers are asked to pause until it is answered.
 pub(crate) const BUSY: Duration = Duration::from_secs(1);
-/// How often an acknowledgement is repeated to a peer of which something is still not applied, so that it knows that
-/// this side is alive.
+/// The interval at which acknowledgements are repeated as keep-alives while a peer has unapplied records.
 pub(crate) const REPEAT_ACK: Duration = Duration::from_secs(10);
 /// How often waiting groups are checked while no page arrives: this cluster's own writes can meet their dependencies.
 pub(crate) const RECHECK: Duration = Duration::from_secs(1);
-/// Pages and heartbeats that may wait for the applier beside the bound in bytes.
+/// The maximum number of pages and heartbeats in the inbox, in addition to the limit in bytes.
 pub(crate) const INBOX: usize = 256;
-/// The memory that a block takes beside its bytes.
+/// The memory overhead of a block.
 pub(crate) const BLOCK_OVERHEAD: u64 = 256;
 
-/// The bounds of the receiving side of one tree, in bytes.
+/// The limits and timeouts of one tree's [`Applier`](crate::Applier).
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_applier::Settings;
+///
+/// let settings = Settings { buffer_bytes: 64 << 20, ..Settings::default() };
+/// assert!(settings.validate().is_ok());
+///
+/// // The buffer must be at least as large as the initial credit.
+/// let settings = Settings { buffer_bytes: 1024, ..Settings::default() };
+/// assert!(settings.validate().is_err());
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
-    /// The bytes that may wait, in the queue or for dependencies, over all peers. At the bound a peer gets no credit
-    /// and its link is not read. A session without waiting bytes may send one page, so that peers whose writes
-    /// depend on each other never block each other.
+    /// The maximum number of bytes, across all peers, that may be queued or waiting for dependencies.
+    ///
+    /// At the limit, a peer gets no credit and its link is not read. A session with no buffered bytes may still send
+    /// one page, so that peers whose writes depend on each other cannot deadlock.
     pub buffer_bytes: u64,
-    /// The most credit that a new link gets before its first acknowledgement.
+    /// The maximum number of bytes that a new link may send before its first acknowledgement.
     pub initial_credit_bytes: u64,
-    /// The bytes that one call of the tree takes, unless a single group is larger.
+    /// The maximum number of bytes submitted to the tree in one call, unless a single group is larger.
     pub apply_bytes: u64,
-    /// A larger page is refused. Not below the largest group that a peer can commit.
+    /// The maximum size of a page. Larger pages are refused, so this must be at least the size of the largest group
+    /// that a peer can commit.
     pub max_page_bytes: usize,
-    /// A larger record is refused: the tree's own limit.
+    /// The maximum size of a record, which is the tree's own limit. Larger records are not applied.
     pub max_record_bytes: usize,
-    /// How long a group may wait for another cluster's writes before peers that relay on demand are asked for them; zero:
-    /// none is asked.
+    /// How long a group waits for another site's writes before they are requested from peers that forward on demand.
+    /// Zero disables these requests.
     pub relay_after: Duration,
-    /// How long a group waits for what it depends on; None: until it comes. After that it is applied without, which gives
-    /// up causality for this group alone.
+    /// How long a group waits for its dependencies, or `None` to wait indefinitely.
+    ///
+    /// After this time the group is applied anyway, which gives up causal order for that group only.
     pub apply_after: Option<Duration>,
 }
 
@@ -65,22 +80,25 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Checks that the bounds fit each other.
+    /// Checks that the settings are consistent with each other, and returns them.
     ///
     /// # Errors
-    /// `Invalid`, with the rule that is broken.
+    /// Returns `Invalid` with a message that names the violated rule.
     pub fn validate(self) -> Result<Self, Error> {
         let rules = [
             (self.buffer_bytes > 0, "buffer_bytes must be above 0"),
             (self.apply_bytes > 0, "apply_bytes must be above 0"),
-            (self.apply_after != Some(Duration::ZERO), "apply_after must be above 0; leave it out to wait"),
+            (
+                self.apply_after != Some(Duration::ZERO),
+                "apply_after must be above 0; omit it to wait indefinitely",
+            ),
             (
                 self.initial_credit_bytes <= self.buffer_bytes,
                 "initial_credit_bytes must not exceed buffer_bytes",
             ),
             (
                 self.max_record_bytes <= self.max_page_bytes,
-                "max_page_bytes must hold a record of max_record_bytes",
+                "max_page_bytes must be at least max_record_bytes",
             ),
         ];
         match rules.iter().find(|(holds, _)| !holds) {

@@ -1,4 +1,4 @@
-//! Which callers count as let in for the transport.
+//! Tests which callers are reported to the transport as admitted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

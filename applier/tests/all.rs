@@ -1,4 +1,4 @@
-//! Whole appliers over a network in memory, under paused time.
+//! Integration tests of complete appliers, over an in-memory network with paused time.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test may, its helpers too")]
 

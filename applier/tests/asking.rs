@@ -1,4 +1,4 @@
-//! Claims about asking peers for missing writes: which are asked, and when the demand ends.
+//! Tests which peers are asked for missing writes and when the request ends.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Who is let in, and what ends a session.
+//! Tests which callers are admitted and what ends a session.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -224,7 +224,7 @@ async fn f13_a_link_that_loops_stays_shut_for_longer_each_time_and_is_well_when_
         let refusal = here.hello(&x, 7).await.unwrap_err();
         assert_eq!(refusal.kind, "own_origin");
         assert!(
-            refusal.detail.contains("id of its own") && refusal.detail.contains("tried again in"),
+            refusal.detail.contains("id of its own") && refusal.detail.contains("blocked for another"),
             "{refusal:?}"
         );
         assert_eq!(here.state("x"), ReceiveState::Refused);
@@ -297,7 +297,7 @@ async fn a_link_over_which_nothing_comes_is_not_shown_as_caught_up() {
     tokio::time::sleep(Duration::from_secs(12)).await;
     let status = here.status("x");
     assert_eq!(status.state, ReceiveState::Connecting);
-    assert!(status.reason.expect("why").contains("nothing for 12 s"));
+    assert!(status.reason.expect("why").contains("nothing from x for 12 s"));
     caller.heartbeat(&mut x).await;
     settle().await;
     assert_eq!(here.state("x"), ReceiveState::CaughtUp);

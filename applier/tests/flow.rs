@@ -1,4 +1,4 @@
-//! Claims about the flow of pages: which are applied, which are acknowledged, and which wait.
+//! Tests which pages are applied, which are acknowledged and which wait.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! [`MemOrigin`]: a cluster that only commits, for the tests of this crate: what it has can be cut into any pages.
+//! [`MemOrigin`]: a test site that only commits writes. Its history can be split into pages in any way.
 
 use bytes::Bytes;
 

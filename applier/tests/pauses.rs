@@ -1,4 +1,4 @@
-//! What a receiving end says of itself: that its peers are to pause, how far it is behind, how long the way was.
+//! Tests the receiver's reports of pause requests, lag and latency.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Callers on a transport that asks for certificates.
+//! Tests callers on a transport that requires certificates.
 
 use std::sync::Arc;
 

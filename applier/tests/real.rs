@@ -1,4 +1,4 @@
-//! The applier in front of a real tree: what it acknowledged is there after a crash.
+//! Tests the applier with a real tree: acknowledged writes survive a crash.
 
 use std::path::PathBuf;
 use std::sync::Arc;

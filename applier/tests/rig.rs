@@ -1,4 +1,4 @@
-//! A cluster that receives, and callers that say to it what they like.
+//! The test fixture: a receiving site, and callers that can send it arbitrary frames.
 
 use std::future::Future;
 use std::sync::Arc;

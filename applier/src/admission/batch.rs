@@ -1,4 +1,4 @@
-//! [`Batch`]: the groups that have passed the gate and are applied next. Pure.
+//! [`Batch`]: the groups that have passed the gate and will be applied next. Does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -17,24 +17,25 @@ use crate::admission::faults;
 #[derive(Debug)]
 pub(crate) struct GateGroup {
     pub(crate) group: ReadyGroup,
-    /// Its dependencies, besides its predecessors.
+    /// The group's dependencies on other origins.
     pub(crate) deps: VersionVector,
     pub(crate) bytes: u64,
     pub(crate) since: Instant,
-    /// It does not wait for what it depends on any more.
+    /// Whether the group has stopped waiting for its dependencies.
     pub(crate) given_up: bool,
     /// Its dead letters, which are parked before it is applied.
     pub(crate) letters: Vec<Letter>,
-    /// Gives the room back when the group is durable or dropped.
+    /// Releases the group's share of the budget when the group is durable or dropped.
     _permit: Permit,
 }
 
 /// How many records of one origin are in a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
-    /// Those that are applied.
+    /// The number of records that are applied.
     pub(crate) records: u64,
-    /// Those that the peer left out because their keys are not held here, and that are covered all the same.
+    /// The number of records that the peer filtered out because this site does not hold their keys. They still count as
+    /// covered.
     pub(crate) left_out: u64,
 }
 
@@ -59,7 +60,7 @@ impl Batch {
         self.groups.iter().flat_map(|held| &held.letters).cloned().collect()
     }
 
-    /// Has one record parked that the tree refused. Says whether it is in one of the groups.
+    /// Marks a record that the tree rejected as a dead letter. Returns `false` if no group contains the record.
     pub(crate) fn blame(&mut self, dot: Dot, reason: &str) -> bool {
         for held in &mut self.groups {
             let mut blocks = held.group.blocks.iter().filter(|_| held.group.incarnation == dot.incarnation);
@@ -71,7 +72,7 @@ impl Batch {
         false
     }
 
-    /// How many records count, by origin.
+    /// Returns the record counts for each origin.
     pub(crate) fn counts(&self) -> BTreeMap<OriginTag, Counts> {
         let mut counts: BTreeMap<OriginTag, Counts> = BTreeMap::new();
         for held in &self.groups {
@@ -82,7 +83,7 @@ impl Batch {
         counts
     }
 
-    /// When the first record of each group was written, by its origin.
+    /// Returns the origin and write time of the first record of each group.
     pub(crate) fn written(&self) -> impl Iterator<Item = (OriginTag, Hlc)> + '_ {
         let first = |held: &GateGroup| {
             held.group.blocks.first().map(|(block, _)| (held.group.origin, block.first_hlc()))
@@ -90,14 +91,15 @@ impl Batch {
         self.groups.iter().filter_map(first)
     }
 
-    /// Whether a group fits in. `overshoots`: the first one does however long it is, so that none is too long to ever go.
+    /// Returns whether a group fits in the batch. With `overshoots`, the first group always fits, so that an oversized
+    /// group cannot be stuck forever.
     pub(crate) fn fits(&self, held: &GateGroup, limit: u64, overshoots: bool) -> bool {
         let bytes = self.bytes + held.bytes <= limit;
         let blocks = self.blocks + held.group.blocks.len() <= MAX_GROUP_FRAMES;
         overshoots && self.groups.is_empty() || bytes && blocks
     }
 
-    /// Whether something of an origin is in it.
+    /// Returns whether the batch contains a group from `origin`.
     pub(crate) fn holds(&self, origin: OriginTag) -> bool {
         self.groups.iter().any(|held| held.group.origin == origin)
     }
@@ -110,17 +112,17 @@ impl GateGroup {
             for (block, _) in &group.blocks {
                 deps.join(&block.deps());
             }
-            // Its own origin is complete before it by the order of the queue.
+            // The queue order already guarantees that earlier writes of the same origin are applied first.
             deps = deps.iter().filter(|(origin, _)| *origin != group.origin).collect();
         }
         let bytes = group.blocks.iter().map(|(block, _)| block.bytes().len() as u64).sum();
         Self { group, deps, bytes, since, given_up: false, letters: Vec::new(), _permit: permit }
     }
 
-    /// How many of its records count.
+    /// Returns the number of records to apply, excluding skipped duplicates.
     pub(crate) fn records(&self) -> u64 {
         let counts = |(block, skip): &(Block, u16)| {
-            // The mark of a cover stands for no record.
+            // The mark in a cover block is not a real record.
             let records = if block.is_cover() { 0 } else { block.count() };
             u64::from(records.saturating_sub(u32::from(*skip)))
         };
@@ -128,7 +130,7 @@ impl GateGroup {
     }
 }
 
-/// How many records a block covers and does not hold, because their keys are not held here.
+/// Returns the number of records that a block covers but omits, because this site does not hold their keys.
 fn left_out_of(block: &Block) -> u64 {
     if !block.is_filtered() {
         return 0;

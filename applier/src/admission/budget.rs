@@ -1,15 +1,17 @@
-//! [`Budget`]: the bytes that may wait in the applier of one tree, over all its links.
+//! [`Budget`]: limits the bytes buffered in one tree's applier, across all of its links.
 //!
-//! A permit is taken before a page enters the inbox and is given back when its groups are durable or dropped. A session
-//! without waiting bytes may send one page, whatever its size: records of other sessions may depend on it.
+//! A page needs a permit to enter the inbox. The permit is released when the page's groups are durable or dropped. A
+//! session with no buffered bytes may always send one page of any size, because records from other sessions may depend
+//! on it.
 //!
-//! Bytes are counted per session, because a session brings records behind those that they depend on: a waiting record
-//! never depends on one that is behind it in the same session. That holds neither for an origin, which several links
-//! may bring, nor for a peer, whose next session may carry the origin that the records of its last one wait for.
+//! Bytes are counted per session, because a session delivers records after their dependencies: a waiting record never
+//! depends on a later record of the same session. This is not true per origin, since several links may carry the same
+//! origin. Nor is it true per peer, since the peer's next session may carry the origin that its previous session's
+//! records are waiting for.
 //!
-//! A new session begins with repeats of the waiting pages, which take no room, so reconnecting adds little. A peer that
-//! ignores its credit gets no page in once it alone has more than the bound and a page of the largest size. So memory
-//! is limited to the bound and two such pages for each peer.
+//! A new session starts by resending the buffered pages. Duplicates take no space, so reconnecting adds little. If a
+//! peer ignores its credit, its pages are no longer accepted once it alone has buffered more than the limit plus one
+//! page of the maximum size. Memory use is therefore bounded by the limit plus two such pages per peer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +20,7 @@ use parking_lot::Mutex;
 use tidewire_core::id::{OriginTag, SessionNumber};
 use tokio::sync::Notify;
 
-/// Credit of a session of which nothing waits, at least.
+/// The minimum credit of a session that has no buffered bytes.
 const FLOOR_BYTES: u64 = 1024 * 1024;
 
 /// A peer, and one of its sessions.
@@ -45,7 +47,7 @@ struct BudgetPool {
     freed: Notify,
 }
 
-/// The bytes that may wait. Cheap to clone; clones share the bound.
+/// The limit on buffered bytes. Cheap to clone; clones share the limit.
 #[derive(Clone, Debug)]
 pub(crate) struct Budget(Arc<BudgetPool>);
 
@@ -60,7 +62,7 @@ impl Budget {
             && used.of_peer(account.0) <= self.0.bound.saturating_add(self.0.largest_page)
     }
 
-    /// Takes room if there is some.
+    /// Reserves `bytes`, or returns `None` if the budget is exhausted.
     pub(crate) fn try_take(&self, account: Account, bytes: u64) -> Option<Permit> {
         let mut used = self.0.used.lock();
         if used.total.saturating_add(bytes) > self.0.bound && !self.may_exceed(&used, account) {
@@ -71,7 +73,7 @@ impl Budget {
         Some(Permit { budget: self.clone(), account, bytes })
     }
 
-    /// Takes room, waiting for it. Cancel-safe.
+    /// Reserves `bytes`, waiting until they are available. Cancel-safe.
     pub(crate) async fn take(&self, account: Account, bytes: u64) -> Permit {
         loop {
             let mut freed = std::pin::pin!(self.0.freed.notified());
@@ -83,25 +85,25 @@ impl Budget {
         }
     }
 
-    /// How many bytes a session may send now beyond what is acknowledged.
+    /// Returns the number of unacknowledged bytes that a session may have in flight.
     pub(crate) fn credit(&self, account: Account) -> u64 {
         let used = self.0.used.lock();
         let free = self.0.bound.saturating_sub(used.total);
         if self.may_exceed(&used, account) { free.max(FLOOR_BYTES.min(self.0.bound)) } else { free }
     }
 
-    /// Bytes that wait, and how many may.
+    /// Returns the number of buffered bytes and the limit.
     pub(crate) fn total(&self) -> (u64, u64) {
         (self.0.used.lock().total, self.0.bound)
     }
 
-    /// Bytes that a peer brought and that wait.
+    /// Returns the number of buffered bytes received from `peer`.
     pub(crate) fn used(&self, peer: OriginTag) -> u64 {
         self.0.used.lock().of_peer(peer)
     }
 }
 
-/// Room for some bytes; dropping it gives them back.
+/// A reservation of bytes. Dropping it releases them.
 #[derive(Debug)]
 pub(crate) struct Permit {
     budget: Budget,
@@ -110,7 +112,7 @@ pub(crate) struct Permit {
 }
 
 impl Permit {
-    /// Cuts off a part; never more than there is.
+    /// Splits off a permit for up to `bytes` of this one.
     pub(crate) fn split(&mut self, bytes: u64) -> Self {
         let bytes = bytes.min(self.bytes);
         self.bytes -= bytes;

@@ -1,8 +1,9 @@
-//! [`Demands`]: which origins' writes to ask the neighbours for, because waiting groups have needed them for too long.
-//! Pure.
+//! [`Demands`]: decides which origins to request from relays because groups have waited too long for their writes. Does
+//! no I/O.
 //!
-//! A demand begins when a group has waited too long for an origin. It ends when the origin's own link works again and
-//! no group waits for it, or when no group has waited for it, and no neighbour has sent any of it, for a long time.
+//! A demand starts when a group has waited too long for an origin. It ends when the origin's direct link works again
+//! and no group is waiting for it. It also ends after a long period in which no group waited for the origin and no
+//! relay forwarded its writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::admission::gate::Waiting;
 
-/// For how long nothing has waited for an origin that is heard over its own link again before neighbours are let off.
+/// Once an origin's direct link is back, the demand ends after no group has waited for the origin for this long.
 const SETTLED: Duration = Duration::from_secs(2);
 /// An origin counts as unused after this time without a waiting group.
 const UNUSED: Duration = Duration::from_mins(5);
@@ -20,15 +21,15 @@ const UNUSED: Duration = Duration::from_mins(5);
 /// A demand for an origin's writes.
 #[derive(Debug)]
 struct Demand {
-    /// When something waited for it last.
+    /// When a group last waited for the origin.
     waited: Instant,
-    /// When a neighbour brought some of it last, or it began.
+    /// When a relay last forwarded the origin's writes, or when the demand started.
     used: Instant,
-    /// When it was heard over its own link last.
+    /// When the origin was last heard over its direct link.
     heard: Option<Instant>,
 }
 
-/// The origins whose writes neighbours are asked for.
+/// The origins whose writes are requested from relays.
 #[derive(Debug)]
 pub(crate) struct Demands {
     after: Option<Duration>,
@@ -36,12 +37,12 @@ pub(crate) struct Demands {
 }
 
 impl Demands {
-    /// No demand yet. `after`: how long a group may wait; None: peers are never asked.
+    /// Creates an empty set. `after` is how long a group waits before relays are asked, or `None` to never ask.
     pub(crate) fn new(after: Option<Duration>) -> Self {
         Self { after, demands: BTreeMap::new() }
     }
 
-    /// Something of an origin has come: over its own link, or by a neighbour.
+    /// Records that data from `origin` arrived, either over its direct link or through a relay.
     pub(crate) fn came(&mut self, origin: OriginTag, directly: bool, now: Instant) {
         let Some(demand) = self.demands.get_mut(&origin) else { return };
         if directly {
@@ -51,7 +52,7 @@ impl Demands {
         }
     }
 
-    /// Whether writes are asked for, or soon may be: then the answer changes with time alone.
+    /// Returns whether any demand is active. If so, the result of `look` can change just because time passes.
     pub(crate) fn is_asking(&self) -> bool {
         !self.demands.is_empty()
     }

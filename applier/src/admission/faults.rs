@@ -1,9 +1,9 @@
-//! Finds the faults of records in blocks whose checksum is right, and makes a dead letter for each. Pure.
+//! Finds invalid records in blocks with a valid checksum and creates a dead letter for each. Does no I/O.
 //!
-//! The right checksum shows that the origin wrote the block this way, so sending it again does not help. A record that
-//! is unreadable, has impossible fields or exceeds this cluster's limit can never be applied here; the other records of
-//! its block can. Two exceptions: behind an unreadable record the rest of its block is lost, and when the counts of a
-//! block do not match, the faulty record cannot be identified.
+//! A valid checksum shows that the origin wrote the block this way, so resending it does not help. A record that is
+//! unreadable, has invalid fields or exceeds this site's size limit can never be applied here, but the other records in
+//! its block can. There are two exceptions: the records after an unreadable one are lost, and if a block's counts are
+//! inconsistent, the invalid record cannot be identified.
 
 use std::collections::BTreeMap;
 
@@ -20,24 +20,24 @@ pub(crate) const TOO_LATE: &str = "it arrived too late: tombstones of its age ar
     deleted key; its origin was no member when they were removed. To have its value, write it anew; then drop this dead \
     letter";
 
-/// The way out where it is too much to be parked.
-pub(crate) const TOO_MUCH: &str = "If it is too much for that, leave that cluster as it is, seal it out here (tidewire peers \
-    seal), and write anew on another one what it alone has (tidewire scan shows it); only then let it begin again with an \
-    empty tree under a new name";
+/// Advice for when there are too many stale records to store as dead letters.
+pub(crate) const TOO_MUCH: &str = "If there are too many records for that, leave that site unchanged, seal it here (tidewire peers \
+     seal), and rewrite the data that only it has on another site (tidewire scan lists it). Only then \
+     restart it with an empty tree under a new name";
 
-/// How many times the peer sends it before it is parked.
+/// The number of times a peer sends an invalid record before it becomes a dead letter.
 pub(crate) const TRIES: u32 = 3;
-/// Pages that are being tried again, of all peers; an older one begins anew.
+/// The maximum number of records whose attempts are counted, across all peers. An evicted count restarts at zero.
 const REMEMBERED: usize = 256;
 
-/// One fault, and the refusal for it where nothing is parked.
+/// An invalid record, and the kind of refusal to send if it cannot be stored as a dead letter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fault {
     pub(crate) kind: RefusalKind,
     pub(crate) letter: Letter,
 }
 
-/// The faults of a block that can never be applied as it is; none for nearly every block.
+/// Returns the records of a block that can never be applied. Nearly always empty.
 pub(crate) fn find(
     block: &Block,
     incarnation: Incarnation,
@@ -113,7 +113,7 @@ pub(crate) fn late(
         if record.hlc > until {
             break;
         }
-        // A mark brings nothing.
+        // A mark carries no data.
         if first >= covered(partition) && record.kind != Kind::Mark {
             let stretches = vec![Stretch { partition, first, count: 1 }];
             letters.push(walk.letter(stretches, record.hlc, from..all - left, TOO_LATE.to_owned()));
@@ -140,7 +140,7 @@ fn fault(
     })
 }
 
-/// The offsets of records as they come by.
+/// Tracks the offsets of a block's records during iteration.
 struct Walk<'a> {
     block: &'a Block,
     incarnation: Incarnation,
@@ -148,7 +148,7 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
-    /// The offset of the next record; None: the block's own table knows of none.
+    /// Returns the offset of the next record, or `None` if it is outside the block's partition table.
     fn pass(&mut self, record: &RecordView<'_>) -> Option<Offset> {
         let partition = record.partition;
         let end = self.block.run(partition)?.end();
@@ -163,7 +163,7 @@ impl Walk<'_> {
         self.block.is_filtered() || self.block.runs().all(reached)
     }
 
-    /// Everything that has not come by.
+    /// Returns a dead letter for all records that have not been visited yet.
     fn rest(&self, bytes: std::ops::Range<usize>, hlc: Hlc, reason: &str) -> Letter {
         let left = self.block.runs().map(|run| {
             let first = self.offsets.get(&run.partition).copied().unwrap_or(run.first);
@@ -215,7 +215,7 @@ impl Walk<'_> {
 pub(crate) struct Attempts(Mutex<BTreeMap<(u64, u64, u16, u64), u32>>);
 
 impl Attempts {
-    /// One more; says how many there were with it.
+    /// Counts an attempt and returns the total so far.
     pub(crate) fn count(&self, dot: Dot) -> u32 {
         let name = (dot.origin.get(), dot.incarnation.get(), dot.partition.get(), dot.offset.get());
         let mut attempts = self.0.lock();

@@ -1,4 +1,4 @@
-//! Claims about faulty records in blocks whose checksum is right.
+//! Tests for invalid records in blocks with a valid checksum.
 
 use proptest::prelude::*;
 use tidewire_core::record::{BlockBuilder, Mutation};

@@ -1,15 +1,14 @@
-//! [`Gate`]: decides which groups are new, in which order they are applied, and which dependencies they wait for. Pure.
+//! [`Gate`]: filters out duplicate groups and orders the rest by their dependencies. Does no I/O.
 //!
-//! For each origin it knows which offsets are *admitted*: covered by pages that were taken, whether applied yet or not.
-//! A record is a duplicate if it is admitted; it is acknowledged once it is applied. So a duplicate of a waiting record
-//! is dropped without an acknowledgement. The groups of an origin leave whole and in their order. In a causal tree a
-//! group leaves only when the frontier covers its dependencies.
+//! For each origin, the gate tracks which offsets are *admitted*, meaning covered by an accepted page that may or may
+//! not be applied yet. A record is a duplicate if it is admitted, but it is acknowledged only once it is applied. A
+//! duplicate of a waiting record is therefore dropped without an acknowledgement. The groups of an origin leave the
+//! gate whole and in order. In a causal tree, a group leaves only when the frontier covers its dependencies.
 //!
-//! Several links may bring the same origin: its own, and those of relays. A session may end at any time; its pages stay
-//! admitted. This is sound for the following reason. Every session sends the origin's history without a gap, starting
-//! at or below the position that was applied when the session began. The admitted parts of several such runs, in any
-//! interleaving, are together a prefix of the history. And a refused page ends its session, so no run continues behind
-//! a gap.
+//! Several links may carry the same origin: its direct link and those of relays. A session may end at any time, and its
+//! pages stay admitted. This is safe because every session sends the origin's history without gaps, starting at or
+//! below the position that was applied when the session began. Any interleaving of such runs admits a prefix of the
+//! history. A refused page ends its session, so no run continues after a gap.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -43,7 +42,7 @@ fn cost<'a>(blocks: impl Iterator<Item = &'a Block>) -> u64 {
 #[derive(Debug)]
 enum Item {
     Group(Box<GateGroup>),
-    /// Once everything before this is applied, the origin is complete up to here.
+    /// A closed timestamp. Once all earlier items are applied, the origin is complete up to this HLC.
     Closed(Hlc),
 }
 
@@ -53,7 +52,7 @@ struct Queue {
     closed: Hlc,
     items: VecDeque<Item>,
     bytes: u64,
-    /// Since when its groups have waited for dependencies, except for those that were released without.
+    /// When the queue began waiting for dependencies. Groups released by `give_up` do not reset it.
     stalled: Option<Instant>,
 }
 
@@ -62,11 +61,11 @@ struct Queue {
 pub(crate) struct Waiting {
     /// The origin of the waiting groups.
     pub(crate) origin: OriginTag,
-    /// For whose writes.
+    /// The origin whose writes they are waiting for.
     pub(crate) on: OriginTag,
-    /// Up to which HLC.
+    /// The HLC up to which those writes are needed.
     pub(crate) until: Hlc,
-    /// Since when.
+    /// When the first group began waiting.
     pub(crate) since: Instant,
     /// Bytes of the groups that wait.
     pub(crate) bytes: u64,
@@ -77,11 +76,11 @@ pub(crate) struct Waiting {
 pub(crate) struct GaveUp {
     /// The origin of the records.
     pub(crate) origin: OriginTag,
-    /// For whose writes the first of them waited.
+    /// The origin that the first group was waiting for.
     pub(crate) on: OriginTag,
-    /// Up to which HLC.
+    /// The HLC up to which its writes were needed.
     pub(crate) until: Hlc,
-    /// How many.
+    /// The number of records.
     pub(crate) records: u64,
 }
 
@@ -91,7 +90,7 @@ pub(crate) struct Gate {
     partitions: u16,
     consistency: Consistency,
     queues: BTreeMap<OriginTag, Queue>,
-    /// The origin whose turn it is first: the one that found no room in the last batch.
+    /// The origin that goes first in the next batch, because it did not fit in the last one.
     turn: OriginTag,
 }
 
@@ -100,10 +99,10 @@ impl Gate {
         Self { partitions, consistency, queues: BTreeMap::new(), turn: OriginTag::ZERO }
     }
 
-    /// Takes the groups of a checked page that are not admitted yet. Says how many records were. All or nothing.
+    /// Admits the new groups of a validated page, all or nothing. Returns the number of duplicate records.
     ///
     /// # Errors
-    /// When the page begins above what is admitted, or breaks a promise of its origin.
+    /// Fails if the page starts after the admitted offsets or violates a closed timestamp of its origin.
     pub(crate) fn admit(
         &mut self,
         page: Page,
@@ -147,7 +146,7 @@ impl Gate {
         old.flat_map(|block| faults::late(block, page.incarnation, applied.reaped, covered)).collect()
     }
 
-    /// Notes what of the groups that wait can never be applied.
+    /// Attaches dead letters to the waiting groups that contain their records.
     pub(crate) fn blame(&mut self, letters: Vec<Letter>) {
         for letter in letters {
             let Some(queue) = self.queues.get_mut(&letter.origin) else { continue };
@@ -166,10 +165,10 @@ impl Gate {
         }
     }
 
-    /// Takes a promise without records, to be kept once everything before it is applied.
+    /// Queues a closed timestamp, which takes effect once all earlier groups are applied.
     ///
     /// # Errors
-    /// When something before it is missing.
+    /// Fails if records before the heartbeat are missing.
     pub(crate) fn heartbeat(&mut self, heartbeat: &Heartbeat, applied: &Progress) -> Result<(), Refusal> {
         let Heartbeat { origin, incarnation, closed, ref tails, .. } = *heartbeat;
         let queue = self.queue(origin, incarnation, applied)?;
@@ -196,7 +195,7 @@ impl Gate {
             for origin in &origins {
                 let queue = self.queues.get_mut(origin).expect("the keys were just read");
                 match queue.items.front() {
-                    // A promise behind groups of this batch waits until they are applied.
+                    // A closed timestamp that follows groups of this batch waits until they are applied.
                     Some(Item::Closed(closed)) if !batch.holds(*origin) && !in_flight.holds(*origin) => {
                         batch.advances.push((*origin, *closed));
                         reached.raise(*origin, *closed);
@@ -204,7 +203,7 @@ impl Gate {
                     Some(Item::Group(held)) if reached.covers(&held.deps) => {
                         if !batch.fits(held, limit, overshoots) {
                             if *origin == self.turn && !overshoots {
-                                // It has let others pass once: soon there will be room for it.
+                                // This origin has already yielded once. Stop here so that there is room for it soon.
                                 return batch;
                             }
                             full = full.or(Some(*origin));
@@ -257,7 +256,7 @@ impl Gate {
         given_up
     }
 
-    /// Puts the groups of a batch that was not applied back to where they were.
+    /// Returns the groups of a failed batch to the front of their queues.
     pub(crate) fn give_back(&mut self, batch: Batch) {
         for held in batch.groups.into_iter().rev() {
             let queue =
@@ -267,7 +266,7 @@ impl Gate {
         }
     }
 
-    /// Drops the waiting groups of an origin that no link brings any more. Later pages of it start from the applied
+    /// Drops the waiting groups of an origin that no link carries anymore. Its later pages start from the applied
     /// position.
     pub(crate) fn forget(&mut self, origin: OriginTag) {
         self.queues.remove(&origin);
@@ -314,7 +313,10 @@ impl Gate {
         let known = queue.admitted.incarnation();
         Err(Refusal::new(
             RefusalKind::Incarnation,
-            format!("positions of incarnation {incarnation} of a log that is known here as {known}"),
+            format!(
+                "received positions for incarnation {incarnation} of a log, but the receiver knows \
+                 incarnation {known}"
+            ),
         ))
     }
 }
@@ -353,7 +355,8 @@ fn check_gap(starts: &[(PartitionId, Offset)], admitted: &OriginMarks) -> Result
     Err(Refusal::new(
         RefusalKind::Gap,
         format!(
-            "begins at offset {start} of partition {partition}, {covered} is covered: send from the watermarks"
+            "the data starts at offset {start} of partition {partition}, but the receiver expects offset \
+             {covered}; resend from the watermarks"
         ),
     ))
 }

@@ -1,5 +1,5 @@
-//! The gate against a small model: three origins that see each other, pages in any interleaving, repeats, cuts and
-//! failures.
+//! Tests the gate against a model of three origins that depend on each other, with pages in any interleaving,
+//! duplicates, disconnects and failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
-//! Which records may go on into the tree. Pure: the gate puts groups in causal order, `faults` and `stale_records` find
-//! the records that can never be applied, and `budget` bounds the bytes that wait.
+//! Decides which records may enter the tree. Does no I/O.
+//!
+//! `gate` puts groups in causal order, `faults` and `stale_records` find records that can never be applied, and
+//! `budget` limits the buffered bytes.
 
 pub(crate) mod batch;
 pub(crate) mod budget;

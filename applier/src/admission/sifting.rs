@@ -1,4 +1,4 @@
-//! [`sift`]: which blocks of a group are not covered yet. Pure.
+//! [`sift`]: removes the blocks of a group that are already covered. Does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,8 @@ use tidewire_core::record::{Block, Coverage, Kind, PartitionRun, RecordView};
 use crate::admission::faults::TOO_MUCH;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// The blocks of a group that are not covered yet, with how many leading records are. Counts those that are.
+/// Returns the blocks that are not fully covered, each with the number of leading records to skip. Adds the number of
+/// covered records to `duplicates`.
 pub(crate) fn sift(
     blocks: Vec<Block>,
     admitted: &OriginMarks,
@@ -41,12 +42,14 @@ pub(crate) fn sift(
         let first =
             if covered == 0 { Some(block.first_hlc()) } else { first_uncovered(&block, covered, admitted) };
         let Some((first, skip)) = first.zip(u16::try_from(covered).ok()) else {
-            let detail = "a block is covered in part, but not from its start: the origin's log is not the one known here";
+            let detail = "a block is partly covered, but not from its start: the origin's log differs from the one \
+                 that the receiver knows";
             return Err(Refusal::new(RefusalKind::Malformed, detail));
         };
         if fresh.is_empty() && first <= closed {
             let detail = format!(
-                "a new record at {first}, though its origin was complete up to {closed}: its clock or its log went back"
+                "received a new record at {first}, but its origin was already complete up to {closed}: the \
+                 origin's clock or log went back"
             );
             return Err(Refusal::new(RefusalKind::Malformed, detail));
         }
@@ -64,7 +67,9 @@ fn too_late(first: Hlc, reaped: Hlc) -> Refusal {
     Refusal::new(
         RefusalKind::Reaped,
         format!(
-            "a record at {first} arrived too late: tombstones up to {reaped} are gone here, so it might bring back a deleted key; its origin was no member when they were removed. It cannot be parked, because its block cannot be separated into records. {TOO_MUCH}"
+            "a record at {first} arrived too late and could restore a deleted key: tombstones up to {reaped} \
+             were removed here while its origin was not a member. It cannot be stored as a dead letter, \
+             because its block cannot be split into records. {TOO_MUCH}"
         ),
     )
 }

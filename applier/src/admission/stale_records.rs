@@ -1,7 +1,7 @@
-//! Stale records: older than tombstones that were removed here, so they might bring back deleted keys. Each one is
-//! parked as a dead letter, and the link goes on. Where there is no room for the dead letters, [`LeftOut`] remembers an
-//! origin that a relay brings, and links leave out that origin alone; the origin's own link is refused until there is
-//! room.
+//! Handles stale records, which are older than tombstones that this site has removed and could restore deleted keys.
+//!
+//! Each stale record becomes a dead letter, and the link continues. If there is no room for the dead letters, the
+//! origin's direct link is refused until there is. Links from relays skip only that origin, which [`LeftOut`] tracks.
 
 use crate::admission::faults::TOO_MUCH;
 use std::collections::BTreeMap;
@@ -15,12 +15,12 @@ use tidewire_core::tree::{ApplyTarget, Parking};
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// The least that a dead letter takes beside its bytes and its reason.
+/// The minimum size of a dead letter, excluding its record bytes and its reason.
 const LETTER_BYTES: u64 = 64;
 
 #[derive(Debug)]
 struct Late {
-    /// What was covered of the origin when the stale records arrived.
+    /// The origin's watermarks when the stale records arrived.
     marks: Option<OriginMarks>,
     /// Bytes of the dead letters for which there was no room.
     bytes: u64,
@@ -32,7 +32,7 @@ struct Late {
 pub(crate) struct LeftOut(Mutex<BTreeMap<OriginTag, Late>>);
 
 impl LeftOut {
-    /// Leaves an origin out from the next session on. Returns the reason for people.
+    /// Excludes an origin, starting with the next session. Returns a human-readable reason.
     pub(crate) fn note(
         &self,
         origin: OriginTag,
@@ -41,8 +41,9 @@ impl LeftOut {
         why: &Error,
     ) -> String {
         let detail = format!(
-            "{} of its records arrived too late: tombstones of their age are gone here, so they might bring back deleted \
-             keys; there is no room to park them: {why}; or seal it out here (tidewire peers seal)",
+            "{} of its records arrived too late and could restore deleted keys, because tombstones of that \
+             age were removed here. They cannot be stored as dead letters: {why}. Alternatively, seal the \
+             origin here (tidewire peers seal)",
             late.len()
         );
         let cost = |letter: &Letter| (letter.bytes.len() + letter.reason.len()) as u64 + LETTER_BYTES;
@@ -67,20 +68,20 @@ impl LeftOut {
     }
 }
 
-/// Why an origin's own link is refused. To begin again at once would lose what it alone has.
+/// Builds the refusal for an origin's direct link. Resetting the origin right away would lose data that only it has.
 pub(crate) fn no_room(origin: &ClusterId, late: usize, why: &Error) -> Refusal {
     let keeps_none = why.kind() == ErrorKind::Refused;
     let kind = if keeps_none { RefusalKind::Reaped } else { RefusalKind::DeadLettersFull };
     let again = if keeps_none {
-        "give the tree dead_letter_bytes here, and restart"
+        "set dead_letter_bytes for the tree here and restart"
     } else {
-        "it is tried again as soon as there is room: settle other dead letters (tidewire dead-letters list), or raise \
-         dead_letter_bytes of the tree here"
+        "they are retried as soon as there is room, so replay or drop other dead letters (tidewire \
+         dead-letters list) or raise dead_letter_bytes for the tree here"
     };
     let detail = format!(
-        "{late} records of {origin} arrived too late: tombstones of their age are gone here, so they might bring back \
-         deleted keys; {origin} was no member when they were removed. There is no room to park them as dead letters: \
-         {why}. Nothing of them is lost: {again}. {TOO_MUCH}"
+        "{late} records from {origin} arrived too late and could restore deleted keys: tombstones of that \
+         age were removed here while {origin} was not a member. They cannot be stored as dead letters: \
+         {why}. The records are not lost: {again}. {TOO_MUCH}"
     );
     Refusal::new(kind, detail)
 }

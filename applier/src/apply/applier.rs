@@ -1,8 +1,8 @@
-//! [`Applier`]: one task per tree. It takes the pages of all links, and hands the ready groups to the tree.
+//! [`Applier`]: the handle to the task that receives pages from all links of a tree and applies the ready groups.
 //!
-//! While the tree makes one batch durable, the inbox fills; the next batch is everything that arrived meanwhile.
-//! Sessions acknowledge from the [`View`], which is published after each answer of the tree, so they acknowledge only
-//! what is durable.
+//! The inbox fills while the tree makes one batch durable, and the next batch contains everything that arrived in the
+//! meantime. Sessions build their acknowledgements from the [`View`], which is published after each batch completes, so
+//! they only acknowledge durable writes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +58,42 @@ pub(crate) struct Shared {
     pub(crate) left_out: LeftOut,
 }
 
-/// The applier of one tree. Cheap to clone; clones are the same applier.
+/// Applies the writes that peers send to one tree.
+///
+/// Start it with [`spawn`](Self::spawn), then pass it to [`Server::enroll_tree`](crate::Server::enroll_tree). The
+/// handle is cheap to clone, and clones refer to the same applier.
+///
+/// # Examples
+///
+/// ```
+/// # use std::sync::Arc;
+/// # use tidewire_core::id::{ClusterId, Incarnation, TreeName};
+/// # use tidewire_core::tree::{Consistency, MemTarget, MergeMode, TreeIdentity};
+/// use tidewire_applier::{Applier, ApplierMetrics, Settings};
+/// use tidewire_core::metrics::Metrics;
+/// use tidewire_core::tasks::{Tasks, Threads};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = Arc::new(MemTarget::new(TreeIdentity {
+/// #     cluster: ClusterId::new("eu-west")?,
+/// #     tree: TreeName::new("orders")?,
+/// #     incarnation: Incarnation::new(1),
+/// #     partitions: 8,
+/// #     merge: MergeMode::LastWriterWins,
+/// #     consistency: Consistency::Causal,
+/// # }));
+/// let tasks = Tasks::new(Threads::Inline);
+/// let metrics = ApplierMetrics::new(&Metrics::default());
+/// let settings = Settings { buffer_bytes: 64 << 20, ..Settings::default() };
+/// let applier = Applier::spawn(&tasks, tree, settings, &metrics)?;
+/// assert_eq!(applier.buffered(), (0, 64 << 20));
+///
+/// applier.stop();
+/// tasks.join().await;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Applier(pub(crate) Arc<Shared>);
 
@@ -69,11 +104,13 @@ impl std::fmt::Debug for Applier {
 }
 
 impl Applier {
-    /// Has other keys held from now on. Every session ends, and its pages that are not applied are dropped: peers
-    /// filter anew. Stop the tree's shippers before, and start them afterwards: see [`ApplyTarget::hold`].
+    /// Changes which keys the tree holds.
+    ///
+    /// All sessions end and their unapplied pages are dropped, so that peers resend them with the new filter. Stop the
+    /// tree's shippers before this call and start them afterwards; see [`ApplyTarget::hold`].
     ///
     /// # Errors
-    /// As [`ApplyTarget::hold`]; `Unavailable` when the applier has ended.
+    /// Returns the errors of [`ApplyTarget::hold`], or `Unavailable` if the applier has stopped.
     pub async fn hold(&self, interest: Interest) -> Result<(), Error> {
         if interest == self.target().interest() {
             return Ok(());
@@ -83,12 +120,12 @@ impl Applier {
         answer.ok_or_else(ended)?.await.map_err(|_| ended())?.map(drop)
     }
 
-    /// Ends the task after the present call of the tree. Sessions on the tree say goodbye.
+    /// Stops the applier after its current call to the tree. The tree's sessions close cleanly.
     pub fn stop(&self) {
         self.0.stop.cancel();
     }
 
-    /// Which tree this is.
+    /// Returns the identity of the tree.
     pub fn identity(&self) -> &TreeIdentity {
         &self.0.identity
     }
@@ -112,7 +149,7 @@ impl Applier {
         self.0.view.follow()
     }
 
-    /// The series of an origin, which exist from here on.
+    /// Returns the metric series of an origin, creating them if necessary.
     pub(crate) fn metrics(&self, origin: &ClusterId) -> OriginMetrics {
         let mut origins = self.0.origins.lock();
         let entry = origins
@@ -132,16 +169,18 @@ impl Applier {
         match origins.lock().get(&origin) {
             Some((name, _)) => name.to_string(),
             None if origin == identity.origin() => identity.cluster.to_string(),
-            None => format!("a cluster that is not known here, tag {origin}"),
+            None => format!("an unknown site with tag {origin}"),
         }
     }
 
-    /// Bytes that were taken and are not applied, and how many may be. One page of each session may come on top.
+    /// Returns the number of bytes received but not yet applied, and the limit for that number.
+    ///
+    /// Each session may exceed the limit by one page.
     pub fn buffered(&self) -> (u64, u64) {
         self.0.budget.total()
     }
 
-    /// Bytes that a peer brought and that are not applied.
+    /// Returns the number of bytes received from `peer` but not yet applied.
     pub(crate) fn queued(&self, peer: &ClusterId) -> u64 {
         self.0.budget.used(peer.tag())
     }
@@ -151,13 +190,12 @@ impl Applier {
         if view.stalled.is_some() || view.closed { 0 } else { self.0.budget.credit(port.account()) }
     }
 
-    /// Takes room for a page of a session. Cancel-safe.
+    /// Reserves budget for a session's page, waiting if necessary. Cancel-safe.
     pub(crate) async fn room(&self, port: &Port, page: &Page) -> Permit {
         self.0.budget.take(port.account(), page_cost(page)).await
     }
 
-    /// Waits for a place in the inbox and fills it. Cancel-safe in that all or nothing is handed over; false: the applier
-    /// has ended.
+    /// Moves `input` into the inbox, waiting for space. Returns `false` if the applier has stopped. Cancel-safe.
     pub(crate) async fn submit(&self, port: &Arc<Port>, input: &mut Option<Input>) -> bool {
         let Ok(place) = self.0.inbox.reserve().await else { return false };
         if let Some(input) = input.take() {
@@ -166,31 +204,30 @@ impl Applier {
         true
     }
 
-    /// Has work done between two rounds. None: the applier has ended.
+    /// Schedules exclusive work between two batches. Returns `None` if the applier has stopped.
     pub(crate) async fn turn(&self, work: Work) -> Option<oneshot::Receiver<Done>> {
         let (answer, answered) = oneshot::channel();
         self.0.inbox.send(Message::AtRest(AtRest::Exclusive(ExclusiveTask { work, answer }))).await.ok()?;
         Some(answered)
     }
 
-    /// Updates the gauges of the dead letters, which operators settle without the applier.
+    /// Refreshes the dead letter gauges. Operators replay and drop dead letters without involving the applier.
     pub fn show_dead_letters(&self) {
         let counts = self.0.target.parking().map(|parking| parking.counts).unwrap_or_default();
         show_dead_letters(&self.0.origins.lock(), &counts);
     }
 
-    /// Shows whose seed comes in.
+    /// Sets the seed progress that the status reports.
     pub(crate) fn show_seed(&self, seed: Option<(ClusterId, u64)>) {
         *self.0.seed.lock() = seed;
     }
 
-    /// The peer whose seed is being received, and how many bytes have arrived; None: no seed.
+    /// Returns the peer that is sending a seed and the number of bytes received, or `None` if no seed is in progress.
     pub fn seed(&self) -> Option<(ClusterId, u64)> {
         self.0.seed.lock().clone()
     }
 
-    /// Drops the waiting groups of origins that no session brings. When it returns, nothing of them is applied any
-    /// more.
+    /// Drops the waiting groups of origins that no session carries. None of them is applied after this returns.
     pub(crate) async fn forget(&self, origins: Vec<OriginTag>) {
         let (done, forgotten) = oneshot::channel();
         // An applier that has ended holds nothing.

@@ -1,5 +1,5 @@
-//! Handles records that can never be applied: the peer sends them some times, then they are parked or refused. The
-//! acting part around the pure `faults`.
+//! Handles records that can never be applied. The peer resends them a few times, and then they are stored as dead
+//! letters or refused. The `faults` module detects such records, and this module acts on them.
 
 use crate::admission::stale_records::{name_of, no_room};
 use parking_lot::Mutex;
@@ -17,10 +17,10 @@ use crate::links::port::{Ending, Port};
 use crate::observe::metrics::Origins;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// Decides about a page with records that can never be applied: what to park of it.
+/// Returns the dead letters to store for a page that contains invalid records.
 ///
 /// # Errors
-/// When the peer is to send the page again first, or there is no room for the dead letters, or none are kept.
+/// Fails if the peer should resend the page first, or if the tree cannot store the dead letters.
 pub(crate) fn judge(applier: &Applier, peer: &ClusterId, faults: Vec<Fault>) -> Result<Vec<Letter>, Refusal> {
     let Some(Fault { kind, letter }) = faults.first() else { return Ok(Vec::new()) };
     let (kind, dot) = (*kind, letter.dot());
@@ -35,14 +35,14 @@ pub(crate) fn judge(applier: &Applier, peer: &ClusterId, faults: Vec<Fault>) -> 
     match applier.target().cannot_park(&letters) {
         Some(error) if error.kind() == ErrorKind::Refused => return Err(Refusal::new(kind, detail)),
         Some(error) => {
-            let detail = format!("{detail}; no record behind it is accepted, because {error}");
+            let detail = format!("{detail}; later records are not accepted because {error}");
             return Err(Refusal::new(RefusalKind::DeadLettersFull, detail));
         }
         None => {}
     }
     match applier.attempts().count(dot) {
         tries if tries < TRIES => {
-            let detail = format!("{detail}; after it was sent {TRIES} times it is parked");
+            let detail = format!("{detail}; it is parked as a dead letter after {TRIES} attempts");
             Err(Refusal::new(RefusalKind::Unavailable, detail))
         }
         _ => Ok(letters),
@@ -84,7 +84,7 @@ pub(crate) fn tell_taken(
     }
 }
 
-/// Says that records of an origin are applied without what they depend on.
+/// Logs and counts records that were applied without their dependencies.
 pub(crate) fn tell_given_up(applier: &Applier, origins: &Mutex<Origins>, given_up: &GaveUp) {
     let GaveUp { origin, on, until, records } = *given_up;
     tracing::warn!(
@@ -100,8 +100,8 @@ pub(crate) fn tell_given_up(applier: &Applier, origins: &Mutex<Origins>, given_u
     }
 }
 
-/// Adds the stale records to the dead letters of their page. False: there is no room. Then a relay's link begins anew
-/// and leaves the origin out; the origin's own link is refused.
+/// Adds stale records to the dead letters of their page. Returns `false` if there is no room. In that case a relay's
+/// link restarts without the origin, and the origin's direct link is refused.
 pub(crate) fn take_late(
     applier: &Applier,
     port: &Port,
@@ -122,9 +122,10 @@ pub(crate) fn take_late(
     }
     let detail = applier.left_out().note(origin, applied.watermarks.origin(origin), letters, &error);
     let (tree, name) = (&applier.identity().tree, applier.name(origin));
-    tracing::warn!(%tree, peer = %port.peer, origin = name, detail, "an origin is left out of the links that forward it");
+    tracing::warn!(%tree, peer = %port.peer, origin = name, detail,
+        "excluding an origin from the links that forward it");
     port.end(Ending::Goodbye(
-        "records of an origin that it forwards arrived too late: the origin is left out from now on",
+        "records of a forwarded origin arrived too late, so that origin is excluded from the link",
     ));
     false
 }

@@ -1,5 +1,5 @@
-//! [`ExclusiveTask`]: work of an applier that needs the tree for itself, with no batch in flight: merging a seed, or
-//! changing which keys are held. Waiting groups are dropped then, and every session begins anew.
+//! [`ExclusiveTask`]: work that must run while no batch is in flight, namely merging a seed or changing which keys the
+//! tree holds. Afterwards, waiting groups are dropped and every session restarts.
 
 use std::sync::Arc;
 
@@ -12,16 +12,16 @@ use crate::links::port::Port;
 
 /// The kinds of exclusive work.
 pub(crate) enum Work {
-    /// A whole seed is to be joined, which came over a session.
+    /// Merges a complete seed that was received over the given session.
     Import(Box<dyn Staging>, Arc<Port>),
-    /// These keys are to be held.
+    /// Changes which keys the tree holds.
     Hold(Interest),
 }
 
 /// The result: the imported seed, if that was the work.
 pub(crate) type Done = Result<Option<Imported>, Error>;
 
-/// Work, and who waits for it.
+/// The work to run, and the channel for its result.
 pub(crate) struct ExclusiveTask {
     pub(crate) work: Work,
     pub(crate) answer: oneshot::Sender<Done>,
@@ -34,12 +34,13 @@ impl std::fmt::Debug for ExclusiveTask {
 }
 
 impl Work {
-    /// Does it, in an epoch of the tree.
+    /// Runs the work in the given epoch of the tree.
     pub(crate) async fn run(self, target: &dyn ApplyTarget, epoch: u64) -> Done {
         match self {
-            // It lacks the keys that are held since then.
+            // A seed from an earlier epoch may lack keys that the tree holds in this one.
             Self::Import(_, port) if !port.is_of(epoch) => {
-                let said = "the tree has changed since this snapshot was asked for: it is asked for again";
+                let said =
+                    "the tree has changed since this snapshot was requested, so it will be requested again";
                 Err(Error::new(ErrorKind::Unavailable, said))
             }
             Self::Import(staging, _) => staging.import().await.map(Some),

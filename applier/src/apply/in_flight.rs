@@ -1,5 +1,6 @@
-//! [`InFlight`]: the batches that the tree has taken over and not answered yet, in order. While the tree makes one
-//! batch durable, the next ones are there already, so that neither the tree nor the links wait for the other.
+//! [`InFlight`]: the batches submitted to the tree that have not completed yet, in order.
+//!
+//! The next batches are queued while the tree makes one durable, so the tree and the links do not wait for each other.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -46,7 +47,7 @@ impl InFlight {
         self.0.back().map(|one| one.applying.chain)
     }
 
-    /// Since when the oldest one has had the log to itself.
+    /// Returns when the oldest batch reached the front of the queue.
     pub(crate) fn since(&self) -> Option<Instant> {
         self.0.front().map(|one| one.since)
     }
@@ -56,7 +57,7 @@ impl InFlight {
         self.0.iter().any(|one| one.batch.holds(origin))
     }
 
-    /// How far each origin is applied once they are.
+    /// Returns `frontier` as it will be once all batches in flight are applied.
     pub(crate) fn reaches(&self, mut frontier: VersionVector) -> VersionVector {
         for held in self.0.iter().flat_map(|one| &one.batch.groups) {
             frontier.raise(held.group.origin, held.group.closed);
@@ -64,7 +65,7 @@ impl InFlight {
         frontier
     }
 
-    /// The oldest one with its answer; waits for ever if there is none. Cancel-safe.
+    /// Waits for the oldest batch to complete. Never returns if there is none. Cancel-safe.
     pub(crate) async fn next(&mut self) -> (Batch, Result<Applied, Error>) {
         let answer = poll_fn(|context| match self.0.front_mut() {
             Some(one) => one.applying.answer.as_mut().poll(context),
@@ -72,7 +73,7 @@ impl InFlight {
         });
         let answer = answer.await;
         let one = self.0.pop_front().expect("it has just answered");
-        // The next one had to wait for this one: that is no delay of its own.
+        // Time spent waiting for this batch does not count as a delay of the next one.
         self.0.iter_mut().take(1).for_each(|next| next.since = Instant::now());
         (one.batch, answer)
     }

@@ -1,4 +1,4 @@
-//! Moves groups from the gate into the tree: one [`Applier`](applier::Applier) for each tree, with one task.
+//! Moves groups from the gate into the tree. Each tree has one [`Applier`](applier::Applier), which runs one task.
 
 pub(crate) mod applier;
 pub(crate) mod dead_lettering;

@@ -1,7 +1,7 @@
-//! [`Runner`]: the one task of an [`Applier`]. It passes pages through the gate, hands ready groups to the tree, and
-//! publishes the tree's answers to all sessions.
+//! [`Runner`]: the task behind an [`Applier`]. It passes pages through the gate, submits ready groups to the tree, and
+//! publishes the results to all sessions.
 //!
-//! It hands the next batch to the tree while the last one is made durable. The log writes all waiting batches as one
+//! It submits the next batch while the previous one is being made durable. The log writes all pending batches as one
 //! group, so small batches cost no extra syncs.
 
 use crate::admission::budget::Budget;
@@ -47,7 +47,7 @@ pub(crate) struct Runner {
     in_flight: InFlight,
     at_rest: Option<AtRest>,
     stalled: Option<Arc<Stall>>,
-    /// How long the next failure is waited out.
+    /// The backoff delay after the next failure.
     pause: Duration,
     epoch: u64,
     /// Latency probes that have arrived and are not visible yet.
@@ -55,10 +55,10 @@ pub(crate) struct Runner {
 }
 
 impl Applier {
-    /// Starts the applier of a tree. It runs until the tasks are stopped or [`stop`](Self::stop) is called.
+    /// Starts the applier for a tree. It runs until `tasks` is stopped or [`stop`](Self::stop) is called.
     ///
     /// # Errors
-    /// `Invalid` when the settings do not fit each other.
+    /// Returns `Invalid` if the settings fail [validation](Settings::validate).
     pub fn spawn(
         tasks: &Tasks,
         target: Arc<dyn ApplyTarget>,
@@ -120,7 +120,7 @@ impl Runner {
         self.publish(true);
     }
 
-    /// Waits for the next thing to happen. False: it is over.
+    /// Waits for the next event. Returns `false` if the applier should stop.
     async fn step(&mut self) -> bool {
         let stop = self.shared.stop.clone();
         let rests = self.in_flight.is_empty();
@@ -135,7 +135,7 @@ impl Runner {
         true
     }
 
-    /// Takes the waiting messages, and hands over the ready groups. False: the tree takes nothing any more.
+    /// Processes pending messages and submits the ready groups. Returns `false` if the tree has shut down.
     async fn go_on(&mut self) -> bool {
         loop {
             while self.at_rest.is_none()
@@ -173,8 +173,8 @@ impl Runner {
         }
     }
 
-    /// Hands the next batch to the tree, if one is ready and there is room. Says whether there may be more to do; None: the
-    /// tree takes nothing any more.
+    /// Submits the next batch if one is ready and there is room. Returns whether there may be more to do, or `None` if
+    /// the tree has shut down.
     async fn hand_over(&mut self) -> Option<bool> {
         let frontier = self.in_flight.reaches(self.shared.target.visible());
         self.give_up(&frontier);
@@ -202,7 +202,7 @@ impl Runner {
         }
     }
 
-    /// Has the tree take a batch over. If that takes long, the log is saturated, and peers are asked to pause.
+    /// Submits a batch to the tree. If that is slow, the log is saturated and peers are asked to pause.
     async fn begin(&mut self, batch: &Batch) -> Result<Applying, Error> {
         let (target, chain) = (self.shared.target.clone(), self.in_flight.chain());
         let mut taken = Box::pin(park_and_take_over(&*target, batch.letters(), batch.ready(), chain));
@@ -215,7 +215,7 @@ impl Runner {
         }
     }
 
-    /// The log takes long: peers are asked to pause until it has answered.
+    /// Asks peers to pause until the slow log responds.
     fn is_busy(&mut self) {
         if self.stalled.is_none() {
             self.stalled = Some(Arc::new(Stall::Busy));
@@ -223,7 +223,7 @@ impl Runner {
         }
     }
 
-    /// The tree has answered for the oldest batch. False: it takes nothing any more.
+    /// Handles the result of the oldest batch. Returns `false` if the tree has shut down.
     async fn answered(&mut self, batch: Batch, answer: Result<Applied, Error>) -> bool {
         match answer {
             Ok(_) => {
@@ -252,8 +252,8 @@ impl Runner {
         failed
     }
 
-    /// Puts batches back that were not applied, and waits a while: those behind the first failed with it. False: the tree
-    /// takes nothing any more.
+    /// Returns failed batches to the gate and backs off. The first batch caused the others to fail. Returns `false` if
+    /// the tree has shut down.
     async fn failed(&mut self, mut batches: Vec<(Batch, Error)>) -> bool {
         let Some((first, error)) = batches.first_mut() else { return true };
         let error = error.clone();
@@ -285,14 +285,15 @@ impl Runner {
         }
     }
 
-    /// Does it, with the tree at rest, and forgets what waited: links begin anew. False: the tree takes nothing any more.
+    /// Runs exclusive work, then drops the waiting groups and restarts the links. Returns `false` if the tree has shut
+    /// down.
     async fn turn(&mut self, ExclusiveTask { work, answer }: ExclusiveTask) -> bool {
         let (target, before) = (self.shared.target.clone(), self.shared.target.interest());
         let done = tokio::select! { biased;
             () = self.shared.stop.cancelled() => return false,
             done = work.run(&*target, self.epoch) => done,
         };
-        // Other keys may be held though not all that is to go has gone.
+        // The interest may have changed even though removing the unwanted keys failed.
         if done.is_ok() || target.interest() != before {
             let TreeIdentity { tree, partitions, consistency, .. } = &self.shared.identity;
             self.gate = Gate::new(*partitions, *consistency);
@@ -351,7 +352,7 @@ impl Runner {
         self.pause = RETRY.0;
         self.stalled.take_if(|stall| **stall == Stall::Busy);
         if self.stalled.take().is_some() {
-            tracing::info!(tree = %self.shared.identity.tree, "the log takes groups again");
+            tracing::info!(tree = %self.shared.identity.tree, "the log accepts replicated writes again");
         }
         let wall = self.shared.target.wall_millis();
         let origins = self.shared.origins.lock();
@@ -361,7 +362,8 @@ impl Runner {
 
     fn stall(&mut self, error: &Error) {
         if self.stalled.is_none() {
-            tracing::warn!(tree = %self.shared.identity.tree, %error, "the log takes no groups, they are kept and tried again");
+            tracing::warn!(tree = %self.shared.identity.tree, %error,
+                "cannot append replicated writes to the log; keeping them and retrying");
         }
         self.stalled = Some(Arc::new(Stall::Failing { full: error.is_disk_full(), said: error.to_string() }));
         self.publish(false);

@@ -1,4 +1,4 @@
-//! Appends to streams of this cluster that a peer passes on, over a link of their own.
+//! Serves the stream appends that a peer forwards to this site over a dedicated link.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,20 +17,20 @@ use super::server::ServerInner;
 use crate::protocol::hello::identify;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// A log that is being repaired may take long. Longer, and the caller learns that the outcome is not known.
+/// The time limit for an append, which allows for a log repair. After it, the caller sees an unknown outcome.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Appends that are worked on at one time for one peer.
+/// The maximum number of concurrent appends per peer.
 const AT_ONCE: usize = 1_000;
-/// So many numbers of appends are remembered, in case a frame comes twice.
+/// The number of append IDs remembered in order to detect duplicate frames.
 const REMEMBERED: usize = 10_000;
 
-/// Takes appends, and answers each when it is durable or refused. `request` says who asks.
+/// Receives appends and replies to each once it is durable or refused. `request` identifies the caller.
 pub(super) async fn serve(mut link: Link, request: wire::AppendRequest, server: &ServerInner) {
     let tree = match find(&request, &link, server) {
         Ok(tree) => tree,
         Err(refusal) => {
-            tracing::warn!(remote = link.remote, %refusal, "an append is refused");
+            tracing::warn!(remote = link.remote, %refusal, "append refused");
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };
@@ -59,14 +59,14 @@ pub(super) async fn serve(mut link: Link, request: wire::AppendRequest, server: 
             },
         }
     }
-    // The caller is gone. What it has sent happens all the same.
+    // The caller is gone, but the appends that it sent still complete.
     tokio::select! { biased;
         () = server.stop.cancelled() => {}
         () = async { while work.next().await.is_some() {} } => {}
     }
 }
 
-/// One append; None: it takes too long.
+/// Runs one append. Returns `None` on timeout.
 async fn one(tree: &Tree, request: wire::AppendRequest) -> Option<wire::AppendAnswer> {
     let id = request.id;
     let answer = timeout(APPEND_TIMEOUT, append(tree, request)).await.ok()?;
@@ -75,12 +75,12 @@ async fn one(tree: &Tree, request: wire::AppendRequest) -> Option<wire::AppendAn
 
 /// Checks who asks, and whether that peer may write the tree.
 fn find(request: &wire::AppendRequest, link: &Link, server: &ServerInner) -> Result<Tree, Refusal> {
-    let anonymous = || Refusal::new(RefusalKind::Malformed, "a request that does not say who asks");
+    let anonymous = || Refusal::new(RefusalKind::Malformed, "the request does not identify its sender");
     let caller = identify(request.hello.as_ref().ok_or_else(anonymous)?)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
     let may_not = |said: String| Refusal::new(RefusalKind::NotPermitted, said);
     if server.state.lock().rights.barred(&caller.tree).contains(&caller.peer) {
-        return Err(may_not(format!("{} may not write tree {}", caller.peer, caller.tree)));
+        return Err(may_not(format!("{} may not write to tree {}", caller.peer, caller.tree)));
     }
     let readable = server.readable.lock().clone();
     let find = readable.ok_or_else(|| may_not("no tree is open here".to_owned()))?;

@@ -1,4 +1,4 @@
-//! Says what a tree shows, to a peer that compares it with its own: one question on a link of its own, one answer.
+//! Serves a peer that compares its copy of a tree with this site's. Each link carries one request and its response.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,27 +19,28 @@ use super::server::{Server, ServerInner};
 use crate::protocol::hello::identify;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// A scan may take long: the caller hears in between that it is being made.
+/// The interval between keep-alive frames during a long scan.
 const ALIVE: Duration = Duration::from_secs(3);
 /// Sums in a frame: 20 bytes each.
 const SUMS_PER_FRAME: usize = 12_000;
 /// Bytes of entries in a frame.
 const FRAME_BYTES: usize = 256 * 1024;
-/// The bytes of an entry beside its keys, on the wire at most.
+/// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
 
-/// Finds the tree that a peer may read, and says why not if there is none.
+/// Looks up a tree on behalf of a peer. Returns an error if the tree does not exist or the peer may not read it.
 pub type ReadableTree = Arc<dyn Fn(&ClusterId, &TreeName) -> Result<Tree, Error> + Send + Sync>;
 
 impl Server {
-    /// From now on peers may compare trees with their own: those that are found for them. Before this, none.
+    /// Allows peers to compare the trees that `readable` returns for them. Until this is called, comparisons are
+    /// refused.
     #[doc(hidden)]
     pub fn let_compare(&self, readable: ReadableTree) {
         *self.inner.readable.lock() = Some(readable);
     }
 }
 
-/// What a request asks for.
+/// A validated comparison request.
 struct Question {
     tree: Tree,
     terms: SumTerms,
@@ -51,7 +52,7 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
     let question = match understand(&request, &link, server) {
         Ok(question) => question,
         Err(refusal) => {
-            tracing::warn!(remote = link.remote, %refusal, "a comparison is refused");
+            tracing::warn!(remote = link.remote, %refusal, "comparison refused");
             return farewell(link.sender, link.receiver, vec![refused(&refusal)]).await;
         }
     };
@@ -77,7 +78,7 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
     farewell(link.sender, link.receiver, Vec::new()).await;
 }
 
-/// The frames of an answer with their numbers: the caller takes none before the one in front of it.
+/// Numbers the frames of a response, so that the caller can detect missing and duplicate frames.
 fn numbered(frames: Vec<Frame>) -> impl Iterator<Item = Frame> {
     (1..).zip(frames).map(|(number, mut frame)| {
         match &mut frame.body {
@@ -98,24 +99,26 @@ fn unable(error: &Error) -> Refusal {
     Refusal::new(kind, error.to_string())
 }
 
-/// Checks who asks, then for what.
+/// Authenticates the caller, then validates the request.
 fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) -> Result<Question, Refusal> {
     let malformed = |what: &str| Refusal::new(RefusalKind::Malformed, what);
-    let hello = request.hello.as_ref().ok_or_else(|| malformed("a request that does not say who asks"))?;
+    let hello =
+        request.hello.as_ref().ok_or_else(|| malformed("the request does not identify its sender"))?;
     let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
     let readable = server.readable.lock().clone();
-    let closed = || Refusal::new(RefusalKind::NotPermitted, "no tree can be compared here");
+    let closed = || Refusal::new(RefusalKind::NotPermitted, "the receiver does not allow comparing trees");
     let tree = readable.ok_or_else(closed)?(&caller.peer, &caller.tree);
     let tree = tree.map_err(|error| Refusal::new(RefusalKind::NotPermitted, error.to_string()))?;
-    let ranges = KeyRanges::new(request.bits).ok_or_else(|| malformed("a request for too many ranges"))?;
+    let ranges =
+        KeyRanges::new(request.bits).ok_or_else(|| malformed("the request asks for too many ranges"))?;
     let common = caller.interest.common(&tree.interest());
-    let none = || Refusal::new(RefusalKind::Interest, "no key is held by both clusters");
+    let none = || Refusal::new(RefusalKind::Interest, "the two sites hold no keys in common");
     let terms = SumTerms { ranges, at_ms: request.at_ms, interest: common.ok_or_else(none)? };
     Ok(Question { tree, terms, ranges: request.ranges.iter().copied().collect() })
 }
 
-/// Makes the answer. None: the caller is gone.
+/// Builds the response. Returns `None` if the caller has disconnected.
 async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<Result<Vec<Frame>, Error>> {
     let Question { tree, terms, ranges } = question;
     let (sums, waiting) = (ranges.is_empty(), Frame::new(0, pending(ranges.is_empty())));

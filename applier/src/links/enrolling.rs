@@ -1,4 +1,4 @@
-//! Makes the origins that a caller brings known to the tree, before its session begins.
+//! Registers a caller's origins with the tree before the session starts.
 
 use std::collections::BTreeMap;
 
@@ -11,11 +11,11 @@ use crate::links::server::ServerInner;
 use crate::protocol::hello::Caller;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// Returns which origins the link carries, the caller's own included, and which it cannot.
+/// Returns the origins that the link will carry, including the caller itself, and the origins that are refused.
 ///
 /// # Errors
-/// When the caller's own log is known otherwise, or the log here cannot be written. A link that went on without an origin
-/// for that reason would let the relay forget writes that can be taken a moment later.
+/// Fails if the tree knows another incarnation of the caller's log, or if the local log cannot be written. Skipping an
+/// origin in the second case would let the relay trim writes that could be accepted a moment later.
 pub(super) async fn enroll(
     caller: &Caller,
     applier: &Applier,
@@ -27,7 +27,7 @@ pub(super) async fn enroll(
     for (name, incarnation) in &caller.forwarded {
         match enroll_origin(caller, name, *incarnation, applier, server).await {
             Ok(()) => {
-                // Its series exist from here on.
+                // Create the origin's metric series.
                 applier.metrics(name);
                 origins.insert(name.tag(), (name.clone(), *incarnation));
             }
@@ -41,7 +41,8 @@ pub(super) async fn enroll(
     Ok((origins, refused))
 }
 
-/// Makes a forwarded origin known. What may not come is not enrolled, because that fixes the incarnation of its log for ever.
+/// Registers a forwarded origin. Rights are checked first, because registering permanently fixes the incarnation of the
+/// origin's log.
 async fn enroll_origin(
     caller: &Caller,
     origin: &ClusterId,

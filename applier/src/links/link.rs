@@ -1,4 +1,4 @@
-//! Serves one link, from the first frame to the last, in one task. It does the I/O around the pure [`Session`].
+//! Serves one link in one task, from the first frame to the last. This is the I/O around the [`Session`] state machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::protocol::session::{Event, SeedFront, Session, Standing, Terms};
 use crate::settings::{FAREWELL, HELLO_TIMEOUT, REPEAT_ACK};
 use tidewire_core::latest::Follower;
 
-/// A caller that may come in.
+/// A caller that has passed the Hello checks.
 pub(crate) struct Admission {
     pub(crate) caller: Caller,
     pub(crate) applier: Applier,
@@ -37,7 +37,7 @@ pub(crate) struct Admission {
 
 /// Why a session is over.
 pub(crate) enum End {
-    /// This side has something to say.
+    /// This side ended the session and sends a final frame.
     Here(Ending),
     /// The far side ended it, or the link broke: no frame can be sent any more.
     There(String),
@@ -60,7 +60,9 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
         Ok(Ok(Some(Frame { session: 0, body: Some(Body::AppendRequest(request)) }))) => {
             return appending::serve(link, request, &server).await;
         }
-        Ok(Ok(Some(_))) => Err(Refusal::new(RefusalKind::Malformed, "a link begins with a hello")),
+        Ok(Ok(Some(_))) => {
+            Err(Refusal::new(RefusalKind::Malformed, "the first frame of a link must be a hello"))
+        }
         Ok(Ok(None) | Err(_)) | Err(_) => {
             tracing::debug!(remote = link.remote, "link ended without a hello");
             return;
@@ -80,7 +82,7 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     slot.leave(&port);
 }
 
-/// Makes the caller known to the tree, says where the tree stands, and runs the session.
+/// Registers the caller with the tree, sends the Welcome and runs the session.
 async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let Admission { caller, applier, slot, port } = admission;
     let (tree, peer) = (&caller.tree, &caller.peer);
@@ -110,7 +112,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         let anew = wire::Goodbye { reason: ANEW.to_owned() };
         return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(anew))]).await;
     }
-    // Read after the epoch: a session that hears of other keys belongs to an epoch that is over.
+    // Read this after the epoch, so that a session that sees a changed interest belongs to an outdated epoch.
     let held = applier.target().interest();
     let credit = applier.credit(&port, &now).min(applier.settings().initial_credit_bytes);
     let identity = applier.identity();
@@ -198,7 +200,7 @@ struct Pending {
 }
 
 /// Why a session of an older epoch ends.
-const ANEW: &str = "the tree was seeded from a snapshot, or holds other keys now";
+const ANEW: &str = "the tree was seeded from a snapshot, or the set of keys that it holds has changed";
 
 pub(crate) const SHUTTING_DOWN: End = End::Here(Ending::Goodbye("shutting down"));
 
@@ -291,7 +293,7 @@ impl Running {
         }
     }
 
-    /// Whether the session goes on in this epoch of the tree.
+    /// Fails if the session belongs to an earlier epoch of the tree.
     pub(crate) fn check_epoch(&mut self) -> Result<(), End> {
         let goes_on = self.port.is_of(self.view.get().epoch);
         if goes_on { Ok(()) } else { Err(End::Here(Ending::Goodbye(ANEW))) }
@@ -377,7 +379,7 @@ async fn hand_over(applier: &Applier, port: &Arc<Port>, pending: &mut Pending) -
     applier.submit(port, &mut pending.input).await
 }
 
-/// Says the last words and gives the far side a moment to read them and end its direction too.
+/// Sends the final frames and briefly waits for the peer to read them and close its side.
 pub(super) async fn farewell(
     mut sender: Box<dyn LinkSender>,
     mut receiver: Box<dyn LinkReceiver>,
@@ -392,7 +394,7 @@ pub(super) async fn farewell(
     if let Ok(Ok(())) = said.await {
         sender.close().await;
         let silence = async { while let Ok(Some(_)) = receiver.receive().await {} };
-        // A far side that goes on talking is cut off.
+        // Disconnect a peer that keeps sending.
         let _ended = timeout(FAREWELL, silence).await;
     }
 }

@@ -1,16 +1,16 @@
-//! [`LoopGuard`]: refuses a link that sent this cluster's own writes back, for longer each time, until the link has
-//! worked without that. Pure.
+//! [`LoopGuard`]: blocks a link that sent this site's own writes back. The block gets longer each time, until the link
+//! has worked correctly for a while. Does no I/O.
 //!
-//! Such a link is configured wrongly, and its records would circle for ever. If only the page were refused, the peer
-//! would dial and send it again and again.
+//! Such a link is misconfigured, and its records would loop forever. If only the page were refused, the peer would keep
+//! reconnecting and resending it.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How long a link stays shut at first, and at most.
+/// The initial and maximum duration of a block.
 const SHUT: (Duration, Duration) = (Duration::from_secs(30), Duration::from_mins(10));
-/// How long a session goes on, and brings something, before it counts as healthy.
+/// How long a session must deliver data before it counts as healthy.
 const PROVEN: Duration = Duration::from_secs(10);
 
 /// The tripwire of one peer and tree.
@@ -22,7 +22,7 @@ pub(crate) struct LoopGuard {
 }
 
 impl LoopGuard {
-    /// Own writes came back. Says how long the link stays shut.
+    /// Records that this site's own writes came back. Returns how long the link is blocked.
     pub(crate) fn trip(&mut self, now: Instant) -> Duration {
         let shut = SHUT.0.saturating_mul(2_u32.saturating_pow(self.trips)).min(SHUT.1);
         self.trips = self.trips.saturating_add(1);
@@ -40,7 +40,7 @@ impl LoopGuard {
         self.entered = Some(now);
     }
 
-    /// A session brought something. Whether the link works, by all that is known.
+    /// Records that a session delivered data. Returns whether the link counts as healthy.
     pub(crate) fn brought(&mut self, now: Instant) -> bool {
         let proven = self.trips == 0 || self.entered.is_some_and(|since| now.duration_since(since) >= PROVEN);
         if proven {

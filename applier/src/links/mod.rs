@@ -1,4 +1,4 @@
-//! Links from peers: the server that accepts them, one task for each link, and operators' orders about a peer.
+//! Incoming links: the server that accepts them, the task that serves each link, and the admin commands for peers.
 
 mod appending;
 pub(crate) mod comparing;

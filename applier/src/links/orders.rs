@@ -1,4 +1,4 @@
-//! Orders of operators to a [`Server`]: pause or restart the links of a peer, change its rights, or seal an origin out.
+//! Admin commands of a [`Server`]: pause or restart a peer's links, change its rights, or seal an origin.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,8 +13,9 @@ use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::rights::PeerRights;
 
 impl Server {
-    /// Has the links of a peer rest: its sessions end, and none is let in before [`resume`](Self::resume). Pages that
-    /// have arrived are kept, and are applied.
+    /// Pauses a peer. Its sessions end, and new ones are refused until [`resume`](Self::resume) is called.
+    ///
+    /// Pages that have already arrived are still applied.
     pub fn pause(&self, peer: &ClusterId) {
         let detail = format!("{} has paused its links with {peer}", self.inner.config.cluster);
         let mut state = self.inner.state.lock();
@@ -25,23 +26,25 @@ impl Server {
         }
     }
 
-    /// Ends a pause.
+    /// Accepts links from a paused peer again.
     pub fn resume(&self, peer: &ClusterId) {
         if let Some(entry) = self.inner.state.lock().peers.get_mut(peer) {
             entry.paused = false;
         }
     }
 
-    /// Ends the sessions of a peer cleanly, and clears the refusals noted against it: the next ones begin anew.
+    /// Closes a peer's sessions cleanly and clears the refusals recorded for it, so that it can reconnect.
     pub fn restart(&self, peer: &ClusterId) {
         let state = self.inner.state.lock();
         for slot in state.peers.get(peer).iter().flat_map(|entry| entry.slots.values()) {
-            slot.begin_anew(Ending::Goodbye("the operator asks for a new link"));
+            slot.begin_anew(Ending::Goodbye("the operator restarted the link"));
         }
     }
 
-    /// Says what a peer may bring from now on; before this, everything. Every session begins anew when that changes, and waiting
-    /// records that it wrote to a tree that is closed to it are dropped without an acknowledgement.
+    /// Sets a peer's rights. By default, a peer has all rights.
+    ///
+    /// If the rights change, all sessions restart. Waiting records that the peer wrote to a tree that it may not write
+    /// to are dropped without an acknowledgement.
     pub async fn grant(&self, peer: &ClusterId, rights: PeerRights) {
         let barred = {
             let mut state = self.inner.state.lock();
@@ -59,14 +62,15 @@ impl Server {
         }
     }
 
-    /// Whether a peer has a session here.
+    /// Returns whether the peer has an open session.
     pub fn is_live(&self, peer: &ClusterId) -> bool {
         let state = self.inner.state.lock();
         state.peers.get(peer).is_some_and(|entry| entry.slots.values().any(|slot| slot.is_live()))
     }
 
-    /// From now on nothing of a cluster is taken, over whatever link, and nothing of it waits. If it is a peer, it is
-    /// [removed](Self::remove).
+    /// Seals a site: refuses its writes on every link and drops those that are waiting.
+    ///
+    /// If the site is a peer, it is also [removed](Self::remove).
     pub async fn seal(&self, cluster: &ClusterId) {
         let appliers = {
             let mut state = self.inner.state.lock();
@@ -74,7 +78,7 @@ impl Server {
             let carries = |slot: &Arc<Slot>| slot.carried().contains(&cluster.tag());
             for slot in state.peers.values().flat_map(|peer| peer.slots.values()).filter(|slot| carries(slot))
             {
-                slot.end(Ending::Goodbye("an origin was sealed out"));
+                slot.end(Ending::Goodbye("an origin was sealed"));
             }
             state.trees.values().cloned().collect::<Vec<_>>()
         };
@@ -84,24 +88,25 @@ impl Server {
         }
     }
 
-    /// Lets a cluster return that was sealed out. Every link begins anew: only then do relays look whether they have its
-    /// records.
+    /// Accepts writes from a sealed site again.
+    ///
+    /// All links restart, because relays only check which origins they can forward when a session starts.
     pub fn unseal(&self, cluster: &ClusterId) {
         let mut state = self.inner.state.lock();
         if state.sealed.remove(cluster) {
             for slot in state.peers.values().flat_map(|peer| peer.slots.values()) {
-                slot.end(Ending::Goodbye("an origin that was sealed out may return"));
+                slot.end(Ending::Goodbye("an origin was unsealed"));
             }
         }
     }
 }
 
 impl ServerInner {
-    /// Checks that a caller may bring what another cluster wrote.
+    /// Checks that the caller may forward the writes of `origin`.
     pub(crate) fn may_bring(&self, caller: &Caller, origin: &ClusterId) -> Result<(), Refusal> {
         let (me, state) = (&self.config.cluster, self.state.lock());
         if origin == me {
-            let detail = format!("{me} is this cluster itself: its records never come back");
+            let detail = format!("{me} is the receiver itself, which does not accept its own records back");
             return Err(Refusal::new(RefusalKind::OwnOrigin, detail));
         }
         if state.sealed.contains(origin) {
@@ -110,7 +115,7 @@ impl ServerInner {
         state.rights.check(me, &caller.peer, origin, &caller.tree)
     }
 
-    /// The clusters of which a tree takes nothing.
+    /// Returns the sites that may not write to `tree`.
     pub(crate) fn barred(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
         self.state.lock().rights.barred(tree)
     }

@@ -1,4 +1,4 @@
-//! [`Port`]: the handle on a running session, through which other tasks end it, once.
+//! [`Port`]: a handle that lets other tasks end a running session.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -41,18 +41,18 @@ impl Port {
         }
     }
 
-    /// Under which its waiting bytes are counted.
+    /// Returns the budget account for the session's buffered bytes.
     pub(crate) fn account(&self) -> Account {
         (self.peer.tag(), self.number)
     }
 
-    /// Says whose records the link carries, once.
+    /// Sets the origins that the link carries.
     pub(crate) fn carry(&self, origins: BTreeMap<OriginTag, (ClusterId, Incarnation)>) {
-        // A second answer would be another session, which has a port of its own.
+        // Only the first call has an effect. A new session gets a new port.
         let _first = self.origins.set(origins);
     }
 
-    /// Says in which epoch of the tree the session was let in.
+    /// Sets the epoch of the tree in which the session was admitted.
     pub(crate) fn stands_behind(&self, epoch: u64) {
         self.epoch.store(epoch, Ordering::Relaxed);
     }
@@ -73,8 +73,7 @@ impl Port {
         self.origins.get().is_some_and(|origins| origins.contains_key(&origin))
     }
 
-    /// Ends the session; the first reason counts. From here on nothing it brought and that still waits in the inbox is
-    /// taken.
+    /// Ends the session. Only the first reason is kept. The session's messages that are still in the inbox are ignored.
     pub(crate) fn end(&self, ending: Ending) {
         self.ending.send_if_modified(|now| {
             let first = now.is_none();

@@ -1,8 +1,8 @@
-//! Serves a link that brings a seed, the whole state of the peer, instead of pages. It does the I/O around [`Staging`].
+//! Serves a link that carries a seed, the peer's complete state, instead of pages. This is the I/O around [`Staging`].
 //!
-//! Each piece is written to the disk before the link is read again, which limits the peer to the speed of the disk.
-//! Written pieces are acknowledged. While the seed is merged with the tree, the last acknowledgement is repeated, so
-//! that the peer knows that this side is alive.
+//! Each chunk is written to disk before the link is read again, which limits the peer to the speed of the disk. Written
+//! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated as a
+//! keep-alive.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use crate::links::port::Ending;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::session::{Event, SeedFront};
 
-/// A peer that sends nothing of a seed for so long has died; another one may seed the tree then.
+/// A peer that sends no seed data for this long is considered dead, and another peer may seed the tree.
 const SILENCE: Duration = Duration::from_secs(30);
-/// How often it is said again that a seed is being taken.
+/// The interval between keep-alive acknowledgements during the merge.
 const REPEAT: Duration = Duration::from_secs(5);
-/// Bytes after which they are acknowledged.
+/// The number of bytes between acknowledgements.
 const ACK_BYTES: u64 = 1024 * 1024;
 /// How often a long seed logs its progress.
 const TELL: Duration = Duration::from_secs(5);
@@ -50,10 +50,10 @@ impl Drop for Seeding {
 }
 
 impl Running {
-    /// Takes a seed that the peer has begun, to its end. The session ends with it either way.
+    /// Receives and merges a seed. The session ends afterwards, whether or not that succeeds.
     pub(crate) async fn take_seed(&mut self, front: SeedFront) -> End {
         match self.receive_seed(front).await {
-            Ok(()) => End::Here(Ending::Goodbye("the snapshot is taken over")),
+            Ok(()) => End::Here(Ending::Goodbye("the snapshot was imported")),
             Err(end) => end,
         }
     }
@@ -70,7 +70,7 @@ impl Running {
         let mut staging = applier.target().stage().await.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
         let seeding = Seeding::begin(&applier, &peer);
-        tracing::info!(%tree, %peer, "a snapshot comes in");
+        tracing::info!(%tree, %peer, "receiving a snapshot");
         let (mut heard, mut told) = (Instant::now(), Instant::now());
         loop {
             self.check_epoch()?;
@@ -80,13 +80,13 @@ impl Running {
                 () = self.view.changed() => continue,
                 frame = self.receiver.receive() => frame,
                 () = sleep_until(heard + SILENCE) => {
-                    return Err(End::There(format!("nothing of the snapshot came for {} s", SILENCE.as_secs())));
+                    return Err(End::There(format!("received no snapshot data for {} s", SILENCE.as_secs())));
                 }
             };
             heard = Instant::now();
             self.slot.heard();
             let Ok(Some(frame)) = frame else {
-                return Err(End::There("the peer ended the link within a snapshot".to_owned()));
+                return Err(End::There("the peer closed the link in the middle of a snapshot".to_owned()));
             };
             let event = self.session.receive(frame, &|_| None);
             match event.map_err(|refusal| End::Here(Ending::Refused(refusal)))? {
@@ -110,11 +110,11 @@ impl Running {
     fn tell(&self, tree: &TreeName, peer: &ClusterId, bytes: u64, told: &mut Instant) {
         if told.elapsed() >= TELL {
             *told = Instant::now();
-            tracing::info!(%tree, %peer, bytes, "a snapshot comes in");
+            tracing::info!(%tree, %peer, bytes, "receiving a snapshot");
         }
     }
 
-    /// Has the seed joined with the tree, and tells the peer now and then that this goes on.
+    /// Merges the seed into the tree, sending keep-alives to the peer in the meantime.
     async fn import(
         &mut self,
         staging: Box<dyn Staging>,
@@ -122,7 +122,7 @@ impl Running {
         peer: &ClusterId,
     ) -> Result<(), End> {
         let bytes = staging.bytes();
-        tracing::info!(%tree, %peer, bytes, "a snapshot has arrived completely and is merged into the tree");
+        tracing::info!(%tree, %peer, bytes, "received a complete snapshot; merging it into the tree");
         let applier = self.applier.clone();
         let mut answer = applier.turn(Work::Import(staging, self.port.clone())).await.ok_or(SHUTTING_DOWN)?;
         let imported = loop {
@@ -151,7 +151,7 @@ impl Running {
     }
 }
 
-/// The answer when a seed cannot be taken.
+/// Converts an error during seeding into the end of the session.
 fn refused(error: &Error) -> End {
     let cause = std::error::Error::source(error);
     let kind = match error.kind() {

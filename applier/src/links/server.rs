@@ -1,4 +1,4 @@
-//! [`Server`]: accepts the links of a cluster's peers and decides who may ship what. One per cluster.
+//! [`Server`]: accepts links from peers and decides which trees each peer may send. A site has one server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,14 +25,14 @@ use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::rights::Rights;
 use crate::settings::MAX_STRANGERS;
 
-/// The settings and components of a server.
+/// The configuration of a [`Server`].
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
-    /// Its name.
+    /// The ID of this site.
     pub cluster: ClusterId,
-    /// This run of it.
+    /// The ID of this run of the process.
     pub boot: BootId,
-    /// Signalled when a peer connects: others that could not be reached may be back too.
+    /// Signalled when a peer connects, because other unreachable peers may then be reachable again too.
     pub news: RetrySignal,
 }
 
@@ -41,7 +41,7 @@ pub struct ServerConfig {
 pub(crate) struct Peer {
     /// The trees that it may ship; None: every tree that is open here.
     trees: Option<BTreeSet<TreeName>>,
-    /// Its links rest by order.
+    /// Whether an operator has paused the peer.
     pub(crate) paused: bool,
     pub(crate) slots: BTreeMap<TreeName, Arc<Slot>>,
 }
@@ -62,7 +62,7 @@ impl Peer {
 pub(crate) struct Enrolled {
     pub(crate) peers: BTreeMap<ClusterId, Peer>,
     pub(crate) trees: BTreeMap<TreeName, Applier>,
-    /// Clusters of which nothing is taken, over whatever link.
+    /// The sites whose writes are refused on every link.
     pub(crate) sealed: BTreeSet<ClusterId>,
     pub(crate) rights: Rights,
     certificates: Certificates,
@@ -74,15 +74,18 @@ pub(crate) struct ServerInner {
     pub(crate) config: ServerConfig,
     pub(crate) stop: CancellationToken,
     pub(crate) state: Mutex<Enrolled>,
-    /// What peers may compare; None: nothing.
+    /// Looks up the trees that peers may compare. If `None`, comparisons are refused.
     pub(super) readable: Mutex<Option<ReadableTree>>,
-    /// Nobody is let in without a certificate.
+    /// Whether every caller must present a certificate.
     proves_identity: bool,
     links: TaskTracker,
     accepting: TaskTracker,
 }
 
-/// Accepts links. Cheap to clone; clones are the same server.
+/// Accepts replication links from peers and routes each to the [`Applier`] of its tree.
+///
+/// The handle is cheap to clone, and clones refer to the same server. See the [crate documentation](crate) for an
+/// example.
 #[derive(Clone)]
 pub struct Server {
     pub(crate) inner: Arc<ServerInner>,
@@ -96,8 +99,8 @@ impl std::fmt::Debug for Server {
 }
 
 impl Server {
-    /// Starts to accept links. Every peer is refused until [`allow`](Self::allow) and
-    /// [`enroll_tree`](Self::enroll_tree) were called.
+    /// Starts accepting links. Every peer is refused until [`allow`](Self::allow) and
+    /// [`enroll_tree`](Self::enroll_tree) have been called.
     pub fn spawn(tasks: &Tasks, listener: Box<dyn Listener>, config: ServerConfig) -> Self {
         let address = listener.address().into();
         let inner = Arc::new(ServerInner {
@@ -119,12 +122,12 @@ impl Server {
         Self { inner, address }
     }
 
-    /// The address that peers can dial.
+    /// Returns the address that peers connect to.
     pub fn address(&self) -> &str {
         &self.address
     }
 
-    /// Opens a tree to the peers that may ship it. An applier that was there before is replaced.
+    /// Makes a tree available to the peers that may send it. Replaces any previous applier of that tree.
     pub fn enroll_tree(&self, applier: Applier) {
         let mut state = self.inner.state.lock();
         let tree = applier.identity().tree.clone();
@@ -137,7 +140,7 @@ impl Server {
         state.trees.insert(tree, applier);
     }
 
-    /// Closes a tree to all peers; their sessions end.
+    /// Stops accepting links for a tree and ends its sessions.
     pub fn close_tree(&self, tree: &TreeName) {
         let mut state = self.inner.state.lock();
         state.trees.remove(tree);
@@ -146,7 +149,7 @@ impl Server {
         }
     }
 
-    /// Lets a peer ship the given trees, or all (None). For a peer that is there already, changes which.
+    /// Allows a peer to send the given trees, or all trees if `trees` is `None`. Replaces the list of a known peer.
     pub fn allow(&self, peer: &ClusterId, trees: Option<BTreeSet<TreeName>>) {
         let mut state = self.inner.state.lock();
         let Enrolled { peers, trees: open, .. } = &mut *state;
@@ -168,24 +171,26 @@ impl Server {
         }
     }
 
-    /// Names what a peer's certificate has to have. `required`: the peer is not let in without one, also where others are.
-    /// Before this it is its URI, on a transport that asks for certificates. Sessions that were let in by another rule end, and
-    /// may begin anew.
+    /// Sets the names that identify a peer's certificate. If `required` is set, the peer must present a certificate
+    /// even where other peers need not.
+    ///
+    /// By default, a transport that asks for certificates expects the peer's URI. Sessions that were admitted under a
+    /// different rule end, and the peer may reconnect.
     pub fn expect_certificate(&self, peer: &ClusterId, names: CertificateNames, required: bool) {
         let mut state = self.inner.state.lock();
         if state.certificates.expect(peer, names, required) {
             for slot in state.peers.get(peer).into_iter().flat_map(|peer| peer.slots.values()) {
-                slot.end(Ending::Goodbye("another certificate is expected now"));
+                slot.end(Ending::Goodbye("the expected certificate has changed"));
             }
         }
     }
 
-    /// The last callers whose certificate did not prove the name that they said, the newest at the end.
+    /// Returns the most recent callers whose certificate did not match the name they claimed, oldest first.
     pub fn refused_callers(&self) -> Vec<RefusedCaller> {
         self.inner.state.lock().refused.all()
     }
 
-    /// Ends every session on a tree cleanly, so that each begins anew with the tree's new answer.
+    /// Closes all sessions of a tree cleanly, so that each peer reconnects and learns the tree's current state.
     pub fn restart_links(&self, tree: &TreeName) {
         let state = self.inner.state.lock();
         for slot in state.peers.values().filter_map(|peer| peer.slots.get(tree)) {
@@ -193,8 +198,10 @@ impl Server {
         }
     }
 
-    /// Takes a peer off the list: its sessions end. Waiting writes of it, and those that it forwarded, are dropped
-    /// without an acknowledgement, unless another peer brings the same. Also clears the refusals noted against it.
+    /// Removes a peer, ends its sessions and clears the refusals recorded for it.
+    ///
+    /// Waiting writes that the peer made or forwarded are dropped without an acknowledgement, unless another peer
+    /// carries the same origin.
     pub async fn remove(&self, peer: &ClusterId) {
         let appliers = {
             let mut state = self.inner.state.lock();
@@ -220,15 +227,17 @@ impl Server {
         }
     }
 
-    /// How every tree stands with every peer that may ship it, by peer and tree. Also brings the gauges up to date: call it
-    /// before metrics are rendered.
+    /// Returns the status of each allowed pair of peer and tree, sorted by peer and then by tree.
+    ///
+    /// This also refreshes the gauges, so call it before rendering metrics.
     pub fn status(&self) -> Vec<ReceiveStatus> {
         let state = self.inner.state.lock();
         let slots = state.peers.values().flat_map(|peer| peer.slots.iter().map(|slot| (slot, peer.paused)));
         slots.filter_map(|((tree, slot), paused)| Some(slot.status(state.trees.get(tree)?, paused))).collect()
     }
 
-    /// Which peers cannot seed a tree, and why, as far as they have said what they hold; and how many others may ship it.
+    /// Returns one reason for each peer that is known to be unable to seed `tree`, and the number of other peers that
+    /// may send the tree. The reasons are based on each peer's last Hello.
     pub fn unfit_givers(&self, tree: &TreeName) -> (Vec<String>, usize) {
         let state = self.inner.state.lock();
         let slots: Vec<_> = state.peers.values().filter_map(|peer| peer.slots.get(tree)).collect();
@@ -237,7 +246,7 @@ impl Server {
         (unfit, others)
     }
 
-    /// Says goodbye on every link, waits until all have ended, and frees the address.
+    /// Closes all links cleanly, waits for them to end, and releases the address.
     pub async fn stop(&self) {
         self.inner.stop.cancel();
         self.inner.accepting.wait().await;
@@ -255,14 +264,14 @@ impl ServerInner {
         let mut caller = hello::identify(hello)?;
         let mut state = self.state.lock();
         let Enrolled { peers, trees, sessions, sealed, rights, certificates, refused } = &mut *state;
-        // Others are refused for that reason, further down.
+        // Unknown peers are refused below, with a more specific reason.
         if peers.contains_key(&caller.peer) {
             let me = &self.config.cluster;
             let proven = certificates.check(me, &caller.peer, identity, self.proves_identity);
             proven.inspect_err(|_| refused.note(remote, &caller.peer, identity))?;
         }
         let applier = trees.get(&caller.tree);
-        // Looked at before what is held: what changes after that ends the session.
+        // Read the epoch before the interest, so that any later change ends the session.
         let epoch = applier.map(|applier| applier.view().get().epoch);
         let held = applier.map(|applier| applier.target().interest()).unwrap_or_default();
         let origin = caller.peer.tag();
@@ -310,7 +319,7 @@ impl ServerInner {
         Ok(Admission { caller, applier, slot, port })
     }
 
-    /// Checks that a caller is the peer that it says. Leaves the sessions of that peer alone.
+    /// Checks that a caller is the peer it claims to be, without affecting that peer's sessions.
     pub(super) fn recognise(
         &self,
         peer: &ClusterId,
@@ -319,16 +328,16 @@ impl ServerInner {
     ) -> Result<(), Refusal> {
         let (mut state, me) = (self.state.lock(), &self.config.cluster);
         if !state.peers.contains_key(peer) {
-            let detail = format!("{peer} is not a peer of {me}: add it there");
+            let detail = format!("{peer} is not a peer of {me}; add it there");
             return Err(Refusal::new(RefusalKind::UnknownPeer, detail));
         }
         let proven = state.certificates.check(me, peer, identity, self.proves_identity);
         proven.inspect_err(|_| state.refused.note(remote, peer, identity))
     }
 
-    /// When a caller is to send a snapshot instead of pages: when its log lacks what the tree needs of the caller's own
-    /// writes, or of writes that come here over relays alone now. Not while another one comes in, and not from a caller that may
-    /// not bring everything.
+    /// Returns the conditions under which the caller should send a snapshot instead of pages: when its log lacks writes
+    /// that the tree needs, either its own or those of origins without a direct link. Returns `None` during another
+    /// seed, or if the caller may not forward writes.
     pub(crate) fn snapshot_request(
         &self,
         applier: &Applier,
@@ -343,7 +352,7 @@ impl ServerInner {
         if !state.rights.forwards(&caller.peer) {
             return None;
         }
-        // The peer that the order names may be unable to seed: then any other peer may.
+        // If the peer named in the reseed command cannot seed the tree, any other peer may.
         let cannot = |from: &ClusterId| {
             let slot = state.peers.get(from).and_then(|peer| peer.slots.get(&caller.tree));
             slot.is_some_and(|slot| slot.unfit().is_some())
@@ -358,7 +367,7 @@ impl ServerInner {
         Some(wire::SnapshotRequest { now, origins: origins.collect() })
     }
 
-    /// Lets a caller in whose log the tree knows now. Much may have changed since it was admitted.
+    /// Opens the session of an enrolled caller. Repeats some checks, because the state may have changed since `admit`.
     pub(crate) fn enter(
         &self,
         caller: &Caller,
@@ -376,7 +385,7 @@ impl ServerInner {
         if rests || sealed || !allowed || !now.is_some_and(|now| Arc::ptr_eq(now, slot)) {
             return Err(Refusal::new(
                 RefusalKind::UnknownPeer,
-                "the peer was changed at this moment: try again",
+                "the peer's settings changed during the handshake; try again",
             ));
         }
         slot.enter(caller.boot, port).inspect_err(|_| {
@@ -408,7 +417,7 @@ async fn accept(mut listener: Box<dyn Listener>, server: Arc<ServerInner>, tasks
         match accepted {
             Ok((link, pending)) => start(link, pending, &server, tasks),
             Err(error) => {
-                tracing::error!(%error, "no links are accepted any more; restart the cluster");
+                tracing::error!(%error, "cannot accept replication links anymore; restart the node");
                 server.stop.cancelled().await;
                 break;
             }

@@ -1,4 +1,4 @@
-//! [`Slot`]: the state of one peer and one tree, over all its sessions.
+//! [`Slot`]: the state of one peer and tree that persists across sessions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,27 +24,27 @@ struct SlotState {
     boots: BootHistory,
     live: Option<Arc<Port>>,
     refused: Option<Refusal>,
-    /// Which origins that it forwards the last session leaves out, and why.
+    /// The forwarded origins that the last session excluded, with reasons.
     left_out: Option<String>,
-    /// Why the peer cannot seed the tree, by its last hello; None: it can, or was not heard yet.
+    /// Why the peer cannot seed the tree, according to its last Hello. `None` if it can or has not connected yet.
     unfit: Option<String>,
-    /// Why the peer ended the last session, by its own words.
+    /// The reason that the peer gave for ending the last session.
     parted: Option<String>,
     wire: LoopGuard,
-    /// Where the records that the peer has for this cluster are known to end.
+    /// The known end of the records that the peer has for this site.
     tails: BTreeMap<(OriginTag, PartitionId), Offset>,
     last_page: Option<Instant>,
-    /// Bytes that the peer had still to send, by its last word, less what came since.
+    /// The bytes that the peer last reported as unsent, minus those received since.
     to_come: u64,
     /// Why the peer was asked to pause.
     pause: Option<Pause>,
-    /// When anything came, or a session began.
+    /// When the last frame arrived or the session started.
     heard: Instant,
-    /// When everything that was known was applied, or since when there is anything to know.
+    /// When this site was last caught up with the peer, or when the slot was created.
     caught_up: Instant,
 }
 
-/// How long a peer with a link may say nothing before that shows: an idle one says something every second.
+/// How long a connected peer may be silent before the status reports it. An idle peer sends a frame every second.
 const SILENT: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// One peer and one tree.
@@ -75,15 +75,16 @@ impl Slot {
         Self { peer, metrics, state: Mutex::new(state) }
     }
 
-    /// Lets a session in, in place of the one before it.
+    /// Registers a new session and ends the previous one.
     ///
     /// # Errors
-    /// When two processes speak as the peer; then the session that was there ends too.
+    /// Fails if two processes use the peer's ID. The existing session then ends too.
     pub(crate) fn enter(&self, boot: BootId, port: &Arc<Port>) -> Result<(), Refusal> {
         let mut state = self.state.lock();
         if state.boots.arrive(boot) == Arrival::TwoCopies {
             let detail = format!(
-                "two processes speak as {0}: stop the copy, then have this cluster forget that it saw two: tidewire peers restart {0}",
+                "two processes are running as {0}; stop the copy, then run `tidewire peers restart {0}` on \
+                 the site that refuses the link",
                 self.peer
             );
             let refusal = Refusal::new(RefusalKind::TwoCopies, detail);
@@ -145,8 +146,8 @@ impl Slot {
         }
     }
 
-    /// The peer was refused. Stays until something of it is taken. If it sent this cluster's own writes, its link is shut
-    /// for a while.
+    /// Records a refusal, which is reported until data from the peer is accepted again. If the peer sent this site's
+    /// own writes back, its link is blocked for a while.
     pub(crate) fn refused(&self, refusal: &Refusal) {
         if refusal.kind == RefusalKind::Paused {
             return;
@@ -155,20 +156,22 @@ impl Slot {
         let mut state = self.state.lock();
         if refusal.kind == RefusalKind::OwnOrigin {
             let shut = state.wire.trip(Instant::now());
-            tracing::error!(peer = %self.peer, seconds = shut.as_secs(), "this cluster's own writes come back; the link is shut");
+            tracing::error!(peer = %self.peer, seconds = shut.as_secs(),
+                "a peer sent this site's own writes back; blocking its link");
         }
         state.refused = Some(refusal.clone());
     }
 
-    /// The next session leaves out some of what the peer forwards. Logs each reason that the last session did not have.
+    /// Records the forwarded origins that the new session excludes. Logs each reason that is new.
     pub(crate) fn leaves_out(&self, caller: &Caller, refused: &[wire::OriginRefusal]) {
         let before = self.state.lock().left_out.clone().unwrap_or_default();
         let said = refused.iter().filter_map(|wire::OriginRefusal { origin, kind, detail }| {
             let (name, _) = caller.forwarded.iter().find(|(name, _)| name.tag().get() == *origin)?;
             let refusal = format!("{kind}: {detail}");
-            let reason = format!("writes of {name} are not taken from {}: {refusal}", self.peer);
+            let reason = format!("writes from {name} are not accepted through {}: {refusal}", self.peer);
             if !before.contains(&reason) {
-                tracing::warn!(tree = %caller.tree, peer = %self.peer, origin = %name, %refusal, "an origin is not taken from a relay");
+                tracing::warn!(tree = %caller.tree, peer = %self.peer, origin = %name, %refusal,
+                    "refusing an origin that a relay forwards");
             }
             Some(reason)
         });
@@ -176,13 +179,14 @@ impl Slot {
         self.state.lock().left_out = (!said.is_empty()).then_some(said);
     }
 
-    /// Why no session is let in now, if the link is shut because of what came over it.
+    /// Returns the refusal for new sessions while the loop guard blocks the link.
     pub(crate) fn shut(&self) -> Option<Refusal> {
         let state = self.state.lock();
         let left = state.wire.shut(Instant::now())?;
         let mut refusal = state.refused.clone()?;
         refusal.page = None;
-        refusal.detail = format!("{}; tried again in {} s", refusal.detail, left.as_secs() + 1);
+        refusal.detail =
+            format!("{}; the link is blocked for another {} s", refusal.detail, left.as_secs() + 1);
         Some(refusal)
     }
 
@@ -200,8 +204,8 @@ impl Slot {
         self.state.lock().heard = Instant::now();
     }
 
-    /// The records of an origin that the peer has reach up to here: it sent them, or said so. Whatever was refused of it is
-    /// forgiven.
+    /// Records that the peer has an origin's records up to `ends`, as shown by a page or heartbeat. Clears the last
+    /// refusal if the link is healthy.
     pub(crate) fn reaches(&self, origin: OriginTag, ends: &[(PartitionId, Offset)], by_page: bool) {
         let mut state = self.state.lock();
         let now = Instant::now();
@@ -217,12 +221,12 @@ impl Slot {
         }
     }
 
-    /// The peer has so many bytes still to send.
+    /// Sets the number of bytes that the peer still has to send.
     pub(crate) fn comes(&self, bytes: u64) {
         self.state.lock().to_come = bytes;
     }
 
-    /// So many bytes of it have come.
+    /// Subtracts received bytes from those that the peer still has to send.
     pub(crate) fn came(&self, bytes: u64) {
         let mut state = self.state.lock();
         state.to_come = state.to_come.saturating_sub(bytes);
@@ -236,7 +240,7 @@ impl Slot {
         }
     }
 
-    /// Something was applied, or heard.
+    /// Notes the time if this site is caught up with the peer.
     pub(crate) fn progress(&self, view: &View) {
         let mut state = self.state.lock();
         if state.behind(view) == 0 {
@@ -244,7 +248,7 @@ impl Slot {
         }
     }
 
-    /// How it stands now; `rests`: by order of the operator. Also brings the gauges up to date.
+    /// Returns the current status and refreshes the gauges. `rests` is whether an operator has paused the peer.
     pub(crate) fn status(&self, applier: &Applier, rests: bool) -> ReceiveStatus {
         let view = applier.view().get();
         applier.show_dead_letters();
@@ -269,13 +273,14 @@ impl Slot {
             }
             (_, Some(_), ..) if seed.is_some() => {
                 let bytes = seed.map_or(0, |(_, bytes)| bytes);
-                let reason = format!("reseeding: {bytes} bytes of a snapshot of {} have come", self.peer);
+                let reason = format!("reseeding: received {bytes} bytes of a snapshot from {}", self.peer);
                 (ReceiveState::Waiting, Some(reason))
             }
             (Some(refusal), ..) => (ReceiveState::Refused, Some(refusal.to_string())),
             (_, None, ..) => {
-                let parted = state.parted.as_ref().map(|said| format!("; it last said: {said}"));
-                let said = format!("{} has no link to here{}", self.peer, parted.unwrap_or_default());
+                let parted =
+                    state.parted.as_ref().map(|said| format!("; it closed the last link with: {said}"));
+                let said = format!("{} is not connected{}", self.peer, parted.unwrap_or_default());
                 (ReceiveState::Connecting, Some(said))
             }
             (_, _, Some(Pause { kind, detail }), _) => (
@@ -283,13 +288,15 @@ impl Slot {
                 Some(format!("{} is asked to pause ({}): {detail}", self.peer, kind.name())),
             ),
             (_, _, _, Some(WaitsFor { origin, hlc, seconds, bytes })) => {
-                let reason =
-                    format!("{bytes} bytes wait for writes of {origin} up to {hlc}, for {seconds:.1} s");
+                let reason = format!(
+                    "{bytes} bytes are waiting for writes from {origin} up to {hlc} ({seconds:.1} s)"
+                );
                 (ReceiveState::Waiting, Some(reason))
             }
             _ if state.heard.elapsed() >= SILENT => {
                 let seconds = state.heard.elapsed().as_secs();
-                let reason = format!("{} has said nothing for {seconds} s; its link may be cut", self.peer);
+                let reason =
+                    format!("received nothing from {} for {seconds} s; its link may be down", self.peer);
                 (ReceiveState::Connecting, Some(reason))
             }
             _ if entries > 0 => (ReceiveState::Streaming, None),
@@ -316,7 +323,7 @@ impl Slot {
 }
 
 impl SlotState {
-    /// Names the origins that are left out where there is no other reason, or where writes wait: perhaps for those.
+    /// Adds the excluded origins to the reason if there is no other reason, or if writes may be waiting for them.
     fn with_left_out(&self, reason: Option<String>, waits: bool) -> Option<String> {
         match (reason, &self.left_out) {
             (Some(reason), Some(left_out)) if waits => Some(format!("{reason}; {left_out}")),
@@ -332,7 +339,7 @@ impl SlotState {
         };
         let behind =
             self.tails.iter().map(|((origin, partition), tail)| tail.since(applied(*origin, *partition)));
-        // The peer says what it likes.
+        // The offsets come from the peer and cannot be trusted not to overflow.
         behind.fold(0, u64::saturating_add)
     }
 }

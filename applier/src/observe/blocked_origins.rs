@@ -1,31 +1,31 @@
-//! [`BlockedOrigin`]: which dependency the groups of one origin wait for, for people.
+//! [`BlockedOrigin`]: reports which dependency an origin's writes are waiting for.
 
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
 
 use crate::apply::applier::Applier;
 use crate::links::server::Server;
 
-/// Groups of one origin that wait for writes of another.
+/// An origin whose received writes are waiting for writes from another origin.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BlockedOrigin {
     /// The origin of the waiting groups.
     pub origin: OriginTag,
-    /// Their bytes.
+    /// The size of the waiting groups in bytes.
     pub bytes: u64,
-    /// For how long the first of them has.
+    /// How long the first group has been waiting, in seconds.
     pub seconds: f64,
-    /// For whose writes.
+    /// The origin whose writes are missing.
     pub on: OriginTag,
-    /// Up to which HLC.
+    /// The HLC up to which writes from `on` are needed.
     pub until: Hlc,
-    /// Up to here everything of the origin itself is applied.
+    /// The HLC up to which all writes from `origin` have been applied.
     pub reached: Hlc,
-    /// Neighbours that forward on demand, if there are any, are asked for those writes.
+    /// Whether the missing writes are being requested from peers that forward on demand, if there are any.
     pub asked: bool,
 }
 
 impl Applier {
-    /// The waiting records, by origin.
+    /// Returns the origins whose writes are waiting for dependencies.
     pub fn held(&self) -> Vec<BlockedOrigin> {
         let view = self.view().get();
         let held = view.waiting.iter().map(|waiting| BlockedOrigin {
@@ -42,7 +42,7 @@ impl Applier {
 }
 
 impl Server {
-    /// The peers whose links carry an origin's writes into a tree now.
+    /// Returns the peers whose open links carry the writes of `origin` to `tree`.
     pub fn carriers(&self, tree: &TreeName, origin: OriginTag) -> Vec<ClusterId> {
         let state = self.inner.state.lock();
         let carries = |peer: &crate::links::server::Peer| {

@@ -1,24 +1,24 @@
-//! [`LatencyProbes`]: closed timestamps whose time until they hold here is measured. Pure.
+//! [`LatencyProbes`]: closed timestamps that are used to measure replication latency. Does no I/O.
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::id::{Hlc, OriginTag};
 
-/// So many are followed at once; further ones are not measured.
+/// The maximum number of pending probes. Additional probes are not measured.
 const MOST: usize = 256;
 
-/// Latency probes that have arrived and do not hold here yet.
+/// Latency probes that have arrived but that the frontier has not reached yet.
 #[derive(Debug, Default)]
 pub(crate) struct LatencyProbes(Vec<(OriginTag, Hlc)>);
 
 impl LatencyProbes {
-    /// A promise was taken. It holds once everything before it is applied.
+    /// Adds a probe. It completes once all earlier writes of its origin are applied.
     pub(crate) fn set_out(&mut self, origin: OriginTag, closed: Hlc) {
         if self.0.len() < MOST {
             self.0.push((origin, closed));
         }
     }
 
-    /// Those that hold by now, each once.
+    /// Removes and returns the probes that the frontier has reached.
     pub(crate) fn arrived(&mut self, frontier: &VersionVector) -> Vec<(OriginTag, Hlc)> {
         self.0.extract_if(.., |(origin, closed)| frontier.get(*origin) >= *closed).collect()
     }

@@ -1,4 +1,4 @@
-//! [`ApplierMetrics`]: the metrics of the receiving side. One per cluster, shared by its trees.
+//! [`ApplierMetrics`]: the metrics of the receiving side. A site has one set, shared by all its trees.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::admission::batch::Counts;
 use crate::admission::gate::Waiting;
 use crate::observe::status::ReceiveStatus;
 
-/// The families of the receiving side. Cheap to clone.
+/// The metric families of the receiving side. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ApplierMetrics {
     applied: Family<Labels, Counter>,
@@ -74,19 +74,19 @@ pub(crate) struct OriginMetrics {
     pub(crate) applied: Counter,
     /// Records that peers left out because their keys are not held here.
     left_out: Counter,
-    /// Pages of this cluster's own records that were refused.
+    /// Pages refused because they contained this site's own records.
     pub(crate) own_origin: Counter,
     /// Records that came again.
     pub(crate) duplicates: Counter,
     /// Pages and heartbeats refused because something before them is missing.
     pub(crate) gaps: Counter,
-    /// Hellos refused because two processes speak as one cluster.
+    /// Hellos refused because two processes use the same site ID.
     pub(crate) two_copies: Counter,
     /// Bytes that wait for dependencies.
     pub(crate) held: Gauge,
     /// Records that can never be applied, parked.
     pub(crate) dead_letters: Gauge,
-    /// Records applied without what they depend on.
+    /// Records applied without their dependencies.
     pub(crate) gave_up: Counter,
     end_to_end: Histogram,
 }
@@ -106,7 +106,7 @@ pub(crate) fn took(
     }
 }
 
-/// Groups with so many records were applied.
+/// Counts the records of an applied batch.
 pub(crate) fn applied(origins: &Origins, counts: &BTreeMap<OriginTag, Counts>) {
     for (origin, Counts { records, left_out }) in counts {
         if let Some((_, metrics)) = origins.get(origin) {
@@ -117,60 +117,63 @@ pub(crate) fn applied(origins: &Origins, counts: &BTreeMap<OriginTag, Counts>) {
 }
 
 impl ApplierMetrics {
-    /// Registers the families. Once per registry.
+    /// Registers the metric families. Call this once per registry.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
-            applied: metrics
-                .counters("tidewire_applied_records", "Records of other clusters written back, each once"),
+            applied: metrics.counters(
+                "tidewire_applied_records",
+                "Records from other sites that were applied, excluding duplicates",
+            ),
             left_out: metrics.counters(
                 "tidewire_interest_covered_records",
-                "Records of other clusters that came without their bytes because their keys are not held here",
+                "Records from other sites that peers filtered out because this site does not hold their keys",
             ),
             own_origin: metrics.counters(
                 "tidewire_own_origin_refused",
-                "Pages refused because they brought this cluster's own records",
+                "Pages refused because they contained this site's own records",
             ),
-            duplicates: metrics
-                .counters("tidewire_duplicate_records", "Records that came again and were dropped"),
+            duplicates: metrics.counters("tidewire_duplicate_records", "Duplicate records that were dropped"),
             gaps: metrics
-                .counters("tidewire_gap_refused", "Pages refused because something before them is missing"),
+                .counters("tidewire_gap_refused", "Pages refused because earlier records are missing"),
             two_copies: metrics.counters(
                 "tidewire_two_copies_refused",
-                "Links refused because two processes speak as one cluster",
+                "Links refused because two processes use the same site ID",
             ),
             held: metrics
-                .gauges("tidewire_held_bytes", "Bytes that wait for writes of other clusters they depend on"),
+                .gauges("tidewire_held_bytes", "Received bytes that are waiting for writes from other sites"),
             gave_up: metrics.counters(
                 "tidewire_applied_without_dependencies",
-                "Records that had waited too long for their dependencies, and were applied without them",
+                "Records that were applied without their dependencies after waiting too long",
             ),
-            dead_letters: metrics.gauges("tidewire_dead_letters", "Records that can never be applied, parked as dead letters"),
-            frontier: metrics
-                .gauges("tidewire_frontier_hlc_ms", "Up to which millisecond an origin is complete here"),
+            dead_letters: metrics
+                .gauges("tidewire_dead_letters", "Records that can never be applied, parked as dead letters"),
+            frontier: metrics.gauges(
+                "tidewire_frontier_hlc_ms",
+                "Time in milliseconds up to which all writes of an origin are applied",
+            ),
             seeds: metrics.counters("tidewire_reseeds", "Snapshots of peers that were imported"),
             seed_rows: metrics.counters("tidewire_reseed_rows", "Rows of the imported snapshots"),
-            seed_bytes: metrics
-                .counters("tidewire_reseed_bytes", "Bytes of the imported snapshots"),
+            seed_bytes: metrics.counters("tidewire_reseed_bytes", "Bytes of the imported snapshots"),
             end_to_end: metrics.seconds(
                 "tidewire_end_to_end_seconds",
-                "From a write at its origin, by the clock there, until it is visible here, by the clock here",
+                "Time from a write at its origin until it is visible on this site, by each site's own clock",
             ),
             refused: metrics.counters("tidewire_refused", "Links and pages of a peer that were refused"),
             paused: metrics.gauges(
                 "tidewire_link_paused",
-                "1 while the receiving end of a link asks for a pause; status says why",
+                "1 while the receiving end of a link requests a pause; the status gives the reason",
             ),
             lag_entries: metrics.gauges(
                 "tidewire_receive_lag_entries",
-                "Records that a peer is known to have and that are not applied",
+                "Records that a peer is known to have but that are not applied yet",
             ),
             lag_bytes: metrics.gauges(
                 "tidewire_receive_lag_bytes",
-                "Bytes that a peer is known to have and that are not applied",
+                "Bytes that a peer is known to have but that are not applied yet",
             ),
             lag_seconds: metrics.gauges(
                 "tidewire_receive_lag_seconds",
-                "How long ago all that a peer is known to have was applied; 0 while it is",
+                "Time since this site was last caught up with a peer; 0 while it is caught up",
             ),
         }
     }
@@ -180,7 +183,7 @@ impl ApplierMetrics {
         self.seeded_by(tree, 0, 0, 0);
     }
 
-    /// A seed was taken over.
+    /// Counts an imported seed.
     pub(crate) fn seeded(&self, tree: &TreeName, imported: &Imported) {
         self.seeded_by(tree, 1, imported.rows, imported.bytes);
     }

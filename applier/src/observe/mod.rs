@@ -1,4 +1,4 @@
-//! What operators see of the receiving side: status, metrics, and the dependencies that block an origin.
+//! Monitoring of the receiving side: status, metrics, and the dependencies that block an origin.
 
 pub(crate) mod blocked_origins;
 pub(crate) mod latency_probes;

@@ -2,71 +2,71 @@
 
 use serde::Serialize;
 
-/// The state of a link.
+/// The state of an incoming link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReceiveState {
-    /// There is no link, or nothing comes over it; the peer dials.
+    /// The peer has not connected, or its link is silent.
     Connecting,
     /// Records are in flight.
     Streaming,
-    /// Everything that the peer is known to have is applied.
+    /// All records that the peer is known to have are applied.
     CaughtUp,
-    /// Records that have arrived wait for writes of another cluster, or for the log here.
+    /// Received records are waiting for writes from another site or for the local log, or a seed is being received.
     Waiting,
-    /// Stopped by the operator.
+    /// An operator has paused the peer.
     Paused,
-    /// The last thing that the peer sent was refused.
+    /// The peer's last connection attempt or frame was refused.
     Refused,
 }
 
-/// How far this cluster is behind its peer.
+/// How far this site is behind a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 pub struct ReceiveLag {
-    /// Records that the peer is known to have and that are not applied.
+    /// The number of records that the peer is known to have but that are not applied yet.
     pub entries: u64,
-    /// Bytes that the peer is known to have and that are not applied.
+    /// The number of bytes that the peer is known to have but that are not applied yet.
     pub bytes: u64,
-    /// How long ago it was last caught up; 0 while it is.
+    /// The seconds since this site was last caught up with the peer, or 0 if it is caught up.
     pub seconds: f64,
 }
 
-/// The dependency that waiting groups need.
+/// The missing writes that received records are waiting for.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct WaitsFor {
-    /// For writes of which cluster.
+    /// The name of the site whose writes are missing.
     pub origin: String,
-    /// Up to which HLC, as a decimal number.
+    /// The HLC up to which its writes are needed, as a decimal number.
     pub hlc: String,
-    /// For how long.
+    /// How long the records have been waiting, in seconds.
     pub seconds: f64,
-    /// Bytes that wait.
+    /// The size of the waiting records in bytes.
     pub bytes: u64,
 }
 
-/// How one tree stands with one peer.
+/// The status of replication from one peer into one tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ReceiveStatus {
-    /// The peer.
+    /// The ID of the peer.
     pub id: String,
-    /// The tree.
+    /// The name of the tree.
     pub tree: String,
     /// Always `receive`.
     pub direction: &'static str,
     /// The state of the link.
     pub state: ReceiveState,
-    /// Why, where that is not plain.
+    /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
-    /// How far behind.
+    /// How far this site is behind the peer.
     pub lag: ReceiveLag,
-    /// The dependency that waiting groups need.
+    /// The missing writes that received records are waiting for, if any.
     pub waits_for: Option<WaitsFor>,
-    /// Whether the peer is asked to pause; the reason says why.
+    /// Whether this site has asked the peer to pause. `reason` gives the cause.
     pub paused: bool,
-    /// Records of the peer that were applied without all that they depend on, since this cluster started.
+    /// The number of the peer's records that were applied without all their dependencies since this node started.
     pub applied_without_dependencies: u64,
-    /// Records of the peer that can never be applied and are parked.
+    /// The number of the peer's records that are stored as dead letters.
     pub dead_letters: u64,
-    /// Seconds since the last page, if there was one since this cluster started.
+    /// The seconds since the last page arrived, or `None` if none has arrived since this node started.
     pub last_page_seconds: Option<f64>,
 }

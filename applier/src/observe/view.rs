@@ -1,4 +1,4 @@
-//! [`Input`]: the messages of sessions to the applier of their tree. [`View`]: the progress that it publishes to them.
+//! The messages between sessions and their applier: sessions send [`Input`], and the applier publishes a [`View`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,12 +30,12 @@ pub(crate) struct View {
     pub(crate) waiting: Vec<Waiting>,
     /// The origins whose writes neighbours are asked for.
     pub(crate) wanted: BTreeSet<OriginTag>,
-    /// Why the tree takes nothing at present.
+    /// Why the tree is currently not accepting writes.
     pub(crate) stalled: Option<Arc<Stall>>,
-    /// The tree takes nothing any more.
+    /// Whether the applier has stopped.
     pub(crate) closed: bool,
-    /// How many seeds it has taken, and how often other keys were to be held: a session from before does not know where the
-    /// tree stands, or filters for others.
+    /// Incremented by each imported seed and each change of interest. A session from an earlier epoch has outdated
+    /// positions or an outdated filter.
     pub(crate) epoch: u64,
 }
 

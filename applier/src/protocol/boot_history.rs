@@ -1,7 +1,8 @@
-//! [`BootHistory`]: detects two processes with the same cluster identity, by the boot ids in their Hellos. Pure.
+//! [`BootHistory`]: detects two processes that use the same site ID, from the boot IDs in their Hellos. Does no I/O.
 //!
-//! A new boot id means that the peer has restarted, and replaces the old one. If a replaced boot id connects again, two
-//! processes run with one identity. Both are refused from then on, until the peer is removed and added again.
+//! A new boot ID means that the peer has restarted, and it replaces the old one. If a replaced boot ID connects again,
+//! two processes are running with the same identity. Both are then refused until the peer is restarted with
+//! `tidewire peers restart`, or removed and added again.
 
 use std::collections::VecDeque;
 

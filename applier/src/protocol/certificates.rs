@@ -1,7 +1,7 @@
-//! Whether a caller's certificate proves the name in its Hello, and the callers of which it did not. Pure.
+//! Checks that a caller's certificate matches the name in its Hello, and records the callers that fail. Does no I/O.
 //!
-//! This is asked before anything else is done with that name: a caller that only says the name of a peer ends no session
-//! of it, and leaves nothing in its status.
+//! This check runs before the name is used for anything else. A caller that merely claims a peer's name therefore
+//! cannot end that peer's sessions or affect its status.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -18,19 +18,19 @@ const REMEMBERED: usize = 16;
 pub(crate) struct Certificates(BTreeMap<ClusterId, (CertificateNames, bool)>);
 
 impl Certificates {
-    /// From now on one of these names proves a peer; `required`: it is not let in without. Says whether that was otherwise
-    /// before.
+    /// Sets the names that identify a peer and whether it must present a certificate. Returns whether this replaced a
+    /// different rule.
     pub(crate) fn expect(&mut self, peer: &ClusterId, names: CertificateNames, required: bool) -> bool {
         let expected = (names, required);
         self.0.insert(peer.clone(), expected.clone()).is_some_and(|before| before != expected)
     }
 
-    /// Forgets what proves a peer.
+    /// Removes the certificate rule for a peer.
     pub(crate) fn forget(&mut self, peer: &ClusterId) {
         self.0.remove(peer);
     }
 
-    /// Checks that a caller is who it says. `all`: nobody is let in without a certificate.
+    /// Checks that a caller is who it claims to be. If `all` is set, every caller needs a certificate.
     pub(crate) fn check(
         &self,
         me: &ClusterId,
@@ -43,7 +43,7 @@ impl Certificates {
         let Some(identity) = identity else {
             if all || known.is_some_and(|(_, required)| *required) {
                 return refuse(format!(
-                    "{me} lets {peer} in with a certificate alone: give {me} an https url there"
+                    "{me} requires a certificate from {peer}; use an https url for {me} on that site"
                 ));
             }
             return Ok(());
@@ -54,31 +54,32 @@ impl Certificates {
         }
         if let Some(transport) = &identity.transport {
             return refuse(format!(
-                "the caller says that it is {peer}, and comes over the transport {transport:?}, which proves no names; {me} \
-                 expects {names}: set transport = {transport:?} for {peer} on {me}, and no certificate"
+                "the caller claims to be {peer}, but uses the transport {transport:?}, which does not \
+                 authenticate names, and {me} expects {names}; on {me}, set transport = {transport:?} for \
+                 {peer} and do not set certificate"
             ));
         }
         refuse(format!(
-            "the caller says that it is {peer}, and its certificate has {identity}; {me} expects {names}: give {peer} a \
-             certificate with that name, or set certificate for {peer} on {me}"
+            "the caller claims to be {peer}, but its certificate has {identity} and {me} expects {names}; \
+             give {peer} a certificate with that name, or set certificate for {peer} on {me}"
         ))
     }
 }
 
-/// Callers whose certificate did not prove their name.
+/// A caller that was refused because its certificate did not match the name it claimed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefusedCaller {
-    /// Their address, without the port.
+    /// The caller's address, without the port.
     pub address: String,
-    /// The cluster that they said they were.
+    /// The site that the caller claimed to be.
     pub claimed: ClusterId,
-    /// The names in their certificate, for people; "no certificate" without one.
+    /// The names in the caller's certificate as human-readable text, or "no certificate".
     pub proven: String,
-    /// How often they called.
+    /// The number of refused attempts.
     pub count: u64,
 }
 
-/// The last of them, the newest at the end.
+/// The most recently refused callers, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct RefusedCallers(VecDeque<RefusedCaller>);
 

@@ -1,5 +1,5 @@
-//! [`Heartbeat`]: a closed timestamp of a peer, sent without records. [`Beyond`]: how much its log still holds for this
-//! cluster.
+//! [`Heartbeat`], a closed timestamp sent without records, and [`Beyond`], the part of a peer's log that it has not
+//! sent yet.
 
 use tidewire_core::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
 
@@ -12,17 +12,17 @@ pub(crate) struct Beyond {
     pub(crate) bytes: u64,
 }
 
-/// A promise without records.
+/// A closed timestamp, sent without records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Heartbeat {
     /// The origin of the closed timestamp.
     pub(crate) origin: OriginTag,
     /// The incarnation of the origin's log.
     pub(crate) incarnation: Incarnation,
-    /// Up to here the origin is complete with the tails.
+    /// All writes of the origin up to this HLC lie before `tails`.
     pub(crate) closed: Hlc,
     /// Where its records end.
     pub(crate) tails: Vec<(PartitionId, Offset)>,
-    /// Whether the way of the promise is to be measured.
+    /// Whether this heartbeat is a latency probe.
     pub(crate) canary: bool,
 }

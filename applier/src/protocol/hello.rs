@@ -1,7 +1,7 @@
-//! Checks a Hello, the first frame of a link, before a session may begin. Pure.
+//! Validates the Hello, the first frame of a link, before a session starts. Does no I/O.
 //!
-//! The caller's claims are compared with the configuration here, the most basic mistake first; each refusal says what
-//! to do. Nothing is stored and nothing is asked of the tree before all of it holds.
+//! The caller's claims are compared with the local configuration, starting with the most basic mistakes, and each
+//! refusal says what to do. Nothing is stored and the tree is not changed until all checks pass.
 
 use std::collections::BTreeMap;
 
@@ -25,17 +25,17 @@ pub(crate) struct Caller {
     pub(crate) capabilities: Vec<String>,
     pub(crate) boot: BootId,
     pub(crate) incarnation: Incarnation,
-    /// Whether it sends on what it is asked for.
+    /// Whether the caller forwards other origins on demand.
     pub(crate) relays: bool,
-    /// The other origins that it would send on.
+    /// The other origins that the caller offers to forward.
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
-    /// Whether it would pack parts of pages.
+    /// Whether the caller may compress pages.
     pub(crate) packs: bool,
     /// Which keys it holds.
     pub(crate) interest: Interest,
-    /// It waits for a seed itself, and gives none of all of them.
+    /// Whether the caller is waiting for a seed itself, and so cannot provide a complete one.
     pub(crate) partial: bool,
-    /// What its clock says; 0: it does not know.
+    /// The caller's wall clock time, or 0 if unknown.
     pub(crate) clock_ms: u64,
     /// How often rights had changed when it was admitted.
     pub(crate) rights: u64,
@@ -47,11 +47,11 @@ impl Caller {
         if !self.interest.includes(held) {
             return Some(format!("{} holds only {}", self.peer, self.interest));
         }
-        self.partial.then(|| format!("{} waits for a snapshot itself", self.peer))
+        self.partial.then(|| format!("{} is waiting for a snapshot itself", self.peer))
     }
 }
 
-/// The facts here about the caller and the tree.
+/// The local state that a Hello is checked against.
 #[derive(Clone, Debug)]
 pub(crate) struct Known<'a> {
     /// This cluster.
@@ -62,14 +62,14 @@ pub(crate) struct Known<'a> {
     pub(crate) peers: Vec<&'a ClusterId>,
     /// Whether the caller may ship the tree: None if it is no peer at all.
     pub(crate) allowed: Option<bool>,
-    /// Why nothing is taken that it wrote to the tree, if it has no right to write there.
+    /// The refusal to send if the caller has no right to write to the tree.
     pub(crate) barred: Option<Refusal>,
     /// Whether the operator has paused its links.
     pub(crate) paused: bool,
     /// Whether the operator has sealed it out.
     pub(crate) sealed: bool,
-    /// The tree, if it is open here, which keys of it are held, and the incarnation of the caller's log as far as something
-    /// of it is applied.
+    /// If the tree is open: its identity, its interest, and the incarnation of the caller's log if any of it is
+    /// applied.
     pub(crate) tree: Option<(TreeIdentity, Interest, Option<Incarnation>)>,
 }
 
@@ -85,17 +85,18 @@ pub(crate) fn identify(hello: &Hello) -> Result<Caller, Refusal> {
         return refuse(
             RefusalKind::Protocol,
             format!(
-                "the caller speaks protocol {} to {}, here it is {lowest} to {highest}: upgrade the older cluster",
+                "the caller supports protocol versions {} to {}, but the receiver supports {lowest} to \
+                 {highest}; upgrade the older site",
                 theirs.lowest, theirs.highest
             ),
         );
     };
     let malformed = |what: &dyn std::fmt::Display| Refusal::new(RefusalKind::Malformed, what.to_string());
     if hello.boot_id == 0 {
-        return Err(malformed(&"a hello without a boot id: upgrade the caller, or report it"));
+        return Err(malformed(&"the hello has no boot id; upgrade the caller, or report a bug"));
     }
     if hello.forwarded.len() > MAX_KNOWN_CLUSTERS {
-        return Err(malformed(&"a hello that would forward more origins than can be known"));
+        return Err(malformed(&"the hello lists too many forwarded origins"));
     }
     let interest = Interest::new(hello.interest.iter().cloned()).map_err(|error| malformed(&error))?;
     let forwarded = hello.forwarded.iter().map(|origin| {
@@ -125,12 +126,14 @@ pub(crate) fn identify(hello: &Hello) -> Result<Caller, Refusal> {
 pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result<(), Refusal> {
     let (me, peer, tree) = (known.cluster, &caller.peer, &caller.tree);
     if peer == me && caller.boot == known.boot {
-        let detail = format!("{me} has called itself: correct the url of the peer that leads back here");
+        let detail =
+            format!("{me} connected to itself; correct the url of the peer that points back to this site");
         return refuse(RefusalKind::UnknownPeer, detail);
     }
     if peer == me {
-        let detail =
-            format!("the caller says that it is {me}, as this cluster is: stop one of the two, or rename it");
+        let detail = format!(
+            "the caller claims to be {me}, which is also the receiver's id; stop or rename one of the two"
+        );
         return refuse(RefusalKind::TwoCopies, detail);
     }
     if known.sealed {
@@ -138,7 +141,7 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
     }
     let allowed = match known.allowed {
         None => {
-            return refuse(RefusalKind::UnknownPeer, format!("{peer} is not a peer of {me}: add it there"));
+            return refuse(RefusalKind::UnknownPeer, format!("{peer} is not a peer of {me}; add it there"));
         }
         Some(allowed) => allowed,
     };
@@ -148,15 +151,16 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
     if !allowed {
         return refuse(
             RefusalKind::UnknownTree,
-            format!("{peer} may not ship tree {tree} to {me}: add it to the peer's trees there"),
+            format!("{peer} may not ship tree {tree} to {me}; add it to the peer's trees there"),
         );
     }
     if known.paused {
-        let detail = format!("{me} has paused its links with {peer}: tidewire peers resume {peer} there");
+        let detail =
+            format!("{me} has paused its links with {peer}; run `tidewire peers resume {peer}` there");
         return refuse(RefusalKind::Paused, detail);
     }
     let Some((identity, held, incarnation)) = &known.tree else {
-        return refuse(RefusalKind::UnknownTree, format!("{me} has no tree {tree}: create it there"));
+        return refuse(RefusalKind::UnknownTree, format!("{me} has no tree {tree}; create it there"));
     };
     check_tree(hello, identity)?;
     check_interest(caller, identity, held)?;
@@ -165,8 +169,9 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         Some(before) if *before != caller.incarnation => refuse(
             RefusalKind::Incarnation,
             format!(
-                "the log of {tree} on {peer} is incarnation {}, {me} holds writes of {before}: the log was created anew; \
-                 put the old one back, delete the tree on every cluster, or give {peer} a new name",
+                "the log of {tree} on {peer} was recreated: it is incarnation {}, but {me} holds writes of \
+                 incarnation {before}; restore the old log, delete the tree on every site, or give {peer} a \
+                 new name",
                 caller.incarnation
             ),
         ),
@@ -174,11 +179,11 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
     }
 }
 
-/// Why nothing of a cluster is taken that was sealed out.
+/// Returns the message for refusing a sealed site.
 pub(crate) fn sealed(peer: &ClusterId, me: &ClusterId) -> String {
     format!(
-        "{peer} was sealed out by the operator of {me}, where nothing has waited for its writes since: to let it return, \
-         tidewire peers resume {peer} there"
+        "{peer} was sealed by the operator of {me}, which has not waited for its writes since; to let it \
+         return, run `tidewire peers resume {peer}` there"
     )
 }
 
@@ -189,7 +194,8 @@ fn check_tree(hello: &Hello, identity: &TreeIdentity) -> Result<(), Refusal> {
         return refuse(
             RefusalKind::Partitions,
             format!(
-                "tree {tree} has {theirs} partitions there and {partitions} on {me}: create one of them again"
+                "tree {tree} has {theirs} partitions on the caller and {partitions} on {me}; recreate one of \
+                 them"
             ),
         );
     }
@@ -198,14 +204,15 @@ fn check_tree(hello: &Hello, identity: &TreeIdentity) -> Result<(), Refusal> {
         return refuse(
             RefusalKind::MergeMode,
             format!(
-                "tree {tree} merges by {theirs:?} there and by {merge} on {me}: create one of them again"
+                "tree {tree} uses merge mode {theirs:?} on the caller and {merge} on {me}; recreate one of \
+                 them"
             ),
         );
     }
     Ok(())
 }
 
-/// A relay cannot send on keys that it does not hold, and its peers would take those for covered.
+/// A relay cannot forward keys that it does not hold, and its peers would wrongly treat those records as covered.
 fn check_interest(caller: &Caller, identity: &TreeIdentity, held: &Interest) -> Result<(), Refusal> {
     let TreeIdentity { cluster: me, tree, .. } = identity;
     let Caller { peer, interest: theirs, forwarded, relays, .. } = caller;
@@ -214,8 +221,8 @@ fn check_interest(caller: &Caller, identity: &TreeIdentity, held: &Interest) -> 
         return Ok(());
     }
     let detail = format!(
-        "{peer} forwards and holds {theirs} of tree {tree}, {me} holds {held}: let {peer} hold those keys too, or set \
-         forward = false for {me} there and let other clusters send it the rest"
+        "{peer} is a relay but holds only {theirs} of tree {tree}, while {me} holds {held}; let {peer} hold \
+         those keys too, or set forward = false for {me} there and let other sites send it the rest"
     );
     refuse(RefusalKind::Interest, detail)
 }
@@ -223,7 +230,7 @@ fn check_interest(caller: &Caller, identity: &TreeIdentity, held: &Interest) -> 
 fn check_tags(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result<(), Refusal> {
     if hello.known_clusters.len() > MAX_KNOWN_CLUSTERS {
         let detail = format!(
-            "the caller knows {} clusters, at most {MAX_KNOWN_CLUSTERS} can be",
+            "the caller knows {} sites, but the limit is {MAX_KNOWN_CLUSTERS}",
             hello.known_clusters.len()
         );
         return refuse(RefusalKind::Malformed, detail);
@@ -240,7 +247,8 @@ fn check_tags(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result<(), R
         Some((one, other)) => refuse(
             RefusalKind::TagCollision,
             format!(
-                "the names {one} and {other} have the same tag, so their writes cannot be told apart: rename one"
+                "the names {one} and {other} have the same tag, so their writes cannot be told apart; rename \
+                 one of them"
             ),
         ),
         None => Ok(()),

@@ -1,4 +1,4 @@
-//! Claims about the check of a Hello: which ones are accepted, and the refusals of the others.
+//! Tests which Hellos are accepted and how the others are refused.
 
 use tidewire_core::tree::{Consistency, MergeMode};
 

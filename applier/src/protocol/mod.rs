@@ -1,5 +1,5 @@
-//! The protocol of a link, seen from the receiving side: the check of the Hello (`hello`, `boot_history`), the session,
-//! its refusals and pauses. Pure.
+//! The receiving side of the link protocol: Hello validation (`hello`, `boot_history`), the session, refusals and
+//! pauses. Does no I/O.
 
 pub(crate) mod boot_history;
 pub(crate) mod certificates;

@@ -1,7 +1,7 @@
-//! [`Pause`]: why an applier takes no pages from a link for now. Pure.
+//! [`Pause`]: the reason why an applier temporarily accepts no pages from a link. Does no I/O.
 //!
-//! Every acknowledgement repeats the pause until it is over, with a credit of 0. So both ends show it under the same
-//! name, and no frame is needed to end it.
+//! Every acknowledgement repeats the pause, with a credit of 0, until it is over. Both ends therefore report it under
+//! the same name, and no extra frame is needed to end it.
 
 use tidewire_core::transport::wire;
 
@@ -12,9 +12,9 @@ pub(crate) enum PauseKind {
     DiskFull,
     /// The log takes no groups for another reason.
     LogFailing,
-    /// A group waits long for the log: what is pending is at its bound, or the disk is slow.
+    /// The log is slow to accept a group, because its pending writes are at their limit or the disk is slow.
     LogBusy,
-    /// The buffers are full, and what the peer sent waits for writes of other clusters.
+    /// The buffers are full, and the peer's records are waiting for writes from other sites.
     Held,
 }
 
@@ -48,7 +48,7 @@ impl Pause {
 /// Why the tree takes no groups from any peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Stall {
-    /// The log has failed; what came is kept and tried again.
+    /// The log has failed. Received records are kept and retried.
     Failing {
         /// There is no room on the disk.
         full: bool,
@@ -69,18 +69,18 @@ impl Stall {
             }
             Self::Busy => Pause {
                 kind: PauseKind::LogBusy,
-                detail: "a group waits for the log here, which is saturated or slow".to_owned(),
+                detail: "the receiver's log is saturated or slow".to_owned(),
             },
         }
     }
 }
 
-/// Why a link is paused, if it is: the log is busy or failing, or the buffers are full of records that wait for other
-/// clusters.
+/// Returns the reason to pause a link, if any: the log is busy or failing, or the buffers are full of records that are
+/// waiting for other sites.
 pub(crate) fn pause(stall: Option<&Stall>, credit: u64, held: u64) -> Option<Pause> {
     let waits = || Pause {
         kind: PauseKind::Held,
-        detail: format!("{held} bytes wait for writes of other clusters, and there is no more room"),
+        detail: format!("the buffer is full, and {held} bytes are waiting for writes from other sites"),
     };
     stall.map(Stall::pause).or_else(|| (credit == 0 && held > 0).then(waits))
 }

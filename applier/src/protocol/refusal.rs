@@ -1,4 +1,4 @@
-//! [`Refusal`]: why a link or a page is refused, as a kind for programs and a text for people.
+//! [`Refusal`]: the reason for refusing a link or a page, as a machine-readable kind and a human-readable message.
 
 use std::fmt;
 
@@ -18,11 +18,11 @@ pub(crate) enum RefusalKind {
     Partitions,
     /// Concurrent writes are merged in another way.
     MergeMode,
-    /// Two names of clusters share a tag.
+    /// Two site names have the same tag.
     TagCollision,
     /// The origin's log is not the one that is known here.
     Incarnation,
-    /// Two processes speak as one cluster.
+    /// Two processes use the same site ID.
     TwoCopies,
     /// Records came back to their origin.
     OwnOrigin,
@@ -30,9 +30,9 @@ pub(crate) enum RefusalKind {
     Gap,
     /// Bytes were damaged.
     Checksum,
-    /// The origin's clock is too far ahead of this cluster's.
+    /// The origin's clock is too far ahead of the local clock.
     ClockSkew,
-    /// A record is over this cluster's limit.
+    /// A record exceeds this site's size limit.
     TooLarge,
     /// A frame makes no sense.
     Malformed,
@@ -44,7 +44,7 @@ pub(crate) enum RefusalKind {
     Paused,
     /// The operator here has sealed the caller, or an origin, out.
     Sealed,
-    /// A record is older than what was reaped here.
+    /// A record is older than tombstones that this site has removed.
     Reaped,
     /// A record can never be applied, and there is no room to park it.
     DeadLettersFull,

@@ -1,7 +1,7 @@
-//! What each peer may bring. Pure.
+//! Controls which writes each peer may send. Does no I/O.
 //!
-//! Rights hold for whole trees and origins, never for single records: a receiver that left out a record of a page would
-//! claim to have it, and its next seed would delete the key where it is.
+//! Rights apply to whole trees and origins, never to single records. A receiver that skipped one record of a page would
+//! still claim to have it, and its next seed would delete the key on the sites that do have it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,14 @@ use tidewire_core::id::{ClusterId, TreeName};
 
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
-/// What a peer may bring.
+/// The rights of a peer, which limit the writes that this site accepts. By default, everything is accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerRights {
-    /// Whether it may bring what others wrote. If not, it seeds no tree here: a seed speaks for every origin.
+    /// Whether the peer may forward the writes of other sites. If not, it also cannot seed trees on this site, because
+    /// a seed contains writes from every origin.
     pub accept_forwarded: bool,
-    /// The trees that it may write to; None: every tree. Of another tree nothing that it wrote is taken, over no link.
+    /// The trees that the peer may write to, or `None` for all trees. Its writes to other trees are refused on every
+    /// link.
     pub writes: Option<BTreeSet<TreeName>>,
 }
 
@@ -30,7 +32,7 @@ impl PeerRights {
     }
 }
 
-/// The rights of all peers; one that is not here may do everything.
+/// The rights of all peers. A peer without an entry has all rights.
 #[derive(Debug, Default)]
 pub(crate) struct Rights {
     peers: BTreeMap<ClusterId, PeerRights>,
@@ -38,7 +40,7 @@ pub(crate) struct Rights {
 }
 
 impl Rights {
-    /// Says whether that is a change.
+    /// Sets a peer's rights and returns whether they changed.
     pub(crate) fn set(&mut self, peer: &ClusterId, rights: PeerRights) -> bool {
         let before = self.peers.insert(peer.clone(), rights.clone());
         let is_changed = before.unwrap_or_default() != rights;
@@ -46,7 +48,7 @@ impl Rights {
         is_changed
     }
 
-    /// How often they have changed: a link that opens meanwhile may leave out what is allowed now, or bring what is not.
+    /// Returns the number of changes so far. A handshake that overlaps a change may have used outdated rights.
     pub(crate) fn changes(&self) -> u64 {
         self.changes
     }
@@ -56,12 +58,12 @@ impl Rights {
         self.peers.remove(peer);
     }
 
-    /// Whether a peer may bring what others wrote.
+    /// Returns whether a peer may forward the writes of other sites.
     pub(crate) fn forwards(&self, peer: &ClusterId) -> bool {
         self.peers.get(peer).is_none_or(|rights| rights.accept_forwarded)
     }
 
-    /// The clusters of which a tree takes nothing.
+    /// Returns the sites that may not write to `tree`.
     pub(crate) fn barred(&self, tree: &TreeName) -> BTreeSet<ClusterId> {
         self.peers
             .iter()
@@ -70,7 +72,7 @@ impl Rights {
             .collect()
     }
 
-    /// Checks that a peer may bring what a cluster, itself or another, wrote to a tree.
+    /// Checks that `peer` may send the writes that `origin` made to `tree`.
     pub(crate) fn check(
         &self,
         me: &ClusterId,
@@ -79,13 +81,13 @@ impl Rights {
         tree: &TreeName,
     ) -> Result<(), Refusal> {
         if self.peers.get(origin).is_some_and(|rights| !rights.may_write(tree)) {
-            let detail = format!("{origin} may not write to tree {tree} on {me}: change its rights there");
+            let detail = format!("{origin} may not write to tree {tree} on {me}; change its rights there");
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
         }
         if peer != origin && !self.forwards(peer) {
             let detail = format!(
-                "{me} takes from {peer} only what {peer} wrote: set accept_forwarded = true for it on {me}, or link {me} with \
-                 {origin}"
+                "{me} accepts only {peer}'s own writes from {peer}; set accept_forwarded = true for it on \
+                 {me}, or link {me} directly with {origin}"
             );
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
         }
@@ -94,7 +96,7 @@ impl Rights {
 
     /// Why a peer cannot seed a tree, if its rights are the reason.
     pub(crate) fn unfit(&self, peer: &ClusterId) -> Option<String> {
-        (!self.forwards(peer)).then(|| format!("{peer} may bring only what it wrote (accept_forwarded)"))
+        (!self.forwards(peer)).then(|| format!("{peer} may send only its own writes (accept_forwarded)"))
     }
 }
 

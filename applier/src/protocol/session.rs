@@ -1,9 +1,8 @@
-//! [`Session`]: one link after its Hello, as a state machine: frames in, pages and heartbeats out, acks on their way
-//! back. Pure.
+//! [`Session`]: the state machine of a link after the Hello. It turns frames into pages and heartbeats, and builds
+//! acknowledgements. Does no I/O.
 //!
-//! It checks each frame against the terms of the Hello and against earlier frames before anything else sees it. The
-//! first failed check ends the session and nothing is skipped, because coverage is only sound for an unbroken run of
-//! each origin's history.
+//! Each frame is first validated against the terms of the Hello and against earlier frames. A failed check ends the
+//! session instead of skipping the frame, because coverage is only correct for an unbroken run of an origin's history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +27,7 @@ use crate::settings::Settings;
 /// The terms that Hello and Welcome agreed on.
 #[derive(Clone, Debug)]
 pub(crate) struct Terms {
-    /// This cluster, whose own records never come back.
+    /// This site, whose own records must never come back.
     pub(crate) me: OriginTag,
     /// The peer that ships.
     pub(crate) peer: ClusterId,
@@ -37,7 +36,7 @@ pub(crate) struct Terms {
     pub(crate) origins: BTreeMap<OriginTag, (ClusterId, Incarnation)>,
     /// Partitions of the tree.
     pub(crate) partitions: u16,
-    /// Whether parts of pages may be packed.
+    /// Whether pages may be compressed.
     pub(crate) packs: bool,
     /// Whether only some keys are held here, so that the peer leaves out the others.
     pub(crate) filters: bool,
@@ -48,11 +47,11 @@ pub(crate) struct Terms {
 pub(crate) enum Event {
     /// Nothing to do: part of a page, or a frame of another session.
     Nothing,
-    /// A whole page, checked, and what the peer says that there is beyond it, if it does.
+    /// A complete, validated page, and the end of the peer's log if the peer reported it.
     Page(Page, Option<Beyond>),
-    /// The same, but some records of it can never be applied.
+    /// A complete page that contains records that can never be applied.
     Faulty(Page, Vec<Fault>),
-    /// A promise, checked.
+    /// A validated heartbeat.
     Heartbeat(Heartbeat),
     /// A seed begins.
     SeedBegin(SeedFront),
@@ -64,12 +63,12 @@ pub(crate) enum Event {
     Goodbye(String),
 }
 
-/// What is said of a seed before its bytes.
+/// The header of a seed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SeedFront {
     /// The origins that it may name.
     pub(crate) origins: Vec<(ClusterId, Incarnation)>,
-    /// Writes that it covers and lacks though they were not deleted, as the tree of the peer lists them.
+    /// The writes that the seed covers but lacks even though they were not deleted, as listed by the peer's tree.
     pub(crate) dropped: Bytes,
 }
 
@@ -99,12 +98,12 @@ pub(crate) struct Session {
     said_frontier: VersionVector,
     said_room: (u64, u64),
     said_pause: Option<PauseKind>,
-    /// Whether the peer sends on what it is asked for.
+    /// Whether the peer forwards other origins on demand.
     relays: bool,
     wanted: Vec<u64>,
     said_wanted: Vec<u64>,
     seed: Seed,
-    /// The clusters of which the tree takes nothing: no seed may bring it either.
+    /// The sites that may not write to the tree. A seed must not contain their writes either.
     barred: BTreeSet<ClusterId>,
 }
 
@@ -115,7 +114,7 @@ enum Seed {
     Closed,
     /// One may come, before anything else.
     Open,
-    /// So many bytes have come, and so many are acknowledged.
+    /// A seed is in progress, with the numbers of bytes received and acknowledged.
     Coming { bytes: u64, acknowledged: u64 },
 }
 
@@ -149,12 +148,12 @@ impl Session {
         }
     }
 
-    /// A seed may come, as the Welcome has said, without writes of these clusters.
+    /// Allows a seed, as announced in the Welcome. It must not contain writes from the `barred` sites.
     pub(crate) fn open_to_seed(&mut self, barred: BTreeSet<ClusterId>) {
         (self.seed, self.barred) = (Seed::Open, barred);
     }
 
-    /// The peer sends on what it is asked for.
+    /// Notes that the peer forwards other origins on demand.
     pub(crate) fn open_to_wishes(&mut self) {
         self.relays = true;
     }
@@ -185,13 +184,13 @@ impl Session {
             }
             Some(Body::Heartbeat(heartbeat)) => self.receive_heartbeat(&heartbeat, skew),
             Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye.reason)),
-            _ => Err(malformed("a shipper sends nothing but pages, heartbeats and goodbye after its hello")),
+            _ => Err(malformed("expected a page, a heartbeat or a goodbye after the hello")),
         }
     }
 
     fn begin_seed(&mut self, begin: &wire::SnapshotBegin) -> Result<Event, Refusal> {
         if begin.origins.len() > MAX_KNOWN_CLUSTERS {
-            return Err(malformed("a snapshot that names more origins than can be known"));
+            return Err(malformed("the snapshot lists too many origins"));
         }
         let name = |origin: &wire::ForwardedOrigin| {
             let name = ClusterId::new(&origin.name).map_err(malformed)?;
@@ -200,8 +199,9 @@ impl Session {
         let origins = begin.origins.iter().map(name).collect::<Result<Vec<_>, Refusal>>()?;
         if let Some((name, _)) = origins.iter().find(|(name, _)| self.barred.contains(name)) {
             let detail = format!(
-                "the snapshot of {} may hold writes of {name}, which may not write to this tree here: take a snapshot from a \
-                 peer without them, or change the rights of {name} here",
+                "the snapshot from {} may contain writes from {name}, which may not write to this tree on \
+                 the receiver; seed from a peer without those writes, or change the rights of {name} on the \
+                 receiver",
                 self.terms.peer
             );
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
@@ -212,19 +212,19 @@ impl Session {
 
     fn receive_seed(&mut self, body: Option<Body>) -> Result<Event, Refusal> {
         let Seed::Coming { bytes, acknowledged } = self.seed else {
-            return Err(malformed("bytes of a snapshot that was not begun"));
+            return Err(malformed("received snapshot data before the start of a snapshot"));
         };
         match body {
             Some(Body::SnapshotChunk(wire::SnapshotChunk { at, bytes: piece })) => {
                 if at != bytes || piece.is_empty() || piece.len() > SEED_PIECE_BYTES {
-                    return Err(malformed("bytes of a snapshot that do not follow each other"));
+                    return Err(malformed("a snapshot chunk is out of order or has an invalid size"));
                 }
                 self.seed = Seed::Coming { bytes: bytes + piece.len() as u64, acknowledged };
                 Ok(Event::SeedBytes(piece))
             }
             Some(Body::SnapshotEnd(end)) if end.bytes == bytes => Ok(Event::SeedEnd),
             Some(Body::Goodbye(goodbye)) => Ok(Event::Goodbye(goodbye.reason)),
-            _ => Err(malformed("a snapshot is followed by nothing but its next bytes or its end")),
+            _ => Err(malformed("expected the next chunk or the end of the snapshot")),
         }
     }
 
@@ -258,18 +258,18 @@ impl Session {
         let (mut closed, mut faults) = (Hlc::ZERO, Vec::new());
         for group in &page.groups {
             if group.blocks.len() > MAX_GROUP_FRAMES {
-                return Err(malformed("a group has more blocks than can be"));
+                return Err(malformed("a group has too many blocks"));
             }
             let mut last = closed.next();
             for block in &group.blocks {
                 faults.append(&mut self.check_block(block, page.incarnation)?);
                 if block.first_hlc() < last {
-                    return Err(malformed("groups or blocks of a page are not in the order of their clock"));
+                    return Err(malformed("the groups or blocks of a page are not in timestamp order"));
                 }
                 last = block.last_hlc();
             }
             if group.closed < last {
-                return Err(malformed("a group promises less than it holds"));
+                return Err(malformed("a group contains records after its closed timestamp"));
             }
             closed = group.closed;
         }
@@ -280,7 +280,7 @@ impl Session {
     fn receive_heartbeat(&mut self, heartbeat: &wire::Heartbeat, skew: Skew<'_>) -> Result<Event, Refusal> {
         let name = self.check_origin(heartbeat.origin, heartbeat.incarnation)?;
         if self.assembler.is_midway() {
-            return Err(malformed("a heartbeat between the parts of a page"));
+            return Err(malformed("received a heartbeat between the parts of a page"));
         }
         let closed = Hlc::new(heartbeat.closed);
         check_skew(name, closed, skew)?;
@@ -295,8 +295,9 @@ impl Session {
         let Terms { me, peer, origins, .. } = &self.terms;
         if origin == *me {
             let detail = format!(
-                "{peer} sent this cluster's own records back, which no relay does: another cluster runs under this one's id, \
-                 or a copy of this one; give each site an id of its own, and look where the urls under [[peers]] of {peer} lead"
+                "{peer} sent the receiver's own records back, which a relay never does, so another site or a \
+                 copy is running under the receiver's id; give each site an id of its own, and check the \
+                 urls under [[peers]] on {peer}"
             );
             return Err(Refusal::new(RefusalKind::OwnOrigin, detail));
         }
@@ -304,7 +305,8 @@ impl Session {
             Some((name, agreed)) if *agreed == incarnation => Ok(name),
             Some((name, agreed)) => {
                 let detail = format!(
-                    "{peer} said hello for incarnation {agreed} of the log of {name} and sent {incarnation}"
+                    "{peer} announced incarnation {agreed} of the log of {name}, but sent incarnation \
+                     {incarnation}"
                 );
                 Err(Refusal::new(RefusalKind::Incarnation, detail))
             }
@@ -322,7 +324,7 @@ impl Session {
         for run in page.blocks().flat_map(Block::runs) {
             match reached.iter_mut().find(|(partition, _)| *partition == run.partition) {
                 Some((_, at)) if run.first >= *at => *at = run.end(),
-                _ => return Err(malformed("a page's blocks go back, or begin before its range")),
+                _ => return Err(malformed("the blocks of a page overlap or start before its range")),
             }
         }
         Ok(())
@@ -334,19 +336,20 @@ impl Session {
         block.verify(incarnation).map_err(|error| match error {
             FormatError::Checksum(_) => {
                 let detail = format!(
-                    "{error}: damaged on the way, or in the log of {peer}; verify that log if this repeats"
+                    "{error}: the data was damaged in transit or in the log of {peer}; verify that log if \
+                     this repeats"
                 );
                 Refusal::new(RefusalKind::Checksum, detail)
             }
             other => malformed(other),
         })?;
         if block.is_filtered() && !self.terms.filters {
-            return Err(malformed("a block from which records were left out, and all keys are held here"));
+            return Err(malformed("received a filtered block, but the receiver holds all keys"));
         }
         let checked = block.check(self.terms.partitions);
         let marks = || block.records().flatten().any(|record| record.kind == Kind::Mark);
         if !block.is_cover() && checked.as_ref().map_or_else(|_| marks(), |checked| checked.marks) {
-            return Err(malformed("maintenance, which is never shipped"));
+            return Err(malformed("received a maintenance record, which is never replicated"));
         }
         if checked.is_ok_and(|checked| checked.largest <= self.max_record_bytes) {
             // Nearly every block: it was read once for all that.
@@ -355,7 +358,8 @@ impl Session {
         Ok(faults::find(block, incarnation, self.terms.partitions, self.max_record_bytes))
     }
 
-    /// The acknowledgement that says what has changed since the last one, if anything has or it is to be repeated.
+    /// Builds an acknowledgement with the changes since the last one. Returns `None` if there are none, unless `repeat`
+    /// is set.
     pub(crate) fn acknowledge(&mut self, now: Standing<'_>, repeat: bool) -> Option<Frame> {
         let room = (now.credit, now.held);
         let pause = now.pause.map(|pause| pause.kind);
@@ -385,7 +389,8 @@ impl Session {
         })))
     }
 
-    /// The frames that end a session with a refusal: where the peer can go on, which page it was, and why.
+    /// Builds the frames that end a session with a refusal. For a refused page, they include the position to resume
+    /// from.
     pub(crate) fn refuse(&self, refusal: &Refusal, now: Standing<'_>) -> Vec<Frame> {
         let page = refusal.to_page_wire().map(|refused| {
             self.frame(Body::Ack(wire::Ack {
@@ -415,12 +420,14 @@ impl Session {
     }
 }
 
-/// The promise is at or above every record before it, so it alone is compared with the clock.
+/// Checks only the closed timestamp, because it is at or above the HLC of every record before it.
 fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Refusal> {
     let Some(ahead) = skew(closed) else { return Ok(()) };
-    // `tidewire/src/cluster/peers/clock_skew.rs` reads whose clock it is.
+    // `tidewire/src/cluster/peers/clock_skew.rs` parses the words "the clock of NAME is".
     let detail = format!(
-        "the clock of {origin} is {} ms ahead of this cluster's, more than is accepted: synchronise both clocks; if they agree, it was ahead before, and `tidewire serve --accept-clock` takes its writes",
+        "the clock of {origin} is {} ms ahead of the receiver's, which exceeds the limit; synchronize both \
+         clocks. If they already agree, that clock was ahead earlier: use `tidewire serve --accept-clock` to \
+         accept its writes",
         ahead.as_millis()
     );
     Err(Refusal::new(RefusalKind::ClockSkew, detail))
@@ -429,7 +436,7 @@ fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Ref
 fn malformed(what: impl std::fmt::Display) -> Refusal {
     Refusal::new(
         RefusalKind::Malformed,
-        format!("{what}: upgrade the older of the two clusters, or report it"),
+        format!("{what}; upgrade the older of the two sites, or report a bug"),
     )
 }
 

@@ -1,4 +1,4 @@
-//! Claims about the session: which frames it takes, and which check ends it.
+//! Tests which frames a session accepts and which checks end it.
 
 use bytes::Bytes;
 use proptest::prelude::*;
