@@ -17,11 +17,11 @@ use tokio::time::{sleep, timeout};
 use crate::error::ShipError;
 use crate::peer_client::PeerClient;
 
-/// A peer answers sooner, or not at all.
+/// How long to wait for the peer's reply to an append.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// After this long without an append the link ends.
 const IDLE: Duration = Duration::from_secs(10);
-/// Appends that wait to be sent.
+/// The maximum number of appends queued for sending.
 const WAITING: usize = 64;
 
 type Answer = oneshot::Sender<Result<Appended, Error>>;
@@ -32,7 +32,7 @@ struct AppendJob {
     answer: Answer,
 }
 
-/// The way to the link for appends, if there is one.
+/// The queue of the link for appends, if that link is open.
 #[derive(Clone, Default)]
 pub(crate) struct AppendLink {
     jobs: Arc<Mutex<Option<mpsc::Sender<AppendJob>>>>,
@@ -64,15 +64,17 @@ impl PeerClient {
         };
         let (answer, told) = oneshot::channel();
         let mut job = AppendJob { request, answer };
-        // A link that has just ended takes nothing: the next one does.
+        // If the link has just closed, retry on a new one.
         while let Err(back) = self.append_link()?.send(job).await {
             job = back.0;
         }
-        let lost = || Error::outcome_unknown("there was no answer: the items may have been appended");
+        let lost = || {
+            Error::outcome_unknown("the peer did not reply, so the items may or may not have been appended")
+        };
         timeout(ANSWER_TIMEOUT, told).await.map_err(|_| lost())?.map_err(|_| lost())?
     }
 
-    /// The way to the link; begins one if there is none.
+    /// Returns the queue of the link, opening the link if necessary.
     fn append_link(&self) -> Result<mpsc::Sender<AppendJob>, Error> {
         let AppendLink { jobs, tasks } = &self.appends;
         let peer = &self.config.peer.peer;
@@ -97,7 +99,7 @@ impl PeerClient {
             Err(error) => Some(error.to_string()),
         };
         jobs.close();
-        let said = said.unwrap_or_else(|| "the link has ended".to_owned());
+        let said = said.unwrap_or_else(|| "the link was closed".to_owned());
         for (_, answer) in waiting {
             let _gone =
                 answer.send(Err(Error::outcome_unknown(format!("{said}: the items may have been appended"))));
@@ -117,7 +119,7 @@ impl PeerClient {
     }
 }
 
-/// Sends appends and takes answers, until the link ends or nobody needs it. Returns why, if there is a reason.
+/// Sends appends and receives replies until the link closes or is idle. Returns the error message, if any.
 async fn exchange(
     mut sender: Box<dyn LinkSender>,
     mut receiver: Box<dyn LinkReceiver>,
@@ -134,7 +136,7 @@ async fn exchange(
                     }
                 }
                 Ok(Some(Body::Refusal(refusal))) => {
-                    // It comes before anything is taken.
+                    // A refusal arrives before the peer has accepted any append.
                     for (_, answer) in std::mem::take(waiting) {
                         let _gone = answer.send(Err(Error::new(ErrorKind::Unavailable, refusal.detail.clone())));
                     }

@@ -11,28 +11,28 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tidewire_core::transport::{Packer, wire};
 
-/// Whether pages to a peer are packed.
+/// When to compress the pages sent to a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Compression {
-    /// While the link is the bottleneck, and the pages shrink.
+    /// Compress while the link is the bottleneck and compression makes the pages smaller.
     #[default]
     Auto,
-    /// Never.
+    /// Never compress.
     None,
-    /// Always, with zstd, as far as it makes a page smaller.
+    /// Always compress with zstd, unless that does not make a page smaller.
     Zstd,
 }
 
-/// A part is worth unpacking if this much is left of it at most.
+/// The largest ratio of compressed to original size at which compression is worthwhile.
 const PAYS: f64 = 0.8;
-/// How much of what was seen before counts beside what is seen now.
+/// The weight of past samples in the moving average.
 const MEMORY: f64 = 15.0 / 16.0;
-/// The share of acknowledgements that say that the link is slow, above which it is.
+/// The fraction of slow samples above which the link counts as slow.
 const MOSTLY: f64 = 0.75;
 /// A full window that is acknowledged faster than this is on no slow link: 8 MiB in 40 ms are 200 MB/s.
 const FAST: Duration = Duration::from_millis(40);
-/// Pages that are not tried after one that did not shrink, at first and at most.
+/// The initial and maximum number of pages sent uncompressed after one that did not shrink.
 const REST: (u32, u32) = (8, 512);
 
 /// The observations about the link at one acknowledgement.
@@ -42,26 +42,26 @@ pub(crate) struct LinkSample {
     pub(crate) full: bool,
     /// Bytes in flight.
     pub(crate) in_flight: u64,
-    /// Those of them that wait at the peer, by its credit.
+    /// The bytes in flight that are queued at the peer, estimated from its credit.
     pub(crate) at_peer: u64,
-    /// How long the page took that was acknowledged last, from here and back.
+    /// The round-trip time of the most recently acknowledged page.
     pub(crate) took: Duration,
 }
 
-/// The judgement of one session.
+/// The compression state of one session.
 #[derive(Debug)]
 pub(crate) struct PageCompressor {
     mode: Compression,
     packer: Option<Packer>,
-    /// How much of late says that the link is slow, from 0 to 1.
+    /// The moving average of samples that suggest a slow link, from 0 to 1.
     slow: f64,
-    /// Pages that are still not tried, and how many after the next failure.
+    /// The pages left to send uncompressed. `rest` is the number to skip after the next failed trial.
     rests: u32,
     rest: u32,
 }
 
 impl PageCompressor {
-    /// For a session; `agreed`: the peer can unpack.
+    /// Creates the compressor for a session. `agreed` is whether the peer can decompress.
     pub(crate) fn new(mode: Compression, agreed: bool) -> Self {
         let packs = agreed && mode != Compression::None;
         let packer = if packs { Packer::new() } else { None };
@@ -74,7 +74,7 @@ impl PageCompressor {
         self.slow = self.slow * MEMORY + if slow { 1.0 - MEMORY } else { 0.0 };
     }
 
-    /// Packs the parts of a page where that pays. Says how many bytes there are to send.
+    /// Compresses the parts of a page if that is worthwhile. Returns the number of bytes to send.
     pub(crate) fn pack(&mut self, parts: &mut [wire::Page], bytes: u64) -> u64 {
         let Some(packer) = &mut self.packer else { return bytes };
         let always = self.mode == Compression::Zstd;

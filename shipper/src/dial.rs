@@ -20,19 +20,19 @@ use crate::sink::{Shipper, ShipperConfig};
 /// An attempt to reach a peer takes a few round trips; one that takes longer may hang.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 
-/// A peer that has answered a hello, and what that hello said.
+/// A peer that has answered a Hello, and what that Hello announced.
 pub(crate) struct DialedPeer {
     pub(crate) link: Link,
     pub(crate) welcomed: PeerWelcome,
-    /// The other origins that would be sent on.
+    /// The other origins that this site offered to forward.
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
     /// Which keys are held here.
     pub(crate) held: Interest,
 }
 
 impl Shipper {
-    /// Dials and says hello. An attempt that began while the network was cut may hang for seconds after its repair: when
-    /// another peer is reached meanwhile, a new one takes its place.
+    /// Connects and sends the Hello. An attempt that started during a network outage may hang for seconds after the
+    /// network recovers, so it is restarted if another peer is reached in the meantime.
     pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
         let (news, began) = (self.config.news.follow(), Instant::now());
         let hangs = async {
@@ -67,14 +67,14 @@ impl Shipper {
             Ok(answer) => answer.map_err(link_error)?,
             Err(_) => return Err(ShipError::Silent { peer, silence: welcome_timeout }),
         };
-        let ended = || ShipError::Ended { peer: peer.clone(), reason: "no answer to hello".to_owned() };
+        let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
         self.board().greeted(welcomed.compares);
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }
 }
 
-/// Checks who has answered, before it learns who calls.
+/// Verifies the server's identity before this site reveals its own.
 pub(crate) fn check_certificate(
     config: &ShipperConfig,
     identity: Option<&PeerIdentity>,
@@ -92,8 +92,8 @@ pub(crate) fn check_certificate(
         None => "no name".to_owned(),
     };
     let detail = format!(
-        "this cluster does not take the server at {url} for {peer}: its certificate has {found}, {names} is expected; \
-         correct the url, give {peer} a certificate with that name, or set certificate for it here"
+        "the server at {url} is not accepted as {peer}: its certificate has {found}, but {names} is \
+         expected; correct the url, give {peer} a certificate with that name, or set certificate for it here"
     );
     Err(ShipError::Refused { peer: peer.clone(), kind: "wrong_certificate".to_owned(), detail, retry: true })
 }

@@ -11,163 +11,170 @@ use tidewire_core::record::Interest;
 
 use crate::status::ShipperState;
 
-/// Refusals that pass by themselves, so they are no reason to call a peer unwilling.
+/// The kinds of refusal that are transient, and so do not put the shipper in the `Refused` state.
 const PASSING: [&str; 4] = ["gap", "unavailable", "busy", "shutting_down"];
 
-/// Why a session ended or never began. The source of the [`SinkError`] that ends the run.
+/// The reason why a session with a peer ended or could not start.
+///
+/// It is the source of the [`SinkError`] that ends the shipper's run.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ShipError {
-    /// This log was restored from an older copy: the peer holds more of it, or something else, than is here. Nothing is
-    /// sent, for it would be dropped as known or contradict what is there.
+    /// The local log was restored from an older copy, and the peer has records that the log lacks or that differ from
+    /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
-        "LogWentBack: in partition {partition} {peer} holds {} records up to HLC {}, here are {} up to HLC {}. \
-         Stop this cluster and put back the newest copy of its data directory. If there is none, have this cluster \
-         seeded by the peer that holds most of it: tidewire peers reseed PEER gets its lost writes back, and writes anew \
-         what was written here since. Delete nothing on the peers: they hold writes that are lost here",
+        "LogWentBack: in partition {partition}, {peer} holds {} records up to HLC {}, but this site has {} \
+         up to HLC {}. Stop this site and restore the newest copy of its data directory. If there is none, \
+         run `tidewire peers reseed PEER` with the peer that has most of this site's data: that recovers the \
+         lost writes and reapplies the writes made here since. Delete nothing on the peers: they hold writes \
+         that this site has lost.",
         held.next, held.hlc, here.next, here.hlc
     )]
     LogWentBack {
-        /// The peer that holds more.
+        /// The peer that has the records.
         peer: ClusterId,
-        /// Where that shows.
+        /// The partition in which the logs differ.
         partition: PartitionId,
-        /// The peer's watermark there.
+        /// The peer's watermark in that partition.
         held: Watermark,
-        /// The watermark here.
+        /// The local watermark in that partition.
         here: Watermark,
     },
-    /// The peer holds writes of this cluster that belong to another log than the one here.
+    /// The peer has writes from a different incarnation of this site's log.
     #[error(
-        "{peer} holds writes of incarnation {held} of this cluster's log, here is incarnation {here}: the log was created \
-         anew under the old name. If this tree was deleted here on purpose, delete it on the peers too, and create it again. \
-         If the data directory was lost, delete nothing on the peers: stop this cluster and put back the newest copy. If \
-         there is none, retire this cluster's id on its peers and start this site under a new id"
+        "{peer} holds writes of incarnation {held} of this site's log, but the log here is incarnation \
+         {here}: it was recreated under the old name. If this tree was deleted here on purpose, delete it on \
+         the peers too and create it again. If the data directory was lost, delete nothing on the peers: \
+         stop this site and restore the newest copy. If there is none, retire this site's id on its peers \
+         and start the site under a new id."
     )]
     IncarnationChanged {
-        /// The peer that holds them.
+        /// The peer that has the writes.
         peer: ClusterId,
-        /// The incarnation that it knows.
+        /// The incarnation that the peer knows.
         held: Incarnation,
-        /// The incarnation of the log here.
+        /// The incarnation of the local log.
         here: Incarnation,
     },
-    /// The peer holds keys that are not held here: what came from other clusters cannot be sent on, nor a seed be given.
+    /// The peer holds keys that this site does not, so this site can neither forward other sites' writes to it nor seed
+    /// it.
     #[error(
-        "{peer} holds {wanted}, and whole here {}: nothing is sent that would pass for all of it. Let this cluster hold \
-         those keys too (interest of the tree), or set forward = false for {peer} and let other clusters send it the rest",
-        here.as_ref().map_or_else(|| "is nothing yet".to_owned(), |here| format!("is only {here}"))
+        "{peer} holds {wanted}, but this site has {}. Nothing is sent, because the peer would treat \
+         incomplete data as complete. Let this site hold those keys too (the tree's interest), or set \
+         forward = false for {peer} and let other sites send it the rest.",
+        here.as_ref().map_or_else(|| "no complete data yet".to_owned(), |here| format!("complete data only for {here}"))
     )]
     Interest {
-        /// The peer that holds them.
+        /// The peer that holds the keys.
         peer: ClusterId,
-        /// Which keys it holds.
+        /// The keys that the peer holds.
         wanted: Interest,
-        /// Of which everything is here.
+        /// The keys for which this site has complete data, if any.
         here: Option<Interest>,
     },
-    /// The same peer needs a seed: the log no longer holds what it needs, and what would be missing in the seed would pass for
-    /// deleted.
+    /// The peer needs a seed because the log was trimmed, but it holds keys that this site does not. It would treat
+    /// keys that are missing from the seed as deleted.
     #[error(
-        "{peer} holds {wanted} and needs records that the log here no longer holds, it begins at {lowest}; a snapshot of this \
-         cluster would not do, for whole here {}. Have a cluster that holds all of it seed the peer, by an order there: tidewire \
-         peers reseed OTHER. If there is none, let this cluster hold those keys (interest of the tree), or {peer} fewer. Until \
-         then nothing that is written here reaches {peer}",
-        here.as_ref().map_or_else(|| "is nothing yet".to_owned(), |here| format!("is only {here}"))
+        "{peer} holds {wanted} and needs records that were trimmed from the log here, which starts at \
+         {lowest}. This site cannot seed it, because it has {}. On the peer, run `tidewire peers reseed \
+         OTHER` with a site that holds all of those keys. If there is none, let this site hold those keys \
+         (the tree's interest), or let {peer} hold fewer. Until then, no writes from this site reach {peer}.",
+        here.as_ref().map_or_else(|| "no complete data yet".to_owned(), |here| format!("complete data only for {here}"))
     )]
     Unseeded {
         /// The peer that needs a seed.
         peer: ClusterId,
-        /// Which keys it holds.
+        /// The keys that the peer holds.
         wanted: Interest,
-        /// Of which everything is here.
+        /// The keys for which this site has complete data, if any.
         here: Option<Interest>,
-        /// The lowest position that is retained.
+        /// The oldest position in the local log.
         lowest: Lsn,
     },
-    /// The log no longer holds what the peer needs next.
+    /// The log no longer contains the records that the peer needs next.
     #[error(
-        "{peer} needs records that the log here no longer holds, it begins at {lowest}: the peer must be seeded from a \
-         snapshot, and it takes none now"
+        "{peer} needs records that were trimmed from the log here, which starts at {lowest}; the peer must \
+         be seeded from a snapshot, but is not accepting one at the moment"
     )]
     FellOff {
-        /// The peer that needs them.
+        /// The peer that needs the records.
         peer: ClusterId,
-        /// The lowest position that is retained.
+        /// The oldest position in the local log.
         lowest: Lsn,
     },
-    /// Another cluster answered.
-    #[error("meant to call {meant}, but {found:?} answered: correct the url of the peer")]
+    /// A different site answered at the peer's URL.
+    #[error("expected to reach {meant}, but {found:?} answered; correct the url of the peer")]
     WrongPeer {
-        /// The cluster that the configuration names.
+        /// The site that the configuration names.
         meant: ClusterId,
-        /// The cluster that answered, by its own name.
+        /// The name that the answering site reported.
         found: String,
     },
-    /// The peer does not take what it is offered.
+    /// The peer refused the link or a page.
     #[error("{peer} refused ({kind}): {detail}")]
     Refused {
-        /// Who.
+        /// The peer that refused.
         peer: ClusterId,
-        /// The kind of refusal, as the protocol names it.
+        /// The kind of refusal, by its name in the protocol.
         kind: String,
-        /// The peer's words.
+        /// The peer's explanation.
         detail: String,
-        /// Whether the same may work later without any change by an operator.
+        /// Whether a retry may succeed without operator action.
         retry: bool,
     },
-    /// The peer acknowledged nothing while pages were in flight.
-    #[error("{peer} has acknowledged nothing for {} s while pages were on their way", silence.as_secs())]
+    /// The peer did not respond in time, for example while pages were in flight.
+    #[error("{peer} has acknowledged nothing for {} s while pages were in flight", silence.as_secs())]
     Silent {
-        /// Who.
+        /// The peer that did not respond.
         peer: ClusterId,
-        /// For how long.
+        /// How long the peer was silent.
         silence: Duration,
     },
     /// The peer closed the session cleanly, or the stream ended.
     #[error("{peer} ended the session: {reason}")]
     Ended {
-        /// Who.
+        /// The peer that ended the session.
         peer: ClusterId,
-        /// The peer's words.
+        /// The reason that the peer gave, or a description of how the stream ended.
         reason: String,
     },
-    /// An origin has become known here since the peer got the list of origins.
-    #[error("writes of origin {origin} have come, of which {peer} was not told: a new hello names it")]
+    /// The log contains an origin that the session's Hello did not list. The shipper reconnects to announce it.
+    #[error("received writes from the new origin {origin}; reconnecting to announce it to {peer}")]
     NewOrigin {
-        /// The peer that lacks it.
+        /// The peer that does not know the origin yet.
         peer: ClusterId,
-        /// Which origin.
+        /// The new origin.
         origin: OriginTag,
     },
-    /// The peer asks for other writes than the hello of this session named.
-    #[error("{peer} asks for writes of {} other clusters: a new hello names them", wanted.len())]
+    /// The peer requests a different set of origins than the session's Hello listed. The shipper reconnects to announce
+    /// them.
+    #[error("{peer} requests the writes of {} other sites; reconnecting to announce them", wanted.len())]
     Asked {
-        /// The peer that asks.
+        /// The peer that made the request.
         peer: ClusterId,
-        /// For whose writes.
+        /// The requested origins.
         wanted: BTreeSet<OriginTag>,
     },
-    /// An origin was left out, and it is time to see whether it can be carried by now.
-    #[error("looking again at what {peer} has: an origin was left out")]
+    /// The session excluded an origin, and the shipper reconnects to check whether it can be forwarded.
+    #[error("reconnecting to {peer} to retry an origin that could not be forwarded")]
     LookAgain {
-        /// The peer that is dialled again.
+        /// The peer to reconnect to.
         peer: ClusterId,
     },
-    /// The link failed, or the far side broke the protocol.
+    /// The link failed, or the peer violated the protocol.
     #[error("link to {peer}: {error}")]
     Link {
-        /// The expected peer.
+        /// The peer that the link leads to.
         peer: ClusterId,
-        /// The error.
+        /// The underlying error.
         error: LinkError,
     },
-    /// The log here could not be read.
-    #[error("the log cannot be read: {0}")]
+    /// The local log could not be read.
+    #[error("cannot read the log: {0}")]
     Log(#[from] Error),
 }
 
 impl ShipError {
-    /// A refusal of a page, whose kind alone says what follows.
+    /// Creates the error for a refused page. The kind determines whether it is retried.
     pub(crate) fn refused_page(peer: &ClusterId, kind: String, detail: String) -> Self {
         let retry = PASSING.contains(&kind.as_str());
         Self::Refused { peer: peer.clone(), kind, detail, retry }
@@ -192,7 +199,7 @@ impl ShipError {
         }
     }
 
-    /// How the pump takes it: a halt is tried again slowly, the rest with growing waits.
+    /// Returns the kind that the pump sees. `Config` errors are retried slowly, and the others with increasing delays.
     pub(crate) fn sink_kind(&self) -> SinkErrorKind {
         match self {
             Self::LogWentBack { .. }
@@ -216,6 +223,6 @@ impl ShipError {
 
 impl From<ShipError> for SinkError {
     fn from(error: ShipError) -> Self {
-        Self::new(error.sink_kind(), "nothing is shipped now").with_source(error)
+        Self::new(error.sink_kind(), "replication to the peer is interrupted").with_source(error)
     }
 }

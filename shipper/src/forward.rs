@@ -1,19 +1,20 @@
-//! [`Forward`]: whether a shipper also sends the writes of other clusters: `true`, `false` or `"on_demand"`.
+//! [`Forward`]: whether a shipper also sends the writes of other sites (`true`, `false` or `"on_demand"`).
 
 use std::fmt;
 
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Whether writes of other clusters are sent on to a peer; never its own.
+/// Whether to forward the writes of other sites to a peer. A peer is never sent its own writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Forward {
-    /// `false`: only what this cluster wrote.
+    /// Send only this site's writes. Written as `false` in the configuration.
     #[default]
     Never,
-    /// `true`: everything.
+    /// Forward the writes of all other sites. Written as `true` in the configuration.
     Always,
-    /// `"on_demand"`: what the peer asks for, because writes there have waited for it too long.
+    /// Forward the origins that the peer requests after waiting too long for them. Written as `"on_demand"` in the
+    /// configuration.
     OnDemand,
 }
 

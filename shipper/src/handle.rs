@@ -1,4 +1,4 @@
-//! [`spawn`]: starts a shipper under a pump. [`ShipperHandle`] controls it and shows its status.
+//! [`spawn`] starts a shipper, and the [`ShipperHandle`] that it returns controls the shipper and reports its status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::peer_client::PeerClient;
 use crate::sink::{Shipper, ShipperConfig};
 use crate::status::{ShipperState, ShipperStatus, StatusBoard};
 
-/// A running shipper. Dropping the handle stops nothing.
+/// A handle to a shipper. Dropping the handle does not stop the shipper.
 #[derive(Clone)]
 pub struct ShipperHandle {
-    /// None: it rests.
+    /// `None` if the shipper was created paused.
     pump: Option<PumpHandle>,
     board: Arc<StatusBoard>,
     peer: Arc<PeerClient>,
@@ -29,9 +29,10 @@ impl std::fmt::Debug for ShipperHandle {
     }
 }
 
-/// Starts to ship a log to a peer. `checkpoint` is what was durable when it last ran, if that is known: it says how far
-/// the peer is behind until the peer itself has said it. `on_durable` is called with the position below which this peer
-/// needs nothing.
+/// Starts shipping a log to a peer. See the [crate documentation](crate) for an example.
+///
+/// `checkpoint` is the last durable position of the previous run, if known. It is used to report the lag until the peer
+/// reports its own position. `on_durable` is called with the position before which the peer needs no more records.
 pub fn spawn(
     tasks: &Tasks,
     config: ShipperConfig,
@@ -50,7 +51,7 @@ pub fn spawn(
 }
 
 impl ShipperHandle {
-    /// A shipper that rests: it ships nothing, and shows how far the peer is behind `checkpoint`.
+    /// Creates a handle for a paused shipper, which sends nothing and reports the peer's lag based on `checkpoint`.
     pub fn resting(config: ShipperConfig, log: Arc<dyn PumpLog>, checkpoint: Option<Cursor>) -> Self {
         let board = Shipper::new(config.clone(), log.clone(), checkpoint).board();
         Self {
@@ -60,7 +61,9 @@ impl ShipperHandle {
         }
     }
 
-    /// Its present status. Also updates its gauges: call it before metrics are rendered.
+    /// Returns the current status.
+    ///
+    /// This also refreshes the shipper's gauges, so call it before rendering metrics.
     pub fn status(&self) -> ShipperStatus {
         let mut status = self.board.read();
         let Some(pump) = &self.pump else {
@@ -79,27 +82,30 @@ impl ShipperHandle {
         status
     }
 
-    /// The peer's tree, to be compared with the one here.
+    /// Returns a client for the peer's copy of the tree, for comparing it with the local one.
     #[doc(hidden)]
     pub fn replica(&self) -> Arc<dyn Replica> {
         self.peer.clone()
     }
 
-    /// Dials again at once if the shipper is between two attempts.
+    /// Reconnects immediately if the shipper is waiting between two attempts.
     pub fn restart(&self) {
         if let Some(pump) = &self.pump {
             pump.restart();
         }
     }
 
-    /// Stops, and says goodbye to the peer; also the way to pause, where the next [`spawn`] goes on. It shows as paused then.
+    /// Stops the shipper and closes its link cleanly. Its state is then reported as paused.
+    ///
+    /// To resume shipping, call [`spawn`] again.
     pub async fn stop(&self) {
         if let Some(pump) = &self.pump {
             pump.stop().await;
         }
     }
 
-    /// Ships what is in the log now, for `budget` at most, then stops. Says whether the peer has all of it.
+    /// Ships the current contents of the log for at most `budget`, then stops. Returns whether the peer has received
+    /// everything.
     pub async fn drain(&self, budget: Duration) -> bool {
         match &self.pump {
             Some(pump) => pump.drain(budget).await,

@@ -1,4 +1,4 @@
-//! The Hello of a shipper, and the peer's answer. Pure.
+//! Builds a shipper's Hello and validates the peer's reply. Does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,23 +21,23 @@ use crate::seed::SeedTerms;
 pub(crate) struct PeerWelcome {
     /// The number that every frame of the session carries.
     pub(crate) session: SessionNumber,
-    /// Its watermarks for this log; None: it has nothing of it.
+    /// The peer's watermarks for the local log, or `None` if it has no records from it.
     pub(crate) marks: Option<OriginMarks>,
     /// Its watermarks for every origin.
     pub(crate) watermarks: Watermarks,
     /// Up to which HLC it is complete, by origin.
     pub(crate) frontier: VersionVector,
-    /// The other origins that it takes over this link.
+    /// The other origins that the peer accepts over this link.
     pub(crate) taken: BTreeSet<OriginTag>,
-    /// Those that it does not take, and why.
+    /// The origins that the peer refuses, with reasons.
     pub(crate) not_taken: BTreeMap<OriginTag, String>,
-    /// Those of them that its operator has barred: sealed out, or without the right.
+    /// The refused origins that are sealed or lack the right to write.
     pub(crate) barred: BTreeSet<OriginTag>,
-    /// Bytes that may be sent beyond what is acknowledged.
+    /// The number of unacknowledged bytes that may be in flight.
     pub(crate) credit: u64,
-    /// When it takes a snapshot instead of pages; None: not now.
+    /// The conditions under which the peer accepts a snapshot, or `None` if it currently accepts none.
     pub(crate) snapshot: Option<SeedTerms>,
-    /// Whether it can unpack pages.
+    /// Whether the peer can decompress pages.
     pub(crate) unpacks: bool,
     /// Whether it knows streams.
     pub(crate) knows_streams: bool,
@@ -45,13 +45,17 @@ pub(crate) struct PeerWelcome {
     pub(crate) compares: bool,
     /// Which keys it holds.
     pub(crate) interest: Interest,
-    /// What its clock says; 0: it does not know.
+    /// The peer's wall clock time, or 0 if unknown.
     pub(crate) clock_ms: u64,
 }
 
-/// The first frame: who calls, and about what. `forwarded` are the other origins that would be sent on; `packs`: pages
-/// may be packed; `relays`: others are sent on, too, if the peer asks for them; `partial`: no seed of all that is held here can be
-/// given now; `clock_ms`: what the clock here says.
+/// Builds the first frame of a link, which identifies this site and the tree.
+///
+/// - `forwarded`: the other origins that this site offers to forward.
+/// - `packs`: whether pages may be compressed.
+/// - `relays`: whether this site forwards other origins on demand.
+/// - `partial`: whether this site currently cannot provide a seed of all the keys that it holds.
+/// - `clock_ms`: the local wall clock time.
 pub(crate) fn hello(
     identity: &TreeIdentity,
     boot: BootId,
@@ -100,10 +104,11 @@ pub(crate) fn hello(
     Frame::new(0, Body::Hello(hello))
 }
 
-/// Reads the answer to Hello.
+/// Parses the reply to the Hello.
 ///
 /// # Errors
-/// When it is no welcome, or not from whom was meant, or knows another log under this cluster's name.
+/// Fails if the reply is not a valid Welcome, comes from the wrong site, or names another incarnation of this site's
+/// log.
 pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Result<PeerWelcome, ShipError> {
     let welcome = match frame.body {
         Some(Body::Welcome(welcome)) => welcome,
@@ -113,7 +118,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         Some(Body::Goodbye(wire::Goodbye { reason })) => {
             return Err(ShipError::Ended { peer: peer.clone(), reason });
         }
-        _ => return Err(ShipError::protocol(peer, "a hello is answered by a welcome or a refusal")),
+        _ => return Err(ShipError::protocol(peer, "expected a welcome or a refusal in reply to the hello")),
     };
     if welcome.cluster != peer.as_str() {
         return Err(ShipError::WrongPeer {
@@ -124,7 +129,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     if !PROTOCOLS.include(welcome.protocol) || welcome.session == 0 || frame.session != welcome.session {
         return Err(ShipError::protocol(
             peer,
-            "a welcome with a protocol or a session number that cannot be",
+            "the welcome has an invalid protocol version or session number",
         ));
     }
     let link = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
@@ -132,10 +137,10 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let frontier = decode_vector(&welcome.frontier).map_err(link)?;
     let asked = welcome.snapshot.as_ref().map_or(0, |request| request.origins.len());
     if (welcome.forwarded.len() + welcome.not_forwarded.len()).max(asked) > MAX_KNOWN_CLUSTERS {
-        return Err(ShipError::protocol(peer, "a welcome that names more origins than can be known"));
+        return Err(ShipError::protocol(peer, "the welcome lists too many origins"));
     }
     let interest = Interest::new(welcome.interest).map_err(|error| {
-        ShipError::protocol(peer, format!("a welcome with an interest that cannot be: {error}"))
+        ShipError::protocol(peer, format!("the welcome has an invalid interest: {error}"))
     })?;
     let is_barred =
         |refused: &&wire::OriginRefusal| matches!(refused.kind.as_str(), "sealed" | "not_permitted");
@@ -177,10 +182,10 @@ pub(crate) fn check_incarnation(
     }
 }
 
-/// Where shipping starts, if it may.
+/// Returns the position at which shipping starts.
 ///
 /// # Errors
-/// When this log cannot be what the peer has records of, or no longer holds what it needs.
+/// Fails if the local log went back, or no longer contains the records that the peer needs.
 pub(crate) fn start(located: Located, peer: &ClusterId) -> Result<Cursor, ShipError> {
     let peer = peer.clone();
     match located {

@@ -1,13 +1,23 @@
-//! The sending side of replication: ships what a tree commits locally to one peer, and as a relay what other clusters
-//! committed too.
+//! The sending side of Tidewire replication: sends a tree's local writes to one peer. A relay also forwards the
+//! writes of other sites.
 //!
-//! A shipper is a sink of the feed whose far end is the peer's applier. It keeps no position: after every connect it
-//! starts from the watermarks that the peer answers with, and what the peer acknowledges is its durable cursor. All
-//! decisions are pure code (`handshake`, `route`, `session`, `page_batch`, `closed_timestamps`, `ledger`, `window`,
-//! `flow`); [`Shipper`] does the I/O, the pump of `tidewire-core` drives it, [`spawn`] puts the two together.
+//! A shipper is a sink whose destination is the peer's applier. It sends log records in batches called *pages*. It
+//! stores no position of its own: after each connect it starts from the watermarks that the peer reports, and the
+//! peer's acknowledgements advance its durable cursor.
 //!
-//! Invariants: nothing is sent to a peer that holds what this log does not; pages leave in the order of the log, whole
-//! groups each; nothing goes back to its origin; a heartbeat leaves only after every page before it; only a contiguous prefix of pages is ever durable.
+//! The decisions are made by code that does no I/O (`handshake`, `route`, `session`, `page_batch`,
+//! `closed_timestamps`, `ledger`, `window`, `flow`). [`Shipper`] does the I/O, the pump of `tidewire-core` drives
+//! it, and [`spawn`] combines the two.
+//!
+//! # Invariants
+//!
+//! - Nothing is sent to a peer that has records of this log that the log itself lacks.
+//! - Pages are sent in log order and contain only whole groups.
+//! - A write is never sent back to its origin.
+//! - A heartbeat is sent only after all pages that precede it.
+//! - Only a contiguous prefix of the pages ever counts as durable.
+//!
+//! # Examples
 //!
 //! ```
 //! # use std::sync::Arc;

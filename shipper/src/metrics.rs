@@ -1,4 +1,4 @@
-//! [`ShipperMetrics`]: the metrics of the sending side. One per cluster, shared by its shippers.
+//! [`ShipperMetrics`]: the metrics of the sending side. A site has one set, shared by all its shippers.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -6,7 +6,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::metrics::{Labels, Metrics};
 
-/// The families of the sending side. Cheap to clone.
+/// The metric families of the sending side. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ShipperMetrics {
     records: Family<Labels, Counter>,
@@ -42,17 +42,17 @@ pub(crate) struct PeerMetrics {
 }
 
 impl ShipperMetrics {
-    /// Registers the families. Once per registry.
+    /// Registers the metric families. Call this once per registry.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
             records: metrics
-                .counters("tidewire_shipped_records", "Records sent to a peer, each time they are sent"),
+                .counters("tidewire_shipped_records", "Records sent to a peer, including resends"),
             bytes: metrics.counters(
                 "tidewire_shipped_bytes",
-                "Bytes of blocks sent to a peer, each time they are sent",
+                "Bytes of blocks sent to a peer before compression, including resends",
             ),
             lag_entries: metrics
-                .gauges("tidewire_lag_entries", "Records for a peer that it has not acknowledged yet"),
+                .gauges("tidewire_lag_entries", "Records that a peer has not acknowledged yet"),
             lag_bytes: metrics
                 .gauges("tidewire_lag_bytes", "Bytes of log that a peer has not acknowledged yet"),
             lag_seconds: metrics.gauges(
@@ -61,28 +61,25 @@ impl ShipperMetrics {
             ),
             left_out: metrics.gauges(
                 "tidewire_origins_left_out",
-                "Origins that are to be forwarded to a peer and cannot be; status says why",
+                "Origins that should be forwarded to a peer but cannot be; the status gives the reason",
             ),
             uninteresting: metrics.counters(
                 "tidewire_interest_left_out_records",
-                "Records that were not sent to a peer because it does not hold their keys; it covers them all the same",
+                "Records that were not sent to a peer because it does not hold their keys; they still count \
+                 as delivered",
             ),
-            sent: metrics.counters(
-                "tidewire_wire_bytes",
-                "Bytes of blocks sent to a peer as they left, packed or not",
-            ),
+            sent: metrics
+                .counters("tidewire_wire_bytes", "Bytes of blocks sent to a peer, after any compression"),
             paused: metrics.gauges(
                 "tidewire_link_paused",
-                "1 while the receiving end of a link asks for a pause; status says why",
+                "1 while the receiving end of a link requests a pause; the status gives the reason",
             ),
-            limited: metrics.gauges(
-                "tidewire_rate_limited",
-                "1 while pages for a peer wait for the limit that is set for it",
-            ),
+            limited: metrics
+                .gauges("tidewire_rate_limited", "1 while pages for a peer are delayed by its rate limit"),
         }
     }
 
-    /// Removes the gauges of a peer that nothing is sent to any more; its counters stay.
+    /// Removes the gauges of a peer that is no longer shipped to. Its counters remain.
     pub fn forget(&self, tree: &TreeName, peer: &ClusterId) {
         let labels: Labels = vec![("tree", tree.to_string()), ("peer", peer.to_string())];
         let mut directed = labels.clone();

@@ -1,4 +1,4 @@
-//! [`Outbox`]: frames that wait to leave, in order, over the sending half of a link.
+//! [`Outbox`]: an ordered queue of frames for the sending half of a link.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -12,13 +12,13 @@ type Sending = Pin<Box<dyn Future<Output = (Box<dyn LinkSender>, Result<(), Link
 
 enum Sender {
     Idle(Box<dyn LinkSender>),
-    /// A frame is being sent. Kept over calls: a send that is dropped half way may or may not have happened.
+    /// A send is in progress. The future is kept between calls, because a cancelled send may or may not have happened.
     Busy(Sending),
-    /// Between the two; also what a panic in a sender leaves behind.
+    /// The state during a transition, or after a sender has panicked.
     Gone,
 }
 
-/// Frames that wait to be sent. The session that fills it bounds it.
+/// The frames waiting to be sent. The session that fills the queue limits its size.
 pub(crate) struct Outbox {
     sender: Sender,
     queue: VecDeque<Frame>,

@@ -26,7 +26,7 @@ use crate::handshake;
 use crate::sink::ShipperConfig;
 use crate::status::StatusBoard;
 
-/// A peer that makes an answer says so every few seconds.
+/// The response timeout. A peer that is still computing a response sends a keep-alive every few seconds.
 const SILENCE: Duration = Duration::from_secs(15);
 /// Bytes of keys that an answer may have.
 const MOST_BYTES: usize = 64 * 1024 * 1024;
@@ -53,7 +53,7 @@ impl PeerClient {
         Self { config, log, board, appends }
     }
 
-    /// A link of its own to the peer, whose certificate was checked.
+    /// Opens a dedicated link to the peer and verifies its certificate.
     pub(crate) async fn dial(&self) -> Result<Link, ShipError> {
         let peer = &self.config.peer.peer;
         let transport: &Arc<dyn Transport> = &self.config.transport;
@@ -64,7 +64,7 @@ impl PeerClient {
         Ok(link)
     }
 
-    /// Asks, and hands each frame of the answer to `take`, until that says that it was the last.
+    /// Sends a request and passes each frame of the response to `take`, until `take` returns `true`.
     async fn ask(
         &self,
         request: Frame,
@@ -73,7 +73,8 @@ impl PeerClient {
         let peer = &self.config.peer.peer;
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let silent = |_| ShipError::Silent { peer: peer.clone(), silence: SILENCE };
-        let ended = || ShipError::Ended { peer: peer.clone(), reason: "the answer is not whole".to_owned() };
+        let ended =
+            || ShipError::Ended { peer: peer.clone(), reason: "the response is incomplete".to_owned() };
         let Link { mut sender, mut receiver, .. } = self.dial().await?;
         timeout(SILENCE, sender.send(request)).await.map_err(silent)?.map_err(link_error)?;
         let mut parts = 0;
@@ -84,7 +85,7 @@ impl PeerClient {
                     return Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry });
                 }
                 Some(body) => match part_of(&body) {
-                    // The answer is being made, or a part has come twice.
+                    // This is a keep-alive or a duplicate frame.
                     part if part <= parts => {}
                     part if part > parts + 1 => return Err(ended()),
                     part => {
@@ -95,7 +96,7 @@ impl PeerClient {
                         }
                     }
                 },
-                None => return Err(link_error(violation("a frame without a body"))),
+                None => return Err(link_error(violation("received a frame without a body"))),
             }
         }
     }
@@ -123,7 +124,7 @@ impl PeerClient {
         hello
     }
 
-    /// Checks that the peer knows the question: an older one must not be asked.
+    /// Checks that the peer supports the request. It must not be sent to an older version.
     pub(crate) fn check_version(&self) -> Result<(), Error> {
         let peer = &self.config.peer.peer;
         let said = match self.board.compares() {
@@ -132,7 +133,7 @@ impl PeerClient {
             None => {
                 let reason =
                     self.board.read().reason.map_or_else(String::new, |reason| format!(": {reason}"));
-                format!("{peer} was not reached since this cluster started{reason}")
+                format!("{peer} has not been reached since this node started{reason}")
             }
         };
         Err(Error::new(ErrorKind::Unavailable, said))
@@ -178,7 +179,7 @@ impl Replica for PeerClient {
         let mut answer = RangeSums::default();
         let take = |body| match body {
             Body::RangeDigests(part) => take_sums(&mut answer, part, terms.ranges.count()),
-            _ => Err(violation("sums are answered by sums")),
+            _ => Err(violation("expected range sums in the response")),
         };
         self.ask(self.request(terms, &BTreeSet::new()), take).await.map_err(failed)?;
         Ok(answer)
@@ -192,7 +193,7 @@ impl Replica for PeerClient {
         let (mut answer, mut bytes) = (Listing::default(), 0);
         let take = |body| match body {
             Body::RangeEntries(part) => take_entries(&mut answer, part, &mut bytes),
-            _ => Err(violation("ranges are answered by entries")),
+            _ => Err(violation("expected range entries in the response")),
         };
         self.ask(self.request(terms, ranges), take).await.map_err(failed)?;
         Ok(answer)
@@ -202,7 +203,7 @@ impl Replica for PeerClient {
 fn take_sums(answer: &mut RangeSums, part: wire::RangeDigests, most: usize) -> Result<bool, LinkError> {
     let wire::RangeDigests { interest, mut sums, last, .. } = part;
     if sums.len() % SUM_BYTES != 0 || answer.sums.len() + sums.len() / SUM_BYTES > most {
-        return Err(violation("sums of other ranges than were asked for"));
+        return Err(violation("the response has sums for ranges that were not requested"));
     }
     while sums.has_remaining() {
         answer.sums.push(RangeSum { sum: sums.get_u128_le(), count: sums.get_u32_le() });
@@ -236,7 +237,7 @@ fn take_entries(
     });
     answer.rows.extend(entries.inspect(|row| *bytes += row.key.len() + size_of::<ListedKey>()));
     if *bytes > MOST_BYTES {
-        return Err(violation("more entries than an answer may have"));
+        return Err(violation("the response has too many entries"));
     }
     if part.last {
         answer.ranges = part.ranges.into_iter().collect();

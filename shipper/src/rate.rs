@@ -1,9 +1,9 @@
-//! [`RateLimit`]: limits the bytes a second to one peer, over all its links.
+//! [`RateLimit`]: limits the bytes per second sent to one peer, across all its links.
 //!
-//! A link with a page to send takes a turn in advance, and gets the time at which the page may leave. Turns follow each
-//! other, so links share the rate by bytes in the order in which they ask, and none starves. The unused part of a turn
-//! is given back. A limit that was idle for a while lets a tenth of a second's bytes through at once. Heartbeats and
-//! acknowledgements take no turn.
+//! A link with a page to send reserves a turn, which determines when the page may be sent. Turns are granted in the
+//! order of the requests, so the links share the rate and none starves. The unused part of a turn is returned. After an
+//! idle period, a tenth of a second's worth of bytes may be sent at once. Heartbeats and acknowledgements are not
+//! limited.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +11,25 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Bytes of this time may leave at once after a rest.
+/// After an idle period, this much time's worth of bytes may be sent at once.
 const BURST: Duration = Duration::from_millis(100);
-/// A page is this part of a second's bytes at most, and not below [`PAGE_BYTES_MIN`]: small steps, not gusts.
+/// Limits a page to this fraction of a second's bytes, but not below [`PAGE_BYTES_MIN`], to keep traffic smooth.
 const PAGES_A_SECOND: u64 = 10;
 const PAGE_BYTES_MIN: u64 = 16 * 1024;
 
-/// The rate of one peer. Cheap to clone; clones share it.
+/// A limit on the bytes per second sent to one peer. Cheap to clone; clones share the limit.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_shipper::{RateLimit, Settings};
+///
+/// // Two trees share 10 MB/s to the same peer.
+/// let limit = RateLimit::new(10_000_000);
+/// let orders = Settings { rate: Some(limit.clone()), ..Settings::default() };
+/// let users = Settings { rate: Some(limit), ..Settings::default() };
+/// assert!(orders.rate.unwrap().is(&users.rate.unwrap()));
+/// ```
 #[derive(Clone, Debug)]
 pub struct RateLimit(Arc<Inner>);
 
@@ -29,17 +41,17 @@ struct Inner {
 }
 
 impl RateLimit {
-    /// A limit; at least one byte a second.
+    /// Creates a limit. A rate of 0 is treated as one byte per second.
     pub fn new(bytes_per_second: u64) -> Self {
         Self(Arc::new(Inner { bytes_per_second: bytes_per_second.max(1), free_at: Mutex::default() }))
     }
 
-    /// Whether the two are one limit.
+    /// Returns whether `self` and `other` are clones of the same limit.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// The rate.
+    /// Returns the rate in bytes per second.
     pub fn bytes_per_second(&self) -> u64 {
         self.0.bytes_per_second
     }
@@ -49,7 +61,7 @@ impl RateLimit {
         (self.0.bytes_per_second / PAGES_A_SECOND).max(PAGE_BYTES_MIN)
     }
 
-    /// Takes a turn for so many bytes: when they may leave.
+    /// Reserves a turn for `bytes` and returns when they may be sent.
     pub(crate) fn take(&self, bytes: u64, now: Instant) -> Instant {
         let mut free_at = self.0.free_at.lock();
         let rested = now.checked_sub(BURST).unwrap_or(now);
@@ -58,7 +70,7 @@ impl RateLimit {
         turn.max(now)
     }
 
-    /// A turn for `taken` bytes was used for `sent`: the turns behind it come sooner, or later.
+    /// Corrects a reservation of `taken` bytes to the `sent` bytes, which moves later turns earlier or later.
     pub(crate) fn settle(&self, taken: u64, sent: u64) {
         if let Some(at) = &mut *self.0.free_at.lock() {
             *at += self.lasts(sent.saturating_sub(taken));

@@ -1,7 +1,7 @@
-//! [`Route`]: which origins a link carries, from where on, and which it has to leave out. Pure.
+//! [`Route`]: which origins a link carries, where it starts, and which origins it excludes. Does no I/O.
 //!
-//! The local origin is always carried, or there is no session. Another origin is carried if the peer accepts it and
-//! both sides know the same history of it. The others are left out and named in the status, and the link goes on.
+//! Every session carries the local origin. It carries another origin if the peer accepts it and both sides agree on its
+//! history. The remaining origins are excluded and listed in the status, and the link continues without them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,9 +13,10 @@ use tidewire_core::tree::{Located, TreeIdentity};
 
 use crate::handshake::PeerWelcome;
 
-/// How long a session goes on without an origin that was left out.
+/// How long a session runs before an excluded origin is retried.
 const LOOK_AGAIN: Duration = Duration::from_secs(30);
-/// The same if the peer has barred it. That is meant to last, and most orders that lift it end the session at once.
+/// The retry interval for an origin that the peer has barred. Bars usually last, and most commands that lift one end
+/// the session immediately.
 const LOOK_AGAIN_BARRED: Duration = Duration::from_mins(10);
 
 /// Which origins a link carries.
@@ -67,8 +68,7 @@ impl Route {
         self.asked = Some(asked);
     }
 
-    /// After how long a new session tries what this one does not carry, given the origins that the peer has barred. None:
-    /// nothing is missing.
+    /// Returns how long to wait before reconnecting to retry the excluded origins, or `None` if none is missing.
     pub(crate) fn look_again_after(&self, barred: &BTreeSet<OriginTag>) -> Option<Duration> {
         let owes = self.asked.iter().flatten().any(|origin| !self.carried.contains_key(origin));
         if owes || !self.left_out.is_subset(barred) {
@@ -77,7 +77,7 @@ impl Route {
         (!self.left_out.is_empty()).then_some(LOOK_AGAIN_BARRED)
     }
 
-    /// Takes an origin up that the peer takes, given where its history goes on for the peer.
+    /// Adds an origin that the peer accepts, given the peer's position in the local log.
     pub(crate) fn take_up(&mut self, name: &ClusterId, held: OriginMarks, located: Located) {
         match located {
             Located::At(cursor) => {
@@ -89,8 +89,9 @@ impl Route {
             Located::WentBack { partition, held, here } => self.leave_out(
                 name,
                 &format!(
-                    "in partition {partition} at offset {} its last write has HLC {} there and {} here: {name} went back \
-                     to an older copy of its data; see what its own link says",
+                    "in partition {partition} at offset {}, its last write has HLC {} on the peer and {} \
+                     here, so {name} went back to an older copy of its data; check the status of its direct \
+                     link",
                     held.next, held.hlc, here.hlc
                 ),
             ),
@@ -98,8 +99,8 @@ impl Route {
                 self.leave_out(
                     name,
                     &format!(
-                        "the peer needs writes of it that the log here no longer holds, it begins at {lowest}: they \
-                         must come from {name} itself, or from a snapshot"
+                        "the peer needs writes that were trimmed from the log here, which starts at \
+                         {lowest}; they must come from {name} itself or from a snapshot"
                     ),
                 );
             }
@@ -114,10 +115,10 @@ impl Route {
     }
 }
 
-/// The peer's watermarks for an origin that is to be forwarded.
+/// Returns the peer's watermarks for an origin to forward.
 ///
 /// # Errors
-/// Why the peer and this cluster cannot mean the same by it.
+/// Returns the reason if the peer refuses the origin or knows another incarnation of its log.
 pub(crate) fn held_of(
     welcomed: &PeerWelcome,
     name: &ClusterId,
@@ -129,13 +130,14 @@ pub(crate) fn held_of(
         return Err(detail.clone());
     }
     if !welcomed.taken.contains(&origin) {
-        return Err("the peer takes only this cluster's own: upgrade it".to_owned());
+        return Err("the peer accepts only this site's own writes; upgrade it".to_owned());
     }
     match welcomed.watermarks.origin(origin) {
         Some(held) if held.covered() == 0 => Ok(OriginMarks::new(incarnation, partitions)),
         Some(held) if held.incarnation() != incarnation => Err(format!(
-            "the peer holds writes of incarnation {} of its log, here it is {incarnation}: the log of {name} was created \
-             anew under the old name; put the old one back, delete the tree on every cluster, or give {name} a new name",
+            "the peer holds writes of incarnation {} of its log, but this site has incarnation \
+             {incarnation}: the log of {name} was recreated under the old name; restore the old log, delete \
+             the tree on every site, or give {name} a new name",
             held.incarnation()
         )),
         Some(held) => Ok(held.clone()),

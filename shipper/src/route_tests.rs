@@ -1,4 +1,4 @@
-//! Claims about the origins that a link carries.
+//! Tests which origins a link carries.
 
 use tidewire_core::id::{Hlc, Lsn, Offset, PartitionId, TreeName};
 use tidewire_core::tree::{Consistency, MergeMode};
@@ -56,7 +56,7 @@ fn f55_an_origin_with_two_histories_is_left_out_by_name_and_the_link_goes_on() {
     assert_eq!((route.carried.len(), route.from), (1, at(50)));
     assert!(route.omitted.contains(&id("c").tag()) && route.omitted.contains(&id("d").tag()));
     assert!(route.reasons[0].contains("writes of c") && route.reasons[0].contains("older copy"));
-    assert!(route.reasons[1].contains("writes of d") && route.reasons[1].contains("begins at 10"));
+    assert!(route.reasons[1].contains("writes of d") && route.reasons[1].contains("starts at 10"));
 }
 
 #[test]

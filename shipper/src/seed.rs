@@ -18,17 +18,17 @@ use crate::handshake::PeerWelcome;
 use crate::outbox::Outbox;
 use crate::sink::Shipper;
 
-/// When a peer takes a seed.
+/// The conditions under which a peer accepts a seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SeedTerms {
-    /// Whatever the log here holds.
+    /// Whether the peer wants a seed even if the local log has all the records that it needs.
     pub(crate) now: bool,
-    /// Else when the log here lacks what the peer needs of one of these.
+    /// Otherwise, the peer accepts a seed if the log lacks records that it needs from one of these origins.
     pub(crate) origins: Vec<OriginTag>,
 }
 
 impl SeedTerms {
-    /// Whether it takes one because the log lacks what it needs of an origin.
+    /// Returns whether the peer accepts a seed in place of trimmed records from `origin`.
     pub(crate) fn cover(&self, origin: OriginTag) -> bool {
         self.now || self.origins.contains(&origin)
     }
@@ -75,7 +75,7 @@ impl SeedWindow {
         Frame::new(self.number, body)
     }
 
-    /// Takes a frame of the peer. True: the seed is taken over.
+    /// Processes a frame from the peer. Returns `true` once the peer has imported the seed.
     fn receive(&mut self, frame: Frame, peer: &ClusterId, now: Instant) -> Result<bool, ShipError> {
         if frame.session != self.number {
             return Ok(false);
@@ -92,13 +92,16 @@ impl SeedWindow {
             Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
                 Err(ShipError::Refused { peer, kind, detail, retry })
             }
-            _ => Err(ShipError::protocol(&peer, "a snapshot is answered by acks, a refusal or goodbye")),
+            _ => Err(ShipError::protocol(
+                &peer,
+                "expected an ack, a refusal or a goodbye in reply to the snapshot",
+            )),
         }
     }
 }
 
 impl Shipper {
-    /// Seeds a peer that has welcomed this and takes a snapshot. Ready when the peer has taken it over.
+    /// Seeds a peer that accepts a snapshot. Returns when the peer has imported it.
     pub(crate) async fn seed(
         &mut self,
         link: Link,
@@ -131,7 +134,7 @@ impl Shipper {
             tokio::select! { biased;
                 frame = receiver.receive() => {
                     let Some(frame) = frame.map_err(link_error)? else {
-                        let reason = "the stream ended within a snapshot".to_owned();
+                        let reason = "the stream ended in the middle of a snapshot".to_owned();
                         return Err(ShipError::Ended { peer, reason });
                     };
                     if flow.receive(frame, &peer, Instant::now())? {
@@ -144,7 +147,7 @@ impl Shipper {
                 }
             }
         }
-        tracing::info!(%tree, %peer, bytes = flow.sent, "the peer has taken the snapshot over");
+        tracing::info!(%tree, %peer, bytes = flow.sent, "the peer has imported the snapshot");
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! [`Settings`]: the bounds and times of one shipper.
+//! [`Settings`]: the limits and timeouts of a shipper.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,36 +10,47 @@ use tidewire_core::transport::CertificateNames;
 use crate::compression::Compression;
 use crate::rate::RateLimit;
 
-/// How one shipper goes about its work. The defaults suit links from a local network to another continent.
+/// The limits and timeouts of a shipper. The defaults suit anything from a local network to an intercontinental link.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_shipper::{Compression, Settings};
+///
+/// // A larger window and permanent compression for a link with a long round trip.
+/// let settings = Settings { window_bytes: 32 << 20, compression: Compression::Zstd, ..Settings::default() };
+/// assert_eq!(settings.page_bytes, 1 << 20);
+/// ```
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Bytes of blocks that may be sent beyond what is acknowledged, if the peer's credit allows as much. Bounds the
-    /// throughput of a long link to this much a round trip. Default 8 MiB.
+    /// The maximum number of unacknowledged bytes of blocks, if the peer's credit allows that many. This limits the
+    /// throughput to one window per round trip. Defaults to 8 MiB.
     pub window_bytes: u64,
-    /// Bytes at which a page is full. A larger group is a page of its own. Default 1 MiB.
+    /// The size in bytes at which a page is full. A larger group is sent as its own page. Defaults to 1 MiB.
     pub page_bytes: u64,
-    /// A page below this is small. Default 256 KiB.
+    /// The size in bytes below which a page counts as small. Defaults to 256 KiB.
     pub small_page_bytes: u64,
-    /// While fewer small pages than this are in flight, what there is is sent at once; else the next page fills until an
-    /// acknowledgement comes. Default 2.
+    /// The number of small pages that may be in flight. Below this number, new records are sent immediately. At this
+    /// number, the next page keeps filling until an acknowledgement arrives. Defaults to 2.
     pub small_pages: usize,
-    /// How long the answer to Hello may take. Default 5 s.
+    /// How long to wait for the reply to the Hello. Defaults to 5 s.
     pub welcome_timeout: Duration,
-    /// Without progress for this long while something is to be acknowledged, the shipper shows as waiting. Default 10 s.
+    /// How long unacknowledged data may make no progress before the shipper is reported as waiting. Defaults to 10 s.
     pub ack_timeout: Duration,
-    /// Without any acknowledgement for this long while pages are in flight, the link is given up. More than the largest
-    /// group takes on the slowest link. Default 30 s.
+    /// How long to wait for any acknowledgement while pages are in flight before closing the link. Must exceed the time
+    /// that the largest group takes on the slowest link. Defaults to 30 s.
     pub silence_timeout: Duration,
-    /// Whether pages are packed. Default: while the link is slow.
+    /// When to compress pages. Defaults to [`Compression::Auto`].
     pub compression: Compression,
-    /// How fast pages may leave, shared by all links to the peer. Default: as fast as can be.
+    /// The rate limit, shared by all links to the peer. Defaults to no limit.
     pub rate: Option<RateLimit>,
-    /// How often the peer is asked to measure the way of a promise. Default: never.
+    /// The interval between latency probes, which are heartbeats whose delay the peer measures. Defaults to no probes.
     pub canary: Option<Duration>,
-    /// The names that prove the peer. Default: [its own, or the host of its url](CertificateNames::of).
+    /// The names that identify the peer's certificate. Defaults to [the peer's own name or the host of its
+    /// URL](CertificateNames::of).
     pub certificate: Option<Arc<Latest<CertificateNames>>>,
-    /// The settings of the pump. A fault that needs other settings, or another state of the peer, is tried again every
-    /// 30 s.
+    /// The settings of the pump that drives the shipper. By default, an error that needs a change to the settings or to
+    /// the peer is retried every 30 s.
     pub pump: PumpSettings,
 }
 

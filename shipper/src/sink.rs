@@ -1,4 +1,4 @@
-//! [`Shipper`]: the sink that sends the log to a peer's applier. It does the I/O around the pure session.
+//! [`Shipper`]: the sink that sends the log to a peer's applier. This is the I/O around the session state machine.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,32 +26,32 @@ use crate::session::Session;
 use crate::settings::Settings;
 use crate::status::StatusBoard;
 
-/// Called with the position from which the log is needed, before anything is read there. Takes effect at once.
+/// A callback that retains the log from a position onward. It is called before reading and must take effect at once.
 pub type Hold = Arc<dyn Fn(Cursor) + Send + Sync>;
 
-/// The settings and components of a shipper.
+/// The configuration and dependencies of a shipper. See the [crate documentation](crate) for an example.
 #[derive(Clone)]
 pub struct ShipperConfig {
     /// The peer to ship to.
     pub peer: DialTarget,
-    /// Whether to ship what came from other clusters too, as a relay does. Never what came from the peer itself.
+    /// Whether to act as a relay and also send the writes of other sites. The peer's own writes are never sent.
     pub forward: Forward,
-    /// Retains the log for the peer. Called with the position where shipping goes on, even if the peer had acknowledged
-    /// more before, and with the position where a snapshot for it begins.
+    /// Retains the log for the peer. Called with the position where shipping resumes, even if the peer had acknowledged
+    /// more before, and with the position where a snapshot for the peer begins.
     pub hold: Hold,
-    /// This run of this cluster's process.
+    /// The ID of this run of the process.
     pub boot: BootId,
-    /// Every cluster whose writes the log may name, asked at each connect.
+    /// Returns all sites whose writes the log may contain. Called on each connect.
     pub known_clusters: Arc<dyn Fn() -> Vec<ClusterId> + Send + Sync>,
-    /// How to reach the peer.
+    /// The transport that connects to the peer.
     pub transport: Arc<dyn Transport>,
-    /// How to go about it.
+    /// The limits and timeouts.
     pub settings: Settings,
-    /// This cluster's wall clock, for the lag in seconds.
+    /// The local wall clock, used to compute the lag in seconds.
     pub wall: Arc<dyn WallClock>,
-    /// Where to count.
+    /// The metrics to update.
     pub metrics: ShipperMetrics,
-    /// Signals that the peer was reached, and learns that others were.
+    /// Signalled when this peer is reached. The shipper also retries early when another peer is reached.
     pub news: RetrySignal,
 }
 
@@ -63,11 +63,11 @@ struct OpenLink {
     log: Arc<dyn LogView>,
 }
 
-/// Seeds after which a peer that still needs another one is left alone for a while.
+/// The number of consecutive seeds after which the shipper backs off.
 const SEEDS_IN_A_ROW: u32 = 3;
-/// How long a link that is replaced waits for what it has sent.
+/// How long a link that is being replaced waits for its pages to arrive.
 const RENEWAL: Duration = Duration::from_secs(10);
-/// How long to wait until a peer has the reason for the goodbye.
+/// The time limit for sending a goodbye.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 /// The result of dialling a peer.
@@ -78,7 +78,7 @@ enum Dialed {
     Seed(Link, Box<PeerWelcome>),
 }
 
-/// Ships one tree to one peer.
+/// A [`Sink`] that sends one tree's log to one peer. Most callers start it with [`spawn`](crate::spawn).
 pub struct Shipper {
     pub(crate) config: ShipperConfig,
     board: Arc<StatusBoard>,
@@ -86,15 +86,15 @@ pub struct Shipper {
     live: Option<OpenLink>,
     /// The origins whose writes the peer has asked for.
     asked: BTreeSet<OriginTag>,
-    /// When the log is looked at next for what it promises.
+    /// When to next read the closed timestamps at the end of the log.
     stand_at: Instant,
     /// When the session ends to see whether an origin that was left out can be carried by now.
     look_again_at: Option<Instant>,
 }
 
 impl Shipper {
-    /// A shipper of a log, not yet connected; `checkpoint` is what it had acknowledged when it last ran, for the lag
-    /// alone. [`spawn`](crate::spawn) does this.
+    /// Creates a shipper that is not connected yet; [`spawn`](crate::spawn) calls this for you. `checkpoint` is the
+    /// last acknowledged position of the previous run, and is only used to report the lag.
     pub fn new(config: ShipperConfig, log: Arc<dyn LogView>, checkpoint: Option<Cursor>) -> Self {
         let metrics = config.metrics.peer(&log.identity().tree, &config.peer.peer);
         let board = StatusBoard::new(log, config.wall.clone(), metrics.clone(), checkpoint);
@@ -124,7 +124,7 @@ impl Shipper {
         error.into()
     }
 
-    /// Dials, and speaks until a session is open. A peer that the log cannot serve is seeded first.
+    /// Connects and opens a session. Seeds the peer first if the log lacks records that it needs.
     async fn connect(&mut self, log: &Arc<dyn LogView>) -> Result<Cursor, ShipError> {
         for _ in 0..SEEDS_IN_A_ROW {
             match self.call(log).await? {
@@ -134,14 +134,14 @@ impl Shipper {
         }
         match self.call(log).await? {
             Dialed::Open(cursor) => Ok(cursor),
-            // The log here forgets faster than the peer takes over.
+            // The log is being trimmed faster than the peer can import seeds.
             Dialed::Seed(..) => {
                 Err(ShipError::FellOff { peer: self.peer().clone(), lowest: log.first().lsn })
             }
         }
     }
 
-    /// Dials, and finds out what the peer needs.
+    /// Connects, and determines whether the peer needs a seed or pages.
     async fn call(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
         let DialedPeer { link, welcomed, forwarded, held } = self.greet(log).await?;
@@ -152,7 +152,7 @@ impl Shipper {
             wanted: welcomed.interest.clone(),
             here: log.whole(),
         };
-        // While a seed is to bring what is held anew, only what others wrote is left out: who gives it may wait for the rest.
+        // While awaiting a seed for newly held keys, skip only forwarded writes: the seeder may be waiting for ours.
         if self.config.forward == Forward::Always && !held.includes(&welcomed.interest) {
             return Err(part(link, &welcomed, unserved()).await);
         }
@@ -220,7 +220,7 @@ impl Shipper {
         self.look_again_at = route.look_again_after(&welcomed.barred).map(|after| Instant::now() + after);
         if self.board.opened(route.carried.clone(), from, &route.reasons) {
             for reason in &route.reasons {
-                tracing::warn!(tree = %me.tree, %peer, reason, "an origin is left out of a link");
+                tracing::warn!(tree = %me.tree, %peer, reason, "an origin cannot be forwarded over a link");
             }
         }
         let settings = self.config.settings.clone();
@@ -242,7 +242,7 @@ impl Shipper {
     /// Sends the frames that may leave now.
     fn flush(&mut self) {
         let Some(live) = &mut self.live else { return };
-        // Heartbeats do not pile up behind a link that takes nothing: they follow pages, which are bounded, or nothing.
+        // Queue heartbeats only after new pages or on an empty outbox, so that they cannot pile up on a stalled link.
         let mut may_promise = live.outbox.is_empty();
         while let Some(batch) = live.session.next_batch(Instant::now()) {
             self.metrics.records.inc_by(batch.records);
@@ -258,7 +258,7 @@ impl Shipper {
         }
     }
 
-    /// Looks now and then how far every origin is complete here, also while there are records all the time.
+    /// Periodically reads the closed timestamp of every origin, even under continuous writes.
     async fn look(&mut self, idle: bool) -> Result<(), SinkError> {
         self.renew_if_due().await?;
         let now = Instant::now();
@@ -277,11 +277,11 @@ impl Shipper {
         stood.map_err(|error| self.say_again(error))
     }
 
-    /// Ends the session if the next one would have a better connection, or might carry more. Pages on their way arrive first;
-    /// those that the peer holds back may wait for hours, and are sent again.
+    /// Ends the session if a new one would have a newer connection or might carry more origins. Waits for the pages in
+    /// flight first, except those that the peer holds back, which may take hours and are resent.
     async fn renew_if_due(&mut self) -> Result<(), SinkError> {
         let why = if self.live()?.receiver.is_outdated() {
-            SinkError::new_run("its connection is renewed")
+            SinkError::new_run("renewing the connection")
         } else if self.look_again_at.is_some_and(|at| at <= Instant::now()) {
             self.look_again()
         } else {
@@ -348,7 +348,8 @@ impl Shipper {
                 Ok(())
             }
             Err(ShipError::Asked { peer, wanted }) => {
-                tracing::info!(%peer, origins = wanted.len(), "the peer asks for writes of others, or no more");
+                tracing::info!(%peer, origins = wanted.len(),
+                    "the peer changed the origins that it requests");
                 self.asked.clone_from(&wanted);
                 Err(self.say_again(ShipError::Asked { peer, wanted }))
             }
@@ -357,7 +358,7 @@ impl Shipper {
     }
 }
 
-/// Tells the peer why it is left.
+/// Tells the peer why the link is being closed.
 async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
     let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
     let said = timeout(FAREWELL, async {
@@ -365,7 +366,7 @@ async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipErr
         link.sender.close().await;
         Ok::<(), LinkError>(())
     });
-    // The status here says it in any case.
+    // The local status reports the reason even if the peer does not receive it.
     let _unheard = said.await;
     why
 }
@@ -441,9 +442,9 @@ impl Sink for Shipper {
     async fn close(&mut self) -> Result<(), SinkError> {
         self.board.closed();
         let Some(mut live) = self.live.take() else { return Ok(()) };
-        live.outbox.push(live.session.goodbye("the shipper stops"));
+        live.outbox.push(live.session.goodbye("the shipper is stopping"));
         live.outbox.close().await.map_err(|error| {
-            SinkError::new(SinkErrorKind::Transient, "goodbye could not be said").with_source(error)
+            SinkError::new(SinkErrorKind::Transient, "cannot close the link cleanly").with_source(error)
         })
     }
 }

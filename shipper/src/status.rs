@@ -1,4 +1,4 @@
-//! [`ShipperStatus`]: the status of a shipper, readable at any moment without waiting.
+//! [`ShipperStatus`]: the status of a shipper, which can be read at any time without blocking.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,24 +20,24 @@ use crate::session::ledger::PeerMarks;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ShipperState {
-    /// There is no session; the reason says what the last attempt met.
+    /// No session is open. The status reason gives the error of the last attempt.
     Connecting,
     /// Records are in flight.
     Streaming,
-    /// The peer has acknowledged every record that it is to get.
+    /// The peer has acknowledged all records meant for it.
     CaughtUp,
-    /// There is a session, and nothing has been acknowledged for long.
+    /// A session is open but is not making progress, or the peer is being seeded. The status reason gives the cause.
     Waiting,
-    /// Stopped on request.
+    /// The shipper was stopped on request, or the peer has paused its links.
     Paused,
-    /// Shipping is not possible until an operator changes something; tried again slowly.
+    /// Shipping cannot continue until an operator changes something. The shipper retries at long intervals.
     Refused,
-    /// The log no longer holds what the peer needs.
+    /// The log no longer contains the records that the peer needs.
     FellOff,
 }
 
 impl ShipperState {
-    /// The name in status.
+    /// Returns the name of the state as it appears in the status, such as `caught_up`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Connecting => "connecting",
@@ -54,27 +54,29 @@ impl ShipperState {
 /// How far a peer is behind, as the sender sees it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lag {
-    /// Offsets of the origins that the link carries and that the peer does not cover, over all partitions. Before the first
-    /// session of this process the peer's position is not known: then every record of the log behind the stored checkpoint.
+    /// The number of records that the peer lacks, across all partitions and all origins that the link carries.
+    ///
+    /// Before this process has opened a session, the peer's position is unknown, and this counts every log record after
+    /// the stored checkpoint.
     pub entries: u64,
-    /// Bytes of log behind the durable cursor, records of other origins included.
+    /// The bytes of log after the durable cursor, including records from other origins.
     pub bytes: u64,
-    /// Age by this cluster's wall clock of the oldest record that is not acknowledged. 0 without entries.
+    /// The age in seconds of the oldest unacknowledged record, by the local wall clock. It is 0 if `entries` is 0.
     pub seconds: u64,
 }
 
-/// A shipper at one moment.
+/// The status of a shipper at one point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShipperStatus {
-    /// Its state.
+    /// The state of the shipper.
     pub state: ShipperState,
-    /// Why, where the state alone does not say it.
+    /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
     /// How far the peer is behind.
     pub lag: Lag,
-    /// How long ago the peer last acknowledged anything.
+    /// The time since the peer's last acknowledgement, or `None` if there has been none.
     pub last_ack: Option<Duration>,
-    /// Sessions opened since the start of the process.
+    /// The number of sessions that this shipper has opened.
     pub sessions: u64,
 }
 
@@ -93,7 +95,7 @@ struct CurrentStatus {
     last_ack: Option<Instant>,
     sessions: u64,
     behind_since_ms: Option<u64>,
-    /// When the peer was first seen behind at its present position: counts while the log knows no better.
+    /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
 }
 
@@ -128,8 +130,7 @@ impl StatusBoard {
         Self { now: Mutex::new(now), log, wall, metrics }
     }
 
-    /// A session is open, and the peer stands here. Says whether it leaves out other origins than the last one, or for other
-    /// reasons.
+    /// Records that a session has opened. Returns whether the excluded origins or their reasons have changed.
     pub(crate) fn opened(&self, peer: PeerMarks, cursor: Cursor, left_out: &[String]) -> bool {
         let mut now = self.now.lock();
         let before = now.left_out.take();
@@ -175,7 +176,7 @@ impl StatusBoard {
         self.read();
     }
 
-    /// The peer is being seeded, and so many bytes have left.
+    /// Records the progress of a seed.
     pub(crate) fn seeding(&self, peer: &ClusterId, bytes: u64) {
         let mut now = self.now.lock();
         now.state = ShipperState::Waiting;

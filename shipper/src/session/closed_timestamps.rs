@@ -11,7 +11,7 @@ use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::id::{Hlc, Lsn, OriginTag};
 use tidewire_core::tree::{Progress, Standing};
 
-/// Nothing of an origin at or below an HLC lies beyond its tails.
+/// A guarantee that all of an origin's writes up to `closed` lie before `tails`.
 #[derive(Clone, Debug)]
 pub(crate) struct ClosedTimestamp {
     pub(crate) closed: Hlc,
@@ -22,7 +22,7 @@ pub(crate) struct ClosedTimestamp {
 #[derive(Debug, Default)]
 pub(crate) struct ClosedTimestamps {
     due: BTreeMap<OriginTag, ClosedTimestamp>,
-    /// Those that every record before their tails has left ahead of, whatever else is open.
+    /// The timestamps whose records have all been sent, so that they need not wait for the open batch.
     free: BTreeMap<OriginTag, ClosedTimestamp>,
     standing: Option<(Lsn, Progress)>,
     /// The closed timestamps that the peer has or knows.
@@ -30,18 +30,18 @@ pub(crate) struct ClosedTimestamps {
 }
 
 impl ClosedTimestamps {
-    /// Promises that need not be made: the peer knows them.
+    /// Records the timestamps that the peer already knows, which need not be sent.
     pub(crate) fn know(&mut self, frontier: &VersionVector) {
         self.known.join(frontier);
     }
 
-    /// Takes over a promise that may leave behind every page so far. A later one of the same origin replaces it.
+    /// Queues a timestamp to send after all pages so far. A later one for the same origin replaces it.
     pub(crate) fn make(&mut self, origin: OriginTag, promise: ClosedTimestamp) {
         self.due.insert(origin, promise);
     }
 
-    /// Takes over what of an end of the log may leave at once, though the session has not taken the log over up to there:
-    /// where everything of an origin before its tails has left. `nothing` as in [`reach`](Self::reach).
+    /// Queues the timestamps in `progress` whose records have all been sent, even if the session has not read the log
+    /// that far. `nothing` returns empty marks, like `wanted` in [`reach`](Self::reach).
     pub(crate) fn free(
         &mut self,
         progress: &Progress,
@@ -57,13 +57,13 @@ impl ClosedTimestamps {
         }
     }
 
-    /// Takes over what holds at the end of the log. An earlier one that still waits stays: it is reached sooner.
+    /// Saves the timestamps at the end of the log. An earlier saved set is kept, because it will be reached sooner.
     pub(crate) fn stand(&mut self, standing: Standing) {
         self.standing.get_or_insert((standing.end.lsn, standing.progress));
     }
 
-    /// The session has taken the log over up to `at`. `wanted` gives marks of nothing for an origin whose promises the
-    /// link passes on.
+    /// Makes the saved timestamps due if the session has read the log up to their position. `wanted` returns empty
+    /// marks for each origin that the link carries.
     pub(crate) fn reach(&mut self, at: Lsn, wanted: impl Fn(OriginTag) -> Option<OriginMarks>) {
         let Some((_, progress)) = self.standing.take_if(|(end, _)| *end <= at) else { return };
         for (origin, closed) in progress.frontier.iter() {
@@ -81,7 +81,7 @@ impl ClosedTimestamps {
         !self.due.is_empty()
     }
 
-    /// Takes the promises that are due, by origin. Every page has left.
+    /// Removes and returns the timestamps that are due. All pages must have been sent.
     pub(crate) fn take(&mut self) -> Vec<(OriginTag, ClosedTimestamp)> {
         let mut due = std::mem::take(&mut self.due);
         // A later one may have left before.
@@ -95,7 +95,7 @@ impl ClosedTimestamps {
         self.give_out(due)
     }
 
-    /// Takes the promises that are due while a page is still open, by origin.
+    /// Removes and returns the timestamps that may be sent while a page is still open.
     pub(crate) fn take_free(&mut self) -> Vec<(OriginTag, ClosedTimestamp)> {
         let free = std::mem::take(&mut self.free);
         self.give_out(free)

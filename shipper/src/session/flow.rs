@@ -15,7 +15,7 @@ use crate::compression::{LinkSample, PageCompressor};
 use crate::rate::RateLimit;
 use crate::settings::Settings;
 
-/// A limit shows for so long after something last waited for its turn.
+/// How long the status reports the rate limit after a page was last delayed by it.
 const LIMITED: Duration = Duration::from_secs(1);
 
 /// Whether the open page batch has a turn under the rate limit.
@@ -37,7 +37,7 @@ pub(crate) struct FlowState {
     /// When something last waited for its turn.
     limited_at: Option<Instant>,
     pause: Option<wire::Pause>,
-    /// The most that the peer ever granted: what is missing of it waits there.
+    /// The largest credit that the peer has granted. The difference from its current credit is queued at the peer.
     most_credit: u64,
     /// Where records of an origin end, until a page has said so.
     beyond: BTreeMap<OriginTag, Vec<wire::PartitionMark>>,
@@ -48,7 +48,7 @@ pub(crate) struct FlowState {
 }
 
 impl FlowState {
-    /// The flow of a session that begins; `unpacks`: the peer can unpack pages.
+    /// Creates the state for a new session. `unpacks` is whether the peer can decompress pages.
     pub(crate) fn new(settings: &Settings, unpacks: bool, credit: u64, now: Instant) -> Self {
         Self {
             packing: PageCompressor::new(settings.compression, unpacks),
@@ -81,7 +81,7 @@ impl FlowState {
         !comes
     }
 
-    /// The page batch has left, as so many bytes.
+    /// Records that the page batch was sent as `sent` bytes.
     pub(crate) fn left(&mut self, sent: u64) {
         self.turn = RateTurn::NotTaken;
         if let Some(rate) = &self.rate {
@@ -110,7 +110,8 @@ impl FlowState {
         std::mem::take(&mut self.canary_due)
     }
 
-    /// An acknowledgement came. `full`: a page waits because the window is full; `took`: what was acknowledged took so long.
+    /// Processes an acknowledgement. `full` is whether a page is waiting for the window, and `took` is the round-trip
+    /// time of the acknowledged page.
     pub(crate) fn hear(&mut self, ack: &mut wire::Ack, full: bool, in_flight: u64, took: Option<Duration>) {
         self.pause = ack.pause.take();
         self.most_credit = self.most_credit.max(ack.credit_bytes);
@@ -120,12 +121,12 @@ impl FlowState {
         }
     }
 
-    /// Packs the parts of a page where that pays. Says how many bytes there are to send.
+    /// Compresses the parts of a page if that is worthwhile. Returns the number of bytes to send.
     pub(crate) fn pack(&mut self, parts: &mut [wire::Page], bytes: u64) -> u64 {
         self.packing.pack(parts, bytes)
     }
 
-    /// The log was looked at: what is covered up to its end, and how many bytes are still to be taken over.
+    /// Records where the log ends and how many of its bytes remain to be read.
     pub(crate) fn look(&mut self, ends: &Watermarks, bytes: u64) {
         let ends = ends.iter().map(|(origin, marks)| {
             let ends: Vec<_> = marks.iter().map(|(partition, mark)| (partition, mark.next)).collect();
@@ -150,11 +151,11 @@ impl FlowState {
         Some(format!("{peer} asks for a pause ({}): {}", short(kind, 32), short(detail, 512)))
     }
 
-    /// That pages wait for their turn under the limit, if they did a moment ago.
+    /// Returns a status message if the rate limit has recently delayed pages.
     pub(crate) fn limited(&self, now: Instant) -> Option<String> {
         let rate = self.rate.as_ref()?.bytes_per_second();
         let lately = self.limited_at.is_some_and(|at| now.duration_since(at) < LIMITED);
-        lately.then(|| format!("limited to {rate} bytes a second by rate_limit"))
+        lately.then(|| format!("limited to {rate} bytes per second by rate_limit"))
     }
 }
 
@@ -174,7 +175,7 @@ mod tests {
         assert!(!flow.may_leave(500, now) && !flow.may_leave(500, now));
         let at = flow.turn_at().unwrap();
         assert_eq!(at - now, Duration::from_secs(1));
-        assert!(flow.limited(now).is_some_and(|said| said.contains("1000 bytes a second")));
+        assert!(flow.limited(now).is_some_and(|said| said.contains("1000 bytes per second")));
         flow.on_time(at);
         assert_eq!(flow.turn_at(), None, "nothing to wait for any more, whatever the window says");
         assert!(flow.may_leave(500, at));

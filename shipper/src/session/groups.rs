@@ -32,10 +32,10 @@ impl Session {
         known.unwrap_or_else(|| self.lines.look(group, |block| self.ledger.lacks(block)))
     }
 
-    /// Takes a group over, for which there is room; the log goes on at `cursor_after`.
+    /// Adds a group for which there is room. `cursor_after` is the log position after it.
     ///
     /// # Errors
-    /// When the peer does not know its origin. It is not taken over then, and the session is to end.
+    /// Fails without adding the group if the peer does not know its origin. The session must then end.
     pub(crate) fn offer(
         &mut self,
         group: &Group,
@@ -51,7 +51,7 @@ impl Session {
         let same = |a: &FramedBlock, b: &FramedBlock| {
             a.block.origin() == b.block.origin() && a.frame.closed == b.frame.closed
         };
-        // The local block in front may depend on what lies behind it in its own group; not the other way round.
+        // The local blocks come first in the group but may depend on the others, never the reverse, so send them last.
         let own = self.me.origin();
         let foreign = group.blocks().partition_point(|framed| framed.block.origin() == own);
         let (local, behind) = group.blocks().split_at(foreign);
@@ -71,7 +71,7 @@ impl Session {
         Ok(())
     }
 
-    /// Takes what the peer lacks of a group of one origin, and what it wants of that.
+    /// Adds the blocks of one origin's group that the peer lacks, filtered by its interest.
     fn take(&mut self, origin: OriginTag, closed: Hlc, blocks: Vec<(Block, Kept)>, now: Instant) {
         if blocks.is_empty() {
             return;
@@ -112,7 +112,7 @@ impl Session {
 
     /// Covers the records that were left out so far, so that the next closed timestamp holds.
     pub(super) fn cover(&mut self, now: Instant) {
-        // One after the other: a page makes nothing durable that the next one has yet to cover.
+        // Cover one origin at a time, so that no page makes a position durable that the next page has yet to cover.
         while let Some((origin, group)) = self.lines.close() {
             self.fill(origin, group, now);
             self.pass();

@@ -33,9 +33,9 @@ impl InterestFilter {
         Self { origin, incarnation, left_out: None, records: 0 }
     }
 
-    /// Takes the blocks of a group that lies behind `before` in the log, each with the part that an interest keeps.
-    /// Returns the groups to send: none, or one that covers the groups left out before, and the rest of this one. Never
-    /// as one group: a cover depends on nothing, and other records may depend on it.
+    /// Filters the blocks of a group that follows `before` in the log. Returns nothing if no record matches. Otherwise,
+    /// returns a group that covers any previously skipped records, followed by the matching part of this group. The two
+    /// are never merged, because a cover has no dependencies and other records may depend on it.
     pub(crate) fn take(
         &mut self,
         (closed, blocks): (Hlc, Vec<(Block, Kept)>),
@@ -83,13 +83,13 @@ impl InterestFilter {
         std::mem::take(&mut self.records)
     }
 
-    /// A group that covers what was left out, if anything was.
+    /// Returns a group that covers the skipped records, if there are any.
     pub(crate) fn close(&mut self) -> Option<PageGroup> {
         let SkippedRecords { coverage, closed, .. } = self.left_out.take()?;
         Some(PageGroup { closed, blocks: vec![coverage.cover(self.origin, self.incarnation)] })
     }
 
-    /// Before which position everything has left, or is of no interest and covered.
+    /// Returns the position before the first skipped record that is not covered yet.
     pub(crate) fn before(&self) -> Option<Cursor> {
         self.left_out.as_ref().map(|left_out| left_out.before)
     }

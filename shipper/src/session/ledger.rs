@@ -21,7 +21,7 @@ pub(crate) struct SentPage {
     pub(crate) small: bool,
     /// The offsets that the peer covers once it has the page.
     pub(crate) through: Vec<(PartitionId, Offset)>,
-    /// Where the log goes on after everything that is whole with it, and after everything behind it that is not sent.
+    /// The log position that becomes durable with this page, including any later records that are not sent.
     pub(crate) cursor_after: Cursor,
     /// The HLC of its first record.
     pub(crate) first_hlc: Hlc,
@@ -32,7 +32,7 @@ pub(crate) struct SentPage {
 /// The peer's watermarks for each origin that a link carries.
 pub(crate) type PeerMarks = BTreeMap<OriginTag, OriginMarks>;
 
-/// Pages in flight, over what the peer covers.
+/// The pages in flight and the peer's watermarks.
 #[derive(Debug)]
 pub(crate) struct Ledger {
     sent: VecDeque<SentPage>,
@@ -56,7 +56,7 @@ impl Ledger {
         self.settle();
     }
 
-    /// Notes a stretch of the log up to `cursor` of which nothing is sent.
+    /// Records that the log up to `cursor` contains nothing more to send.
     pub(crate) fn pass(&mut self, cursor: Cursor) {
         match self.sent.back_mut() {
             Some(last) => last.cursor_after = cursor,
@@ -64,7 +64,7 @@ impl Ledger {
         }
     }
 
-    /// Takes over what the peer says it covers of an origin that is carried.
+    /// Advances the peer's watermarks for a carried origin.
     pub(crate) fn advance(&mut self, origin: OriginTag, said: &OriginMarks) {
         let Some(peer) = self.peer.get_mut(&origin) else { return };
         for (partition, mark) in said.iter() {
@@ -100,7 +100,7 @@ impl Ledger {
         self.durable
     }
 
-    /// When the page left that has become durable since this was last asked, if one has.
+    /// Returns the send time of the last page that became durable since the previous call.
     pub(crate) fn take_settled(&mut self) -> Option<Instant> {
         self.settled.take()
     }

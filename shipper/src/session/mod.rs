@@ -45,7 +45,7 @@ pub(crate) struct OutgoingBatch {
     pub(crate) frames: Vec<Frame>,
     pub(crate) records: u64,
     pub(crate) bytes: u64,
-    /// Bytes of its pages as they leave, packed or not.
+    /// The size of the pages after any compression.
     pub(crate) sent: u64,
 }
 
@@ -67,7 +67,7 @@ pub(crate) struct Session {
     forwards: bool,
     /// The origins that the peer had asked for in the Hello, where only those are forwarded.
     asked: Option<BTreeSet<OriginTag>>,
-    /// The log before this was taken over.
+    /// The position up to which the log has been read.
     at: Cursor,
     batch: Option<PageBatch>,
     promises: ClosedTimestamps,
@@ -125,18 +125,17 @@ impl Session {
         }
     }
 
-    /// Takes a promise about the local origin over, to be passed on behind every page so far. A later one replaces it.
+    /// Queues a closed timestamp of the local origin, to be sent after all pages so far. A later one replaces it.
     pub(crate) fn promise(&mut self, resolved: Resolved, tail_bytes: u64) {
         let Resolved { closed, tails } = resolved;
         self.promises.make(self.me.origin(), ClosedTimestamp { closed, tails });
         self.tail_bytes = tail_bytes;
     }
 
-    /// Takes over what holds at the end of the log, to pass on what it promises once the log has been taken over up to
-    /// there.
+    /// Saves the closed timestamps at the end of the log, to be sent once the log has been read that far.
     ///
     /// # Errors
-    /// When it names an origin that the peer does not know; the session is to end.
+    /// Fails if they include an origin that the peer does not know. The session must then end.
     pub(crate) fn stand(&mut self, standing: Standing) -> Result<(), ShipError> {
         if self.forwards && self.asked.is_none() {
             self.demand_known(standing.progress.frontier.iter().map(|(origin, _)| origin))?;
@@ -227,7 +226,7 @@ impl Session {
         });
     }
 
-    /// The heartbeats that are due and whose records have all been given out. `clock_ms`: what the clock here says.
+    /// Returns the heartbeats that are due and whose records have all been sent. `clock_ms` is the local time.
     pub(crate) fn next_heartbeats(&mut self, clock_ms: u64) -> Vec<Frame> {
         // An open batch may wait long for its turn under a rate limit; closed timestamps that do not depend on it need
         // not.
@@ -254,10 +253,10 @@ impl Session {
         self.frame(Body::Goodbye(wire::Goodbye { reason: reason.to_owned() }))
     }
 
-    /// Takes a frame of the peer. Says whether it was an acknowledgement.
+    /// Processes a frame from the peer. Returns whether it was an acknowledgement.
     ///
     /// # Errors
-    /// When the session ends with it.
+    /// Fails if the frame ends the session.
     pub(crate) fn receive(&mut self, frame: Frame, now: Instant) -> Result<bool, ShipError> {
         if frame.session != self.number.get() {
             return Ok(false);
@@ -269,11 +268,11 @@ impl Session {
                 Err(ShipError::Refused { peer, kind, detail, retry })
             }
             Some(Body::Goodbye(wire::Goodbye { reason })) => Err(ShipError::Ended { peer, reason }),
-            _ => Err(ShipError::protocol(&peer, "an applier sends nothing but acks, a refusal or goodbye")),
+            _ => Err(ShipError::protocol(&peer, "expected an ack, a refusal or a goodbye from the peer")),
         }
     }
 
-    /// How far the log was taken over.
+    /// Returns the position up to which the log has been read.
     pub(crate) fn at(&self) -> Lsn {
         self.at.lsn
     }
@@ -287,7 +286,7 @@ impl Session {
             if origin == self.me.origin() {
                 check_incarnation(Some(&marks), &self.peer, &self.me)?;
             } else if marks.incarnation() != agreed {
-                let what = "an ack of another incarnation of a forwarded origin than was agreed";
+                let what = "an ack names a different incarnation of a forwarded origin than was agreed";
                 return Err(ShipError::protocol(&self.peer, what));
             }
             self.ledger.advance(origin, &marks);
@@ -315,7 +314,7 @@ impl Session {
         }
     }
 
-    /// Compares what the peer asks for with what it had asked for at hello.
+    /// Fails if the origins that the peer requests differ from those in the Hello.
     fn hear_wishes(&self, wanted: &[u64]) -> Result<(), ShipError> {
         let Some(asked) = &self.asked else { return Ok(()) };
         let others =
@@ -343,17 +342,17 @@ impl Session {
         &self.ledger
     }
 
-    /// The HLC of the oldest record that was taken over and is not acknowledged.
+    /// Returns the HLC of the oldest record that has been read but not acknowledged.
     pub(crate) fn oldest(&self) -> Option<Hlc> {
         self.ledger.oldest().or_else(|| self.batch.as_ref().map(PageBatch::first_hlc))
     }
 
-    /// Whether anything that was taken over is not acknowledged.
+    /// Returns whether any record that has been read is unacknowledged.
     pub(crate) fn has_backlog(&self) -> bool {
         self.batch.is_some() || !self.ledger.is_empty() || self.lines.owe()
     }
 
-    /// Whether nothing is on its way but what the peer holds back, which may take hours.
+    /// Returns whether all unacknowledged pages are being held back by the peer, which may take hours.
     pub(crate) fn has_arrived(&self) -> bool {
         self.batch.is_none() && self.ledger.bytes() <= self.held
     }

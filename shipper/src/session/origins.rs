@@ -69,7 +69,7 @@ impl Origins {
         self.lines.get(&origin).map(|carried| carried.line.incarnation)
     }
 
-    /// Looks what the peer wants of a group, of those blocks that it lacks.
+    /// Matches the blocks of a group that the peer lacks against its interest.
     pub(crate) fn look(&self, group: &Group, lacks: impl Fn(&Block) -> bool) -> WantedBlocks {
         let keeps = |block: &Block| if lacks(block) { self.interest.keeps(block) } else { Kept::Nothing };
         let kept = (!self.interest.is_all())
@@ -77,8 +77,7 @@ impl Origins {
         WantedBlocks { of: group.first_lsn(), kept }
     }
 
-    /// The groups to send for blocks of one origin that lie behind `before` in the log, each with the part that the
-    /// peer wants.
+    /// Returns the groups to send for one origin's blocks, which follow `before` in the log.
     pub(crate) fn take(
         &mut self,
         origin: OriginTag,
@@ -95,7 +94,7 @@ impl Origins {
         self.lines.values_mut().map(|line| line.filter.count()).sum()
     }
 
-    /// A group that covers what was left out of one origin, if there is one.
+    /// Returns a group that covers the skipped records of one origin, if any origin has some.
     pub(crate) fn close(&mut self) -> Option<(OriginTag, PageGroup)> {
         self.lines.iter_mut().find_map(|(origin, line)| Some((*origin, line.filter.close()?)))
     }
@@ -105,8 +104,8 @@ impl Origins {
         self.lines.values().any(|line| line.filter.before().is_some())
     }
 
-    /// Of a log that was taken over up to `at`: before this position everything is in a page, or of no interest to the peer
-    /// and covered.
+    /// Given that the log was read up to `at`, returns the position before which every record is either in a page, or
+    /// filtered out and covered.
     pub(crate) fn settled(&self, at: Cursor) -> Cursor {
         let before = self.lines.values().filter_map(|line| line.filter.before());
         before.min_by_key(|cursor| cursor.lsn).unwrap_or(at)

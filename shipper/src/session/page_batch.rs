@@ -18,7 +18,7 @@ pub(crate) struct OpenPage {
     pub(crate) origin: OriginTag,
     groups: Vec<PageGroup>,
     ranges: BTreeMap<PartitionId, (Offset, Offset)>,
-    /// Where the log goes on after everything that is whole with this page.
+    /// The log position after the last log group that this page completes.
     pub(crate) cursor_after: Cursor,
 }
 
@@ -37,8 +37,7 @@ impl PageBatch {
         Self { pages: Vec::new(), bytes: 0, full: false }
     }
 
-    /// Adds a group that lies at `before` in the log, and moves `stands`, which is where coverage by the stream of pages
-    /// ends in each partition of its origin.
+    /// Adds a group from log position `before`. Advances `stands`, the end of the pages' coverage in each partition.
     pub(crate) fn add(
         &mut self,
         origin: OriginTag,
@@ -58,7 +57,7 @@ impl PageBatch {
         page.add(group, stands);
     }
 
-    /// The log goes on at `cursor`, and everything before it is in a page or of no interest.
+    /// Records that everything before `cursor` is in a page or need not be sent.
     pub(crate) fn pass(&mut self, cursor: Cursor) {
         if let Some(last) = self.pages.last_mut() {
             last.cursor_after = cursor;
@@ -86,8 +85,8 @@ impl OpenPage {
         Self { origin, groups: Vec::new(), ranges: BTreeMap::new(), cursor_after }
     }
 
-    /// Whether a group begins before what is here: then it cannot be in the same page. A block whose first records are
-    /// known otherwise does that.
+    /// Returns whether a group starts before the end of this page's ranges, and so needs a new page. This happens when
+    /// the first records of a block are already covered.
     fn is_beyond(&self, group: &PageGroup) -> bool {
         let mut runs = group.blocks.iter().flat_map(Block::runs);
         runs.any(|run| self.ranges.get(&run.partition).is_some_and(|(_, end)| run.first < *end))

@@ -1,4 +1,4 @@
-//! Tests, without a link, of a session that carries several origins.
+//! Tests a session that carries several origins, without a link.
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::feed::{FeedReader, FeedSource};

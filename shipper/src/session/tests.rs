@@ -1,4 +1,4 @@
-//! Tests, without a link, of when a session sends pages, what they cover, and how it ends.
+//! Tests the timing and coverage of a session's pages and how the session ends, without a link.
 
 use std::time::Duration;
 

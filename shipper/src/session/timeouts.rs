@@ -1,4 +1,4 @@
-//! How long a [`Session`] waits for its peer, and the state that it reports meanwhile.
+//! The timeouts of a [`Session`], and the status that it reports while waiting for its peer.
 
 use tokio::time::Instant;
 
@@ -45,12 +45,12 @@ impl Session {
             return paused;
         }
         Some(if held > 0 {
-            format!("{peer} holds {held} bytes back until writes of other clusters have reached it")
+            format!("{peer} is holding back {held} bytes until it receives writes from other sites")
         } else if self.window.credit() == 0 {
-            format!("{peer} takes nothing now: it has no room, and has given no credit")
+            format!("{peer} has no room for more data and has granted no credit")
         } else {
             let timeout = self.settings.ack_timeout.as_secs();
-            format!("{peer} has acknowledged nothing for {timeout} s or more, {bytes} bytes are on their way")
+            format!("{peer} has acknowledged nothing for at least {timeout} s, with {bytes} bytes in flight")
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Claims about the flow on a link: pauses, limits, packing, latency probes.
+//! Tests flow control on a link: pauses, rate limits, compression and latency probes.
 
 use std::time::Duration;
 
@@ -91,7 +91,7 @@ async fn a_limited_link_keeps_to_its_rate_says_so_and_promises_again_once_all_is
     take_all(&mut peer, &mut conn, 500).await;
     let status = shipper.status();
     assert_eq!(status.state, ShipperState::Streaming);
-    assert_eq!(status.reason.unwrap(), "limited to 100000 bytes a second by rate_limit");
+    assert_eq!(status.reason.unwrap(), "limited to 100000 bytes per second by rate_limit");
     assert_eq!(gauge(&rig, "rate_limited"), 1);
     take_all(&mut peer, &mut conn, 1_000).await;
     let (took, bytes) =

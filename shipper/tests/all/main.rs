@@ -1,4 +1,4 @@
-//! Whole shippers against a scripted peer, over the network in memory, in virtual time.
+//! Integration tests of complete shippers against a scripted peer, over an in-memory network with virtual time.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "helpers of tests, which clippy does not see as such")]
 

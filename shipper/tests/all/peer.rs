@@ -1,4 +1,5 @@
-//! The far side, scripted: accepts a link, answers Hello as the test says, puts pages together, acknowledges on demand.
+//! A scripted peer. It accepts a link, answers the Hello as the test directs, reassembles pages, and acknowledges them
+//! on demand.
 
 use std::time::Duration;
 

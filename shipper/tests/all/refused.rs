@@ -1,4 +1,4 @@
-//! What a shipper does when it cannot or must not ship.
+//! Tests how a shipper behaves when it cannot or must not ship.
 
 use std::time::Duration;
 
@@ -39,8 +39,8 @@ async fn f55_a_log_that_went_back_ships_nothing_until_the_peer_holds_less() {
     let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
     assert_eq!(shipper.status().state, ShipperState::Refused);
     for part in [
-        format!("partition {partition} b holds {} records", tail.next.advanced(3)),
-        format!("here are {}", tail.next),
+        format!("partition {partition}, b holds {} records", tail.next.advanced(3)),
+        format!("this site has {}", tail.next),
         "newest copy of its data directory".into(),
         "peers reseed".into(),
         "Delete nothing on the peers".into(),
@@ -96,7 +96,7 @@ async fn a_peer_that_needs_what_is_trimmed_has_fallen_off() {
     let welcome = peer.welcome(PLENTY);
     let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
     assert_eq!(shipper.status().state, ShipperState::FellOff);
-    assert!(reason.contains("begins at 3"), "{reason}");
+    assert!(reason.contains("starts at 3"), "{reason}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -107,7 +107,7 @@ async fn whoever_answers_in_the_place_of_the_peer_gets_nothing() {
     let welcome = wire::Welcome { cluster: "c".into(), ..peer.welcome(PLENTY) };
     let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
     assert_eq!(shipper.status().state, ShipperState::Refused);
-    assert!(reason.contains("meant to call b") && reason.contains("\"c\""), "{reason}");
+    assert!(reason.contains("expected to reach b") && reason.contains("\"c\""), "{reason}");
 }
 
 #[tokio::test(start_paused = true)]

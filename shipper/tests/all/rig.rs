@@ -1,4 +1,4 @@
-//! The near side: a log, a shipper under its pump, a network in memory, a clock by hand.
+//! The test fixture: a log, a shipper with its pump, an in-memory network and a manual clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! What a session does while nothing is refused.
+//! Tests how a session behaves when the peer refuses nothing.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
