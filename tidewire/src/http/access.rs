@@ -17,7 +17,7 @@ impl HttpConfig {
         self.token.is_some() || !self.tokens.is_empty()
     }
 
-    /// Who sends a request with these headers.
+    /// Authenticates a request by its headers.
     pub(super) fn caller(&self, headers: &HeaderMap) -> Result<Caller<'_>, Error> {
         if !self.asks_for_token() {
             return Ok(Caller::Unrestricted);
@@ -29,7 +29,8 @@ impl HttpConfig {
         });
         let Some(sent) = sent else {
             return refused(
-                "a token is needed: Authorization: Bearer TOKEN, or --token-file on the command line",
+                "a token is needed; send the header Authorization: Bearer TOKEN, or pass --token-file on the \
+                 command line",
             );
         };
         authenticate(sent, &self.tokens, self.token.as_deref())
@@ -42,7 +43,7 @@ pub(super) fn authorize(caller: Caller<'_>, resource: &Resource, method: &Method
     caller.authorize(resource.role(method), resource.tree())?;
     if matches!(resource, Resource::Metrics) && caller.is_limited() {
         let name = &token.name;
-        let message = format!("the token {name} is good for some trees, and metrics are about all of them");
+        let message = format!("the token {name} is limited to some trees, but metrics cover all trees");
         return Err(Error::new(ErrorKind::Refused, message));
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! [`Api`]: turns each request into its answer.
+//! [`Api`]: routes each request to its handler and builds the response.
 
 use std::sync::Arc;
 
@@ -32,13 +32,13 @@ use super::ui::{Ui, check_page};
 use crate::frontend::access::Caller;
 use crate::frontend::site::Site;
 
-/// Which pages may embed an answer.
+/// The header that controls which pages may embed a response.
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
-/// Bytes of all bodies that are being read or worked on.
+/// The maximum total size of the request bodies being read or processed.
 const BODY_BUDGET: usize = 64 * 1024 * 1024;
-/// Bytes of all pages that wait to be taken.
+/// The maximum total size of the scan pages that clients have not read yet.
 const PAGE_BUDGET: usize = 128 * 1024 * 1024;
-/// Pages that are put together at one time.
+/// The maximum number of scan pages built concurrently.
 const PAGES_AT_ONCE: usize = 16;
 /// The budget is counted in pieces of this many bytes.
 pub(super) const BUDGET_PIECE: usize = 1024;
@@ -48,16 +48,16 @@ pub(super) struct Api {
     pub(super) site: Arc<dyn Site>,
     pub(super) config: HttpConfig,
     pub(super) tasks: Tasks,
-    /// Streams of changes at one time: half of the connections, so that other requests always get through.
+    /// Limits open streams to half of the connections, so that other requests always get through.
     pub(super) streams: Arc<Semaphore>,
-    /// Reads that wait for their token at one time: a quarter of the connections.
+    /// Limits waiting reads to a quarter of the connections.
     pub(super) waits: Semaphore,
-    /// Pages are put together one behind the other.
+    /// Limits the scan pages that are built concurrently.
     pub(super) paging: Semaphore,
     pages: Arc<Semaphore>,
-    /// A digest reads everything and keeps writes waiting: one at a time.
+    /// Allows one digest at a time, because a digest reads the whole tree and delays writes.
     pub(super) digests: Semaphore,
-    /// Answers that are being packed.
+    /// Limits the responses that are compressed concurrently.
     pub(super) packers: Arc<Semaphore>,
     bodies: Arc<Semaphore>,
     usual_host: UsualHost,
@@ -65,7 +65,7 @@ pub(super) struct Api {
 }
 
 impl Api {
-    /// For so many connections. `config.address` is the bound one.
+    /// Creates the state for up to `connections` connections. `config.address` must be the bound address.
     pub(super) fn new(site: Arc<dyn Site>, config: HttpConfig, tasks: Tasks, connections: usize) -> Self {
         let largest = config.max_record_bytes.max(config.max_batch_bytes);
         let budget = BODY_BUDGET.max(largest.saturating_mul(2)).div_ceil(BUDGET_PIECE);
@@ -87,7 +87,7 @@ impl Api {
 
     /// Takes a part of the budget for bodies.
     pub(super) fn hold(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Error> {
-        take(&self.bodies, bytes, "too many large requests at once; send this one again in a moment")
+        take(&self.bodies, bytes, "too many large requests are in progress; retry in a moment")
     }
 
     /// Takes a part of the budget for pages.
@@ -95,7 +95,7 @@ impl Api {
         take(
             &self.pages,
             bytes,
-            "too many pages wait for clients that do not take them; ask again in a moment",
+            "too many scan pages are waiting for clients to read them; retry in a moment",
         )
     }
 
@@ -105,7 +105,7 @@ impl Api {
         let mut response = match self.route(&parts, &mut body).await {
             Ok(response) => response,
             Err(failure) => {
-                // A client that asks before it sends a body needs only the answer.
+                // A client that sent `Expect` has not sent its body, so there is nothing to discard.
                 if !parts.headers.contains_key(EXPECT) {
                     discard(body).await;
                 }
@@ -129,7 +129,7 @@ impl Api {
     async fn route(&self, parts: &Parts, body: &mut Body) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
         if parts.extensions.get::<TruncatedTarget>().is_some() {
-            return Err(invalid("an address ends before a '#'; one in a key is sent as %23").into());
+            return Err(invalid("the URL contains a '#', which ends it; encode a '#' in a key as %23").into());
         }
         let special = special(headers);
         if !self.usual_host.is_that_of(parts, special) {
@@ -163,7 +163,7 @@ impl Api {
             check_expiry(special, matches!((&resource, &parts.method), (Resource::Key(..), &Method::PUT)))?;
         }
         if matches!(resource, Resource::Key(..)) && query == Some("") {
-            return Err(invalid("a '?' ends a key; one in a key is sent as %3F").into());
+            return Err(invalid("a '?' ends the key; encode a '?' in a key as %3F").into());
         }
         if matches!(
             resource,
@@ -184,7 +184,7 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
-        // HEAD goes the way of GET; the connection leaves the body out.
+        // HEAD is handled like GET, and the connection omits the body.
         Ok(match (resource, &parts.method) {
             (Resource::Root, _) => self.page(headers),
             (Resource::OpenApi, _) => description(headers),
@@ -216,7 +216,7 @@ impl Api {
         })
     }
 
-    /// Who asks, by the token that the path needs. The holder of a lease has one for that alone.
+    /// Authenticates the request if its path requires a token. A worker's claim token is valid only for its lease.
     fn caller(&self, path: &str, headers: &HeaderMap) -> Result<Caller<'_>, Error> {
         let is_guarded = path.starts_with("/v1") || path == "/metrics" && self.config.metrics_token;
         let holds_lease = || match Resource::parse(path) {
@@ -229,7 +229,7 @@ impl Api {
         self.config.caller(headers)
     }
 
-    /// What a path names, with its tree.
+    /// Parses a path, filling in the default tree for streams.
     fn resource(&self, path: &str) -> Result<Resource, Error> {
         Ok(match Resource::parse(path)? {
             Resource::Stream(tree, path) if tree.is_empty() => Resource::Stream(self.streams_tree()?, path),
@@ -238,7 +238,7 @@ impl Api {
         })
     }
 
-    /// The answer to a browser that asks what a page may send; None: the request is answered as any other.
+    /// Returns the response to a CORS preflight, or `None` if the request should be handled normally.
     fn preflight_of(&self, parts: &Parts) -> Option<Response> {
         if parts.method != Method::OPTIONS {
             return None;
@@ -252,7 +252,7 @@ impl Api {
         })
     }
 
-    /// The tree whose streams lie under `/v1/stream`.
+    /// Returns the tree that holds the streams under `/v1/stream`.
     pub(super) fn streams_tree(&self) -> Result<String, Error> {
         if let Some(tree) = &self.config.streams_tree {
             return Ok(tree.clone());
@@ -261,7 +261,8 @@ impl Api {
             [tree] => Ok(tree.identity().tree.to_string()),
             _ => Err(Error::new(
                 ErrorKind::NotFound,
-                "several trees could have this stream: name one (--tree, or /v1/trees/TREE/streams), or set streams.tree",
+                "cannot tell which tree has this stream; name one (--tree, or /v1/trees/TREE/streams), or \
+                 set streams.tree",
             )),
         }
     }
@@ -271,10 +272,10 @@ impl Api {
             let names: Vec<String> =
                 self.site.trees().iter().map(|tree| tree.identity().tree.to_string()).collect();
             let said = match names.as_slice() {
-                [] => "there is none".to_owned(),
-                names => format!("there are: {}", names.join(", ")),
+                [] => "there are no trees".to_owned(),
+                names => format!("the trees are: {}", names.join(", ")),
             };
-            let said = format!("{said}; `tidewire trees create {name}` makes it");
+            let said = format!("{said}; create it with `tidewire trees create {name}`");
             Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}; {said}", self.site.id()))
         })
     }

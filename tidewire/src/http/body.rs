@@ -1,4 +1,4 @@
-//! Reading a request's body: never more than its limit, and all of them together never more than a budget.
+//! Reads request bodies, enforcing a limit on each body and a budget for all of them together.
 
 use std::io::Read;
 use std::time::Duration;
@@ -16,17 +16,18 @@ use tokio::time::{Instant, timeout_at};
 use super::api::{Api, BUDGET_PIECE};
 use super::failure::{RequestFailure, invalid};
 
-/// How long a client may send nothing of its body, and may take for each [`SHARE`] of one that is charged to the budget.
+/// How long a client may stall while sending a body. A body that counts against the budget must also deliver [`SHARE`]
+/// bytes within this time.
 const PATIENCE: Duration = Duration::from_secs(10);
 const SHARE: usize = 16 * 1024;
 /// The bytes of a refused body that are read and dropped.
 const DISCARD_BYTES: usize = 16 * 1024 * 1024;
 /// How long that may take.
 const DISCARD_TIME: Duration = Duration::from_secs(2);
-/// First allocation for a body, whatever it claims to be. So much of each is not counted: small writes never wait for the large
-/// ones of others.
+/// The initial allocation for a body, regardless of its declared size. This much of each body is exempt from the
+/// budget, so that small writes never wait for large ones.
 const FIRST_BYTES: usize = 16 * 1024;
-/// Bytes that are unpacked before others have their turn.
+/// The number of bytes to decompress before yielding to other tasks.
 const UNPACKED_AT_ONCE: u64 = 64 * 1024;
 
 /// A body, and its part of the budget for as long as it is held.
@@ -37,12 +38,12 @@ pub(super) struct ReceivedBody {
 }
 
 impl Api {
-    /// Reads a body; what it does not read stays there. `bound` names the limit. The budget of all bodies is charged with what has
-    /// arrived, not with what a client claims to send.
+    /// Reads a body of up to `limit` bytes, leaving any unread part in `body`. `bound` names the limit in errors. The
+    /// budget is charged for the bytes received, not for the declared size.
     ///
     /// # Errors
-    /// `TooLarge` above the limit, `Busy` above the budget of all bodies, `Invalid` when it breaks off; 408 when nothing more
-    /// comes.
+    /// Returns `TooLarge` above the limit, `Busy` if the budget is exhausted, `Invalid` if the body is truncated, and
+    /// status 408 if the client stalls.
     pub(super) async fn receive(
         &self,
         body: &mut Body,
@@ -55,14 +56,15 @@ impl Api {
         }
         let mut held: Option<OwnedSemaphorePermit> = None;
         let mut counted = FIRST_BYTES;
-        // Until when there have to be so many bytes.
+        // The body must reach `share` bytes by `due`.
         let (mut due, mut share) = (Instant::now() + PATIENCE, 0);
         let mut bytes = BytesMut::with_capacity(claimed.unwrap_or(FIRST_BYTES).min(FIRST_BYTES));
         let mut stream = std::mem::take(body).into_data_stream();
         loop {
             let Ok(chunk) = timeout_at(due, stream.next()).await else { return Err(late()) };
             let Some(chunk) = chunk else { return Ok(ReceivedBody { bytes: bytes.freeze(), _held: held }) };
-            let chunk = chunk.map_err(|error| invalid("the body broke off").with_source(error))?;
+            let chunk =
+                chunk.map_err(|error| invalid("the request body is incomplete").with_source(error))?;
             let length = bytes.len() + chunk.len();
             if length > limit {
                 *body = Body::from_stream(stream);
@@ -93,10 +95,11 @@ impl Api {
 }
 
 impl Api {
-    /// A body that was packed with gzip, as it was before; what it takes then is charged to the budget of all bodies, too.
+    /// Decompresses a gzip body. The decompressed bytes also count against the budget.
     ///
     /// # Errors
-    /// `Invalid` for what is no gzip or is cut off, `TooLarge` above the limit, `Busy` above the budget.
+    /// Returns `Invalid` for invalid or truncated gzip, `TooLarge` above the limit, and `Busy` if the budget is
+    /// exhausted.
     pub(super) async fn unpack(
         &self,
         packed: &ReceivedBody,
@@ -107,7 +110,9 @@ impl Api {
         let (mut bytes, mut held): (Vec<u8>, Option<OwnedSemaphorePermit>) = (Vec::new(), None);
         loop {
             let came = reader.by_ref().take(UNPACKED_AT_ONCE).read_to_end(&mut bytes);
-            match came.map_err(|error| invalid("the body is no whole gzip").with_source(error))? {
+            match came
+                .map_err(|error| invalid("the body is not valid gzip, or is truncated").with_source(error))?
+            {
                 0 => return Ok(ReceivedBody { bytes: bytes.into(), _held: held }),
                 _ if bytes.len() > limit => return Err(too_large(bound, limit)),
                 came if bytes.len() > FIRST_BYTES => match (self.hold(came)?, &mut held) {
@@ -116,25 +121,27 @@ impl Api {
                 },
                 _ => {}
             }
-            // Others have their turn.
+            // Let other tasks run.
             tokio::task::yield_now().await;
         }
     }
 }
 
 fn too_large(bound: &str, limit: usize) -> Error {
-    Error::new(ErrorKind::TooLarge, format!("the body is over {bound} = {limit} bytes"))
+    Error::new(ErrorKind::TooLarge, format!("the body exceeds {bound} = {limit} bytes"))
 }
 
 fn late() -> RequestFailure {
     let (seconds, share) = (PATIENCE.as_secs(), SHARE / 1024);
-    let said =
-        format!("nothing more of the body came for {seconds} s, or less than {share} KiB of a large one");
+    let said = format!(
+        "timed out reading the body: in {seconds} s the client sent nothing, or less than {share} KiB of a \
+         large body"
+    );
     RequestFailure::Status(StatusCode::REQUEST_TIMEOUT, invalid(said), Some((CONNECTION, "close")))
 }
 
-/// Reads on in a body that was refused, within bounds: a client that is still writing when the connection is closed
-/// would not see the answer.
+/// Reads and drops a bounded amount of a refused body. A client that is still writing when the connection closes would
+/// not see the response.
 pub(super) async fn discard(body: Body) {
     let deadline = Instant::now() + DISCARD_TIME;
     let (mut stream, mut left) = (body.into_data_stream(), DISCARD_BYTES);

@@ -1,7 +1,8 @@
-//! What a web page may not do through the browser of somebody who can reach this server.
+//! Protects the server from requests that other web pages send through a user's browser.
 //!
-//! A browser sends any page's requests, also to a loopback address, and a page can have its own name resolve to one. Browsers
-//! say where a request comes from and for which name it is meant; other clients name no origin.
+//! A browser sends requests from any page, even to a loopback address, and a page can make its own host name resolve to
+//! one (DNS rebinding). Browsers report the origin and the target host of each request, which lets the server refuse
+//! both cases. Other clients send no origin.
 
 use std::net::IpAddr;
 use std::sync::OnceLock;
@@ -17,10 +18,10 @@ use super::cors::admitted;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Refuses what a page of another origin sends, and what is meant for a name that is not this server's.
+/// Refuses cross-origin requests, and requests for a host name that is not this server's.
 ///
 /// # Errors
-/// `Refused`, with what to do about it.
+/// Returns `Refused` with a message that names the setting to change.
 pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpConfig) -> Result<(), Error> {
     let refused = |said: String| Err(Error::new(ErrorKind::Refused, said));
     let all = |name| parts.headers.get_all(name).iter().map(|value| value.as_bytes());
@@ -28,10 +29,12 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
     let is_foreign = foreign_site || all(ORIGIN).any(|origin| !is_own(origin, host));
     if is_foreign && admitted(&parts.headers, config).is_none() {
         return refused(
-            "a web page of another origin sent this request; only pages of this server may, and those of listen.cors_origins".into(),
+            "this request came from a web page of another origin; only this server's pages and the origins \
+             in listen.cors_origins are allowed"
+                .into(),
         );
     }
-    // The only thing that it answers is that the process lives.
+    // `/healthz` is exempt, because it only reveals that the process is alive.
     let open = config.asks_for_token() || !config.address.ip().to_canonical().is_loopback();
     if open || parts.uri.path() == "/healthz" {
         return Ok(());
@@ -39,15 +42,16 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
     match host.map(Authority::host) {
         Some(host) if !is_loopback(host) && !config.names.iter().any(|name| same_name(name, host)) => {
             refused(format!(
-                "without a token this server answers to localhost, and not to {host:?}; add that name to listen.names if it is this server's"
+                "without a token, this server accepts requests for localhost but not for {host:?}; if that \
+                 is a name of this server, add it to listen.names"
             ))
         }
         _ => Ok(()),
     }
 }
 
-/// The `Host` of a request that passed [`check_page`]. Nearly all requests name the same one, and no page sends them: what was found
-/// of the first holds for them all, and saves a twentieth of what the server does for a put.
+/// Caches the `Host` of a request that passed [`check_page`]. Nearly all requests use the same host and do not come
+/// from a page, so skipping the check for them saves about 5% of the server's work for a put.
 #[derive(Default)]
 pub(super) struct UsualHost(OnceLock<HeaderValue>);
 
@@ -57,8 +61,8 @@ impl UsualHost {
         self.0.get().is_some_and(|usual| Self::alone(parts, special) == Some(usual))
     }
 
-    /// Takes over the host of a request that has passed, if there is none yet. Only below `/v1`: other paths are open to pages
-    /// and hosts that these are not.
+    /// Caches the host of an accepted request, if none is cached yet. Only paths under `/v1` qualify, because other
+    /// paths accept more pages and hosts.
     pub(super) fn remember(&self, parts: &Parts, special: &HeaderMap) {
         if self.0.get().is_none()
             && parts.uri.path().starts_with("/v1/")
@@ -68,7 +72,7 @@ impl UsualHost {
         }
     }
 
-    /// The one `Host` of a request that says nothing else about who sends it and for whom it is meant.
+    /// Returns the `Host` of a request that has exactly one and gives no other sign of its origin or target.
     fn alone<'r>(parts: &'r Parts, special: &HeaderMap) -> Option<&'r HeaderValue> {
         if !special.is_empty() || parts.method == Method::OPTIONS || parts.uri.authority().is_some() {
             return None;
@@ -93,7 +97,7 @@ fn is_own(origin: &[u8], host: Option<&Authority>) -> bool {
         .is_some_and(|(origin, host)| same_name(origin.host(), host.host()) && port(&origin) == port(host))
 }
 
-/// A host as it is compared: an address without its brackets, a name without the dot of the root.
+/// Normalizes a host by removing the brackets of an address or the trailing dot of a name.
 fn bare(host: &str) -> &str {
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     address.unwrap_or_else(|| host.strip_suffix('.').unwrap_or(host))

@@ -18,17 +18,18 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::api::Api;
 
-/// Answers that are packed at one time; each takes some hundred KiB. Others are sent as they are.
+/// The maximum number of responses compressed concurrently, each using a few hundred KiB. Additional responses are sent
+/// uncompressed.
 pub(super) const PACKED_AT_ONCE: usize = 128;
-/// Bytes below which packing gains nothing.
+/// The size below which a response is not compressed.
 const LEAST: u64 = 1024;
-/// Bytes that are packed before others have their turn.
+/// The number of bytes to compress before yielding to other tasks.
 const PIECE: usize = 64 * 1024;
-/// The beginnings of the types that are packed.
+/// The prefixes of the content types that are compressed.
 const PACKED: [&str; 3] = ["application/json", "application/x-ndjson", "application/openmetrics-text"];
 
 impl Api {
-    /// The answer, packed if that is worth it and the client takes it.
+    /// Compresses the response if that is worthwhile and the client accepts gzip.
     pub(super) fn packed(&self, asked: &HeaderMap, mut response: Response) -> Response {
         if !can_be_packed(response.headers()) {
             return response;
@@ -74,10 +75,10 @@ fn takes_gzip(headers: &HeaderMap) -> bool {
     })
 }
 
-/// A body that is being packed.
+/// A body that is being compressed.
 struct GzipBody {
     plain: BodyDataStream,
-    /// What is left of the piece that came last.
+    /// The part of the last chunk that has not been compressed yet.
     rest: Bytes,
     encoder: GzEncoder<Vec<u8>>,
     is_over: bool,

@@ -1,4 +1,4 @@
-//! Conditions of a write: `If-Match` and `If-None-Match` on one key, `if` in a batch; and the tags that they name.
+//! Conditional requests: entity tags, `If-Match` and `If-None-Match` for one key, and `if` in a batch.
 
 use axum::http::header::{ETAG, HeaderName, IF_MATCH, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
@@ -20,7 +20,7 @@ pub(super) fn tag_of(tree: &Tree, version: Version) -> HeaderValue {
     marks_of(tree, version).1
 }
 
-/// The version of a value as a header has it, and the tag that has it in quotes.
+/// Returns a version as a header value, and as a quoted entity tag.
 pub(super) fn marks_of(tree: &Tree, version: Version) -> (HeaderValue, HeaderValue) {
     let tag = tag_text(tree, version);
     let header = |text| HeaderValue::from_str(text).expect("names of clusters and numbers are plain ASCII");
@@ -35,16 +35,16 @@ fn version_of(tag: &str) -> Option<Version> {
     Some(Version { hlc: Hlc::new(hlc.parse().ok()?), origin: ClusterId::new(origin).ok()?.tag() })
 }
 
-/// The condition of a tag. One that names no version is the tag of nothing here.
+/// Returns the condition for a tag. A tag that is not a version can never match.
 fn matching(tag: &str) -> Result<Condition, Error> {
-    let unknown = || Error::condition_failed("no value here ever had this tag; nothing is written");
+    let unknown = || Error::condition_failed("no value has ever had this tag; nothing was written");
     version_of(tag).map(Condition::Version).ok_or_else(unknown)
 }
 
-/// What a write of one key asks of it; `found` is the version that the key has now, with its tag.
+/// Returns the condition of a single-key write. `found` yields the key's current version and tag.
 ///
 /// # Errors
-/// `Invalid` for what is not understood; that of a condition for tags that the key does not have.
+/// Returns `Invalid` for unsupported headers, and a failed condition if the key has none of the given tags.
 pub(super) async fn condition_of(
     headers: &HeaderMap,
     found: impl Future<Output = Result<Option<(Version, HeaderValue)>, Error>>,
@@ -55,18 +55,20 @@ pub(super) async fn condition_of(
         (Some(tags), None) => {
             let found = found
                 .await?
-                .ok_or_else(|| Error::condition_failed("the key has no value; nothing is written"))?;
+                .ok_or_else(|| Error::condition_failed("the key has no value; nothing was written"))?;
             let is_named = tags.split(',').any(|tag| tag.trim().as_bytes() == found.1.as_bytes());
-            let other = || Error::condition_failed("the key has another tag; nothing is written");
+            let other = || Error::condition_failed("the key has a different tag; nothing was written");
             is_named.then_some(Some(Condition::Version(found.0))).ok_or_else(other)
         }
         (None, Some("*")) => Ok(Some(Condition::Absent)),
-        (None, Some(_)) => Err(invalid("If-None-Match of a write takes * alone: write if the key is absent")),
-        (Some(_), Some(_)) => Err(invalid("If-Match and If-None-Match exclude each other")),
+        (None, Some(_)) => {
+            Err(invalid("a write supports only If-None-Match: *, which writes if the key is absent"))
+        }
+        (Some(_), Some(_)) => Err(invalid("If-Match and If-None-Match cannot be used together")),
     }
 }
 
-/// Whether a reader that names the tags of what it has has this one.
+/// Returns whether `If-None-Match` matches `tag`.
 pub(super) fn is_known(headers: &HeaderMap, tag: &HeaderValue) -> bool {
     let known = headers.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
     let mut tags = known.flat_map(|value| value.split(',')).map(str::trim);
@@ -74,12 +76,12 @@ pub(super) fn is_known(headers: &HeaderMap, tag: &HeaderValue) -> bool {
     tags.any(|known| known == "*" || known.strip_prefix("W/").unwrap_or(known).as_bytes() == tag)
 }
 
-/// What a reader gets that has this already.
+/// Builds a 304 response.
 pub(super) fn not_modified(tag: HeaderValue) -> Response {
     (StatusCode::NOT_MODIFIED, [(ETAG, tag)]).into_response()
 }
 
-/// An answer with its tag, or none for a reader that has it.
+/// Returns the response with its tag, or 304 if the client already has that tag.
 pub(super) fn unless_known(
     headers: &HeaderMap,
     tag: HeaderValue,
@@ -93,7 +95,7 @@ pub(super) fn unless_known(
     response
 }
 
-/// The tag of an answer that may be written in several ways, from what it says.
+/// Builds a weak tag, for a response whose content has several encodings.
 pub(super) fn weak_tag(text: &str) -> HeaderValue {
     HeaderValue::from_str(&format!("W/\"{text}\"")).expect("digits are plain ASCII")
 }
@@ -139,10 +141,10 @@ pub(super) struct ConditionJson {
 }
 
 impl ConditionJson {
-    /// The key, and what has to hold of it.
+    /// Validates the JSON and returns the key and its condition.
     pub(super) fn check(self) -> Result<(Bytes, Condition), Error> {
         let key = bytes_of("key", self.key, self.key_base64)?;
-        let key: Bytes = key.ok_or_else(|| invalid("a key is missing: key or key_base64"))?.into();
+        let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
         check_key(&key)?;
         let value = bytes_of("value", self.value, self.value_base64)?;
         let condition = match (self.absent, self.etag, value) {
@@ -150,7 +152,7 @@ impl ConditionJson {
             (Some(false), None, None) => Condition::Present,
             (None, Some(tag), None) => matching(&tag)?,
             (None, None, Some(value)) => Condition::Value(value.into()),
-            _ => return Err(invalid("a condition has one of absent, etag, value")),
+            _ => return Err(invalid("a condition needs exactly one of absent, etag and value")),
         };
         Ok((key, condition))
     }

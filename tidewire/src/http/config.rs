@@ -1,4 +1,4 @@
-//! [`HttpConfig`]: the address of the API, its token and its limits.
+//! [`HttpConfig`]: the address, access tokens and limits of the HTTP API.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,36 +10,54 @@ use tidewire_core::limits::Limits;
 
 use crate::frontend::access::AccessToken;
 
-/// The settings of the HTTP API.
+/// The configuration of an [`HttpServer`](super::HttpServer).
+///
+/// # Examples
+///
+/// ```
+/// use tidewire::Limits;
+/// use tidewire::http::HttpConfig;
+///
+/// let limits = Limits::default();
+/// let mut config = HttpConfig::new("127.0.0.1:0".parse()?, &limits);
+/// config.token = Some("a long random secret".to_owned());
+/// config.cors_origins.push("https://app.example.com".to_owned());
+/// assert_eq!(config.max_record_bytes, limits.max_record_bytes);
+/// # Ok::<(), std::net::AddrParseError>(())
+/// ```
 #[derive(Clone)]
 pub struct HttpConfig {
-    /// Where it listens. Port 0 picks a free one.
+    /// The address to listen on. Port 0 picks a free port.
     pub address: SocketAddr,
-    /// The token that requests under `/v1` have to present as `Authorization: Bearer`; None: no token is needed.
+    /// The token that grants full access. Requests under `/v1` send it in an `Authorization: Bearer` header.
+    ///
+    /// If this is `None` and `tokens` is empty, no token is required.
     pub token: Option<String>,
-    /// Further tokens, for a part of it.
+    /// Additional tokens, each limited to a role and optionally to some trees.
     pub tokens: Vec<AccessToken>,
-    /// Whether `/metrics` asks for a token too.
+    /// Whether `/metrics` also requires a token.
     pub metrics_token: bool,
-    /// Names that `Host` may have beside those of the machine itself. Asked of requests to a loopback address without a
-    /// token.
+    /// The host names accepted in the `Host` header, in addition to `localhost` and loopback addresses. The header is
+    /// only checked if the server listens on a loopback address and requires no token.
     pub names: Vec<String>,
-    /// Origins whose pages may use this API from a browser, beside its own; `*`: every page.
+    /// The origins whose web pages may use the API from a browser, in addition to the server's own. `*` allows all
+    /// origins.
     pub cors_origins: Vec<String>,
-    /// What clients are shown under TLS; None: there is none.
+    /// The TLS certificate that the server presents, or `None` to serve plain HTTP.
     pub certificate: Option<Arc<ServerCertificate>>,
-    /// The tree of the streams under `/v1/stream`; None: the only one.
+    /// The tree that holds the streams under `/v1/stream`. If `None`, the site must have exactly one tree.
     pub streams_tree: Option<String>,
-    /// How long a reader of a stream waits for more before it is answered that there is nothing.
+    /// How long a long-poll read of a stream waits for new items before it returns an empty response.
     pub long_poll: Duration,
-    /// Largest value in bytes that is read at all; the tree then checks key and value together.
+    /// The maximum size in bytes of a value that the server reads. The tree then checks the key and value together.
     pub max_record_bytes: usize,
-    /// Largest batch in bytes of JSON that is read at all.
+    /// The maximum size in bytes of a batch's JSON body.
     pub max_batch_bytes: usize,
 }
 
 impl HttpConfig {
-    /// Bounds that let in what a tree with these limits can take; no token.
+    /// Creates a configuration without tokens or TLS, whose size limits admit everything that a tree with `limits`
+    /// accepts.
     pub fn new(address: SocketAddr, limits: &Limits) -> Self {
         Self {
             address,
@@ -59,7 +77,7 @@ impl HttpConfig {
 }
 
 impl fmt::Debug for HttpConfig {
-    /// Says whether there is a token, not which.
+    /// Shows whether a token is set, but not its value.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("HttpConfig")
             .field("address", &self.address)

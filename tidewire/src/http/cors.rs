@@ -1,7 +1,7 @@
-//! What pages of other origins may do: those that `listen.cors_origins` names, the same as other clients.
+//! Cross-origin resource sharing. Pages from the origins in `listen.cors_origins` may do the same as other clients.
 //!
-//! A browser asks first what a page may send, without the token of the request itself, and shows the page an answer only if that
-//! names its origin. Credentials that a browser adds by itself are never asked for.
+//! A browser first sends a preflight request without the token, and shows a response to the page only if the response
+//! names the page's origin. The server never asks for credentials that a browser adds automatically.
 
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
@@ -29,7 +29,7 @@ pub(super) fn admitted<'r>(headers: &'r HeaderMap, config: &HttpConfig) -> Optio
     config.cors_origins.iter().any(is_named).then_some(origin)
 }
 
-/// The answer to a browser that asks what an admitted page may send: all that it wants to.
+/// Answers a preflight request from an allowed origin, permitting all the headers that it asks for.
 pub(super) fn preflight(parts: &Parts, config: &HttpConfig) -> Option<Response> {
     let asks = parts.method == Method::OPTIONS && parts.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
     admitted(&parts.headers, config).filter(|_| asks)?;

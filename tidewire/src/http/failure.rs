@@ -1,4 +1,4 @@
-//! [`RequestFailure`]: the error of a request, as an HTTP answer.
+//! [`RequestFailure`]: the error of a request, and its conversion to an HTTP response.
 
 use axum::http::header::{ALLOW, ETAG, HeaderName, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
@@ -20,9 +20,9 @@ pub(super) enum RequestFailure {
     Status(StatusCode, Error, Option<(HeaderName, &'static str)>),
     /// A condition does not hold; the key has a value with this tag.
     Condition(Error, Option<HeaderValue>),
-    /// The path exists, the method does not; these do.
+    /// The path does not support the method. Contains the allowed methods.
     Method(&'static str),
-    /// An answer that says the error in another protocol's way.
+    /// A prepared error response in the format of another protocol.
     Answer(Box<Response>),
 }
 
@@ -37,7 +37,7 @@ pub(super) fn invalid(message: impl Into<String>) -> Error {
     Error::new(ErrorKind::Invalid, message)
 }
 
-/// The header that names the methods of a resource. `OPTIONS` asks for it, of each of them.
+/// Builds the `Allow` header. Every resource also supports `OPTIONS`.
 pub(super) fn allowed(methods: &str) -> HeaderValue {
     HeaderValue::from_str(&format!("{methods}, OPTIONS")).expect("methods are plain ASCII")
 }
@@ -56,7 +56,7 @@ impl IntoResponse for RequestFailure {
         }
         let (error, status, extra): (Error, u16, Option<(HeaderName, &'static str)>) = match self {
             Self::Method(allow) => {
-                let error = invalid(format!("this path takes {allow} only"));
+                let error = invalid(format!("this path supports only {allow}"));
                 let mut response = Self::Status(StatusCode::METHOD_NOT_ALLOWED, error, None).into_response();
                 response.headers_mut().insert(ALLOW, allowed(allow));
                 return response;

@@ -1,7 +1,7 @@
-//! Changes, rows and positions as JSON.
+//! The JSON representation of changes, rows and positions.
 //!
-//! Clock readings and offsets are decimal strings, because they exceed what a JSON number holds exactly. A key or value
-//! that is not UTF-8 appears under another name, in base64.
+//! Timestamps and offsets are decimal strings, because a JSON number cannot hold them exactly. A key or value that is
+//! not valid UTF-8 is encoded in base64, under a different field name.
 
 use std::collections::BTreeMap;
 
@@ -56,26 +56,26 @@ pub(super) fn frontier_json(tree: &Tree, frontier: &VersionVector) -> BTreeMap<S
     frontier.iter().map(|(origin, hlc)| (tree.origin_name(origin), hlc.to_string())).collect()
 }
 
-/// The bytes of a field that a request gave as text or as base64; None if it gave neither.
+/// Decodes a field that a request may give as text or as base64. Returns `None` if it gave neither.
 ///
 /// # Errors
-/// `Invalid` when it gave both, or what is no base64.
+/// Returns `Invalid` if the request gave both, or if the base64 is invalid.
 pub(super) fn bytes_of(
     name: &str,
     text: Option<String>,
     base64: Option<impl AsRef<[u8]>>,
 ) -> Result<Option<Vec<u8>>, Error> {
     match (text, base64) {
-        (Some(_), Some(_)) => Err(invalid(format!("{name} and {name}_base64 exclude each other"))),
+        (Some(_), Some(_)) => Err(invalid(format!("{name} and {name}_base64 cannot be used together"))),
         (text, None) => Ok(text.map(String::into_bytes)),
         (None, Some(encoded)) => match STANDARD.decode(encoded) {
             Ok(bytes) => Ok(Some(bytes)),
-            Err(error) => Err(invalid(format!("{name}_base64 is no base64: {error}"))),
+            Err(error) => Err(invalid(format!("{name}_base64 is not valid base64: {error}"))),
         },
     }
 }
 
-/// Writes a change as one line, and where reading goes on behind it.
+/// Writes a change and the position after it as one line.
 pub(super) fn write_change(line: &mut Vec<u8>, tree: &Tree, change: &Change, position: &ReadPosition) {
     json::write_change_at(line, &tree.identity().tree, tree, change, position);
     line.push(b'\n');
@@ -125,8 +125,8 @@ struct PageJson<'a> {
     cursor: String,
 }
 
-/// A page of a scan: its rows, the key that the next page starts after, if there is one, and where changes begin that the
-/// page does not show.
+/// Serializes a page of a scan: its rows, the key after which the next page starts, and the cursor for changes that the
+/// page does not reflect.
 pub(super) fn page_json(tree: &Tree, page: &Page) -> Box<[u8]> {
     let entries = page.rows.iter().map(|row| {
         let (key, key_base64) = text_or_base64(&row.key);

@@ -1,7 +1,7 @@
-//! The metrics in one of the two text formats that Prometheus reads.
+//! Serves the metrics in either of the two text formats that Prometheus reads.
 //!
-//! The registry writes OpenMetrics. The older format, which every scraper knows, names the type and the help of a counter
-//! by the name of its series, with `_total`, and has neither units nor an end mark.
+//! The registry writes OpenMetrics. The older format, which every scraper supports, differs in that a counter's type
+//! and help lines include the `_total` suffix, and in that it has no units and no end marker.
 
 use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use axum::http::{HeaderMap, HeaderValue};

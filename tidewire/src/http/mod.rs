@@ -1,9 +1,12 @@
-//! The HTTP API of one cluster.
+//! The HTTP API of a site.
 //!
-//! It owns the socket, and checks every request before the cluster sees it: sizes, encodings, credentials. It knows the
-//! cluster only as a [`Site`]. Connections, streams and bytes of bodies are bounded, whatever clients do: a connection
-//! over the bound takes the place of an idle one, other requests are answered 429, and a client that neither sends its
-//! request nor reads its answer is disconnected. `serve` starts it.
+//! [`HttpServer`] owns the socket and validates the size, encoding and credentials of each request before the site sees
+//! it. It accesses the site only through the [`Site`] trait. `tidewire serve` starts the server; to start one yourself,
+//! begin with [`HttpConfig`].
+//!
+//! The numbers of connections, open streams and buffered body bytes are limited regardless of client behavior. At the
+//! connection limit, a new connection replaces an idle one. Requests over the other limits get status 429. A client
+//! that stops sending its request or reading its response is disconnected.
 
 mod access;
 mod admin;

@@ -1,4 +1,4 @@
-//! The description of this API in the form of OpenAPI, for people and for programs that build clients.
+//! Serves the OpenAPI description of the API, for readers and for client generators.
 
 use axum::http::HeaderMap;
 use axum::response::Response;
@@ -6,7 +6,7 @@ use axum::response::Response;
 use super::conditions::{tag_of_text, unless_known};
 use super::json::json_body;
 
-/// Written by hand; `tests/openapi.rs` says what is missing in it.
+/// The description is not generated. `tests/openapi.rs` checks that it is complete.
 const DESCRIPTION: &str = include_str!("openapi.json");
 
 pub(super) fn description(headers: &HeaderMap) -> Response {

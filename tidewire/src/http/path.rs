@@ -1,6 +1,7 @@
-//! [`Resource`]: the resource that a raw path names.
+//! [`Resource`]: maps a request path to the resource that it names.
 //!
-//! The path is matched as it was sent. A key is everything behind `keys/`, slashes and dots included, decoded once.
+//! The path is matched before it is decoded. A key is everything after `keys/`, including slashes and dots, and is
+//! percent-decoded once.
 
 use axum::http::Method;
 use bytes::Bytes;
@@ -15,7 +16,7 @@ use crate::config::Role;
 /// The resource that a path names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
-    /// The page that names the others.
+    /// The index page.
     Root,
     /// The description of the API for programs.
     OpenApi,
@@ -37,7 +38,7 @@ pub(super) enum Resource {
     Verify(String),
     /// The streams of a tree.
     Streams(String),
-    /// A stream of a tree; without a name, of the tree that the settings name.
+    /// A stream of a tree. An empty tree name means the configured default tree.
     Stream(String, String),
     /// Writing a snapshot of a tree.
     Snapshot(String),
@@ -45,15 +46,15 @@ pub(super) enum Resource {
     Gc(String),
     /// Writing a backup.
     Backup,
-    /// An order of an operator.
+    /// An admin command.
     Admin(AdminResource),
 }
 
 impl Resource {
-    /// The resource of a path that is not decoded.
+    /// Parses a path that is still percent-encoded.
     ///
     /// # Errors
-    /// `NotFound` for a path that names nothing, `Invalid` and `TooLarge` for a key that cannot be.
+    /// Returns `NotFound` for an unknown path, and `Invalid` or `TooLarge` for an invalid key.
     pub(super) fn parse(path: &str) -> Result<Self, Error> {
         match path {
             "/" => return Ok(Self::Root),
@@ -90,7 +91,7 @@ impl Resource {
         Err(nothing())
     }
 
-    /// The resource behind `/v1/trees/`.
+    /// Parses the path after `/v1/trees/`.
     fn of_tree(rest: &str) -> Result<Self, Error> {
         let (tree, rest) = rest.split_once('/').ok_or_else(nothing)?;
         let tree = named(tree)?;
@@ -132,7 +133,7 @@ impl Resource {
         }
     }
 
-    /// What a token has to allow for this.
+    /// Returns the role that a token needs for this resource and method.
     pub(super) fn role(&self, method: &Method) -> Role {
         match self {
             Self::Snapshot(_) | Self::Gc(_) | Self::Backup | Self::Admin(_) => Role::Admin,
@@ -144,7 +145,7 @@ impl Resource {
         }
     }
 
-    /// The methods that it takes, beside `OPTIONS`.
+    /// Returns the supported methods, in addition to `OPTIONS`.
     pub(super) fn methods(&self) -> &'static str {
         match self {
             Self::Key(..) => "GET, HEAD, PUT, DELETE",
@@ -159,23 +160,23 @@ impl Resource {
 }
 
 fn nothing() -> Error {
-    Error::new(ErrorKind::NotFound, "nothing has this path; GET / names what there is")
+    Error::new(ErrorKind::NotFound, "unknown path; GET / lists the endpoints")
 }
 
-/// A name of a path. Bytes that are not text name nothing.
+/// Decodes a name in a path. Invalid UTF-8 is treated as an unknown path.
 fn named(name: &str) -> Result<String, Error> {
     String::from_utf8(percent_decode(name)?).map_err(|_| nothing())
 }
 
 /// The path of a stream.
 fn stream_path(path: &str) -> Result<String, Error> {
-    String::from_utf8(percent_decode(path)?).map_err(|_| invalid("the path of a stream is text"))
+    String::from_utf8(percent_decode(path)?).map_err(|_| invalid("the path of a stream must be valid UTF-8"))
 }
 
 /// Checks a key before anything is read or waited for.
 pub(super) fn check_key(key: &[u8]) -> Result<(), Error> {
     if key.is_empty() {
-        return Err(invalid("a key has at least one byte"));
+        return Err(invalid("a key must have at least one byte"));
     }
     if key.len() > MAX_KEY_BYTES {
         let said = format!("a key of {} bytes is over the limit of {MAX_KEY_BYTES} bytes", key.len());
@@ -197,7 +198,7 @@ pub(super) fn percent_decode(text: &str) -> Result<Vec<u8>, Error> {
         let digit = |at: usize| after.get(at).and_then(|byte| char::from(*byte).to_digit(16));
         let (Some(high), Some(low)) = (digit(0), digit(1)) else {
             return Err(invalid(
-                "a '%' that two hexadecimal digits do not follow; a plain one is sent as %25",
+                "a '%' must be followed by two hexadecimal digits; encode a literal '%' as %25",
             ));
         };
         decoded.push(u8::try_from(high * 16 + low).expect("two hexadecimal digits are one byte"));

@@ -1,7 +1,7 @@
-//! Headers that change what a request means.
+//! Checks the headers that change the meaning of a request.
 //!
-//! HTTP lets a client tie a write to a condition, or send a part of a value or a packed one. A server that overlooked such a
-//! header would overwrite what the client wanted to keep, so what is not kept here is refused.
+//! HTTP lets a client make a write conditional, or send a partial or compressed value. Ignoring such a header would
+//! overwrite data that the client meant to keep, so a request with an unsupported one is refused.
 
 use std::sync::LazyLock;
 
@@ -17,7 +17,7 @@ use axum::http::{HeaderMap, StatusCode, Version};
 use super::failure::{RequestFailure, invalid};
 use super::path::Resource;
 
-/// Conditions on time: a version says more than a second does.
+/// The date conditions, which are unsupported because a second is too coarse to identify a version.
 const DATES: [HeaderName; 2] = [IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
 const TAGS: [HeaderName; 2] = [IF_MATCH, IF_NONE_MATCH];
 
@@ -26,8 +26,8 @@ static ORDINARY: [HeaderName; 8] =
     [HOST, CONTENT_LENGTH, CONTENT_TYPE, USER_AGENT, ACCEPT, ACCEPT_ENCODING, CONNECTION, AUTHORIZATION];
 static NOTHING: LazyLock<HeaderMap> = LazyLock::new(HeaderMap::new);
 
-/// The headers of a request; none if all of them are ordinary. Nearly all requests are, and each look for a header costs next
-/// to nothing then: a twentieth of what the server does for a put.
+/// Returns `headers`, or an empty map if all of them are ordinary. That is the case for nearly all requests, and the
+/// cheaper lookups save about 5% of the server's work for a put.
 pub(super) fn special(headers: &HeaderMap) -> &HeaderMap {
     if headers.keys().all(|name| ORDINARY.contains(name)) { &NOTHING } else { headers }
 }
@@ -47,14 +47,15 @@ pub(super) fn host_of(parts: &Parts) -> Result<Option<Authority>, RequestFailure
     let host = Authority::try_from(host.as_bytes()).ok();
     match host.filter(|host| !host.as_str().contains('@') && !host.host().is_empty()) {
         Some(host) => Ok(Some(parts.uri.authority().cloned().unwrap_or(host))),
-        None => Err(invalid("the Host header is no host with or without a port").into()),
+        None => Err(invalid("the Host header must be a host name or address with an optional port").into()),
     }
 }
 
-/// Refuses a write that asks for more than is kept. That of one key may have a condition on it, and a batch may be packed.
+/// Refuses a write with unsupported headers. A single-key write may have tag conditions, and a batch may be compressed.
 ///
 /// # Errors
-/// 412 for a condition, 400 for a part of a value, 415 for a packed one, 501 for a transfer coding other than `chunked`.
+/// Returns 412 for a condition, 400 for a partial value, 415 for a compressed body, and 501 for a transfer coding other
+/// than `chunked`.
 pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<(), RequestFailure> {
     if headers.is_empty() {
         return Ok(());
@@ -62,12 +63,13 @@ pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<()
     let tags = TAGS.iter().filter(|_| !matches!(resource, Resource::Key(..)));
     if let Some(name) = DATES.iter().chain(tags).find(|name| headers.contains_key(*name)) {
         let said = format!(
-            "{name} is not kept here, so nothing is written; a key takes If-Match and If-None-Match, a batch has \"if\""
+            "{name} is not supported here, so nothing was written; use If-Match or If-None-Match for a key, \
+             or \"if\" in a batch"
         );
         return Err(RequestFailure::Status(StatusCode::PRECONDITION_FAILED, invalid(said), None));
     }
     if headers.contains_key(CONTENT_RANGE) {
-        return Err(invalid("a value is written whole, and this request has Content-Range").into());
+        return Err(invalid("Content-Range is not supported; a value must be written whole").into());
     }
     let (known, takes) = match resource {
         Resource::Batch(_) => (&["identity", "gzip"][..], "gzip"),
@@ -75,19 +77,20 @@ pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<()
     };
     if let Some(coding) = other_coding(headers, &CONTENT_ENCODING, known) {
         let said = format!(
-            "Content-Encoding says {coding:?}; a batch may be packed with gzip, and every other body is sent unpacked, as it is stored"
+            "Content-Encoding {coding:?} is not supported here; a batch may be compressed with gzip, and all \
+             other bodies must be uncompressed"
         );
         let takes = Some((ACCEPT_ENCODING, takes));
         return Err(RequestFailure::Status(StatusCode::UNSUPPORTED_MEDIA_TYPE, invalid(said), takes));
     }
     if let Some(coding) = other_coding(headers, &TRANSFER_ENCODING, &["chunked"]) {
-        let said = format!("the only transfer coding is chunked, and this request has {coding:?}");
+        let said = format!("the transfer coding {coding:?} is not supported; use chunked");
         return Err(RequestFailure::Status(StatusCode::NOT_IMPLEMENTED, invalid(said), None));
     }
     Ok(())
 }
 
-/// How often a body was packed with gzip.
+/// Returns the number of times a body was compressed with gzip.
 pub(super) fn times_packed(headers: &HeaderMap) -> usize {
     codings(headers, &CONTENT_ENCODING).filter(|coding| coding.eq_ignore_ascii_case("gzip")).count()
 }

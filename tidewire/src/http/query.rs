@@ -1,4 +1,4 @@
-//! [`Query`]: the parameters behind the question mark, as bytes.
+//! [`Query`]: the query parameters of a request, as bytes.
 
 use tidewire_core::error::Error;
 
@@ -6,8 +6,8 @@ use super::failure::invalid;
 use super::json::bytes_of;
 use super::path::percent_decode;
 
-/// Parameters that were checked against those that a path knows. A plus sign is a blank, as forms and most libraries write
-/// it.
+/// Query parameters, validated against those that the path accepts. A plus sign decodes to a space, as in HTML forms
+/// and most libraries.
 #[derive(Debug)]
 pub(super) struct Query(Vec<(&'static str, Vec<u8>)>);
 
@@ -24,13 +24,13 @@ impl Query {
                 let known = known.join(", ");
                 return Err(invalid(match known.as_str() {
                     "" => format!(
-                        "unknown parameter {name:?}: this path takes no query; a '?' in a key is sent as %3F"
+                        "unknown parameter {name:?}: this path takes no query; encode a '?' in a key as %3F"
                     ),
-                    known => format!("unknown parameter {name:?}; there are {known}"),
+                    known => format!("unknown parameter {name:?}; expected one of {known}"),
                 }));
             };
             if parameters.iter().any(|(present, _)| present == name) {
-                return Err(invalid(format!("the parameter {name} comes twice")));
+                return Err(invalid(format!("the parameter {name} appears more than once")));
             }
             parameters.push((name, percent_decode(&value.replace('+', " "))?));
         }
@@ -46,15 +46,15 @@ impl Query {
     /// Takes out a parameter that is text.
     pub(super) fn take_text(&mut self, name: &str) -> Result<Option<String>, Error> {
         let text = self.take(name).map(String::from_utf8).transpose();
-        text.map_err(|_| invalid(format!("the parameter {name} is no text")))
+        text.map_err(|_| invalid(format!("the parameter {name} is not valid UTF-8")))
     }
 
     /// Takes out a parameter of bytes, which may have come as `name` or in base64 as `base64_name`.
     pub(super) fn take_bytes(&mut self, name: &str, base64_name: &str) -> Result<Option<Vec<u8>>, Error> {
         match (self.take(name), self.take(base64_name)) {
-            (Some(_), Some(_)) => Err(invalid(format!("{name} and {base64_name} exclude each other"))),
+            (Some(_), Some(_)) => Err(invalid(format!("{name} and {base64_name} cannot be used together"))),
             (plain, None) => Ok(plain),
-            // Base64 has a plus sign and no blank: one that was not encoded is meant.
+            // Base64 contains no spaces, so a space must be a plus sign that the client did not encode.
             (None, encoded) => bytes_of(name, None, encoded.map(with_plus_signs)),
         }
     }

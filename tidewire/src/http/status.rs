@@ -1,4 +1,4 @@
-//! The status of the cluster over HTTP.
+//! The index page and the status and readiness endpoints.
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -10,25 +10,25 @@ use super::ui::{asks_for_page, page};
 use crate::frontend::access::Caller;
 
 const PAGE: &str = "
-PUT GET DELETE  /v1/trees/{tree}/keys/{key}   the key percent-encoded, the value as it is
+PUT GET DELETE  /v1/trees/{tree}/keys/{key}   percent-encoded key, raw value in the body
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
 GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true; stays open (curl -N)
-POST            /v1/trees/{tree}/readers/{name}   ?cursor=: that far is changes?as={name} dealt with
+POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol
-GET             /v1/trees/{tree}/digest       equal on clusters that hold the same
-POST            /v1/trees/{tree}/verify       the keys that differ from those of ?peer=
-POST            /v1/admin/trees/{tree}/snapshot   write one now: the next start replays less
-POST            /v1/admin/backup?name=        copy everything below backup.dir
-POST            /v1/admin/trees/{tree}/gc?dry_run=   let the log forget what nobody needs, and report
+GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
+POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
+POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
+POST            /v1/admin/backup?name=        write a backup under backup.dir
+POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result
 GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
 GET             /v1/status                    trees, peers, sinks, health; /v1/status/history: the last hour
 GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|restart|change|reset|accept|resend|skip, DELETE .../{name}
-GET             /v1/admin/readers             who reads changes under a name; DELETE .../{name}
-GET             /v1/admin/dead-letters/{sink} what a destination does not take
-GET             /v1/admin/trees/{tree}/dead-letters   what can never be applied here; POST .../{dot}/replay, DELETE .../{dot}
+GET             /v1/admin/readers             named readers; DELETE .../{name}
+GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
+GET             /v1/admin/trees/{tree}/dead-letters   records that cannot be applied; POST .../{dot}/replay, DELETE .../{dot}
 GET POST        /v1/admin/peers               POST .../{id}/pause|resume|restart|reseed|seal, DELETE .../{id}
-GET             /openapi.json                 all of this for programs that build clients
+GET             /openapi.json                 the OpenAPI description, for client generators
 GET             /healthz /readyz /metrics     /readyz?sinks=false for load balancers
 ";
 
@@ -49,7 +49,7 @@ impl Api {
     }
 
     pub(super) fn ready(&self, query: Option<&str>) -> Response {
-        // Whatever else is asked, the answer is about everything.
+        // Any other query reports the readiness of everything, including sinks.
         let alone = query.unwrap_or_default().split('&').any(|part| part == "sinks=false");
         match if alone { self.site.readiness_without_sinks() } else { self.site.readiness() } {
             Ok(()) => json_answer(&json!({"ready": true, "reasons": []})),
@@ -58,7 +58,7 @@ impl Api {
     }
 }
 
-/// The answer of `/readyz` when it is no.
+/// Builds the response of `/readyz` for a site that is not ready.
 pub(super) fn not_ready(reasons: &[String]) -> Response {
     let body = json_answer(&json!({"ready": false, "reasons": reasons}));
     (StatusCode::SERVICE_UNAVAILABLE, body).into_response()

@@ -8,7 +8,7 @@ use crate::http::api::Api;
 use crate::http::json::json_answer;
 use crate::http::query::Query;
 
-/// The name of a backup that gets none.
+/// The default name of a backup.
 const NAME: &str = "backup";
 
 impl Api {

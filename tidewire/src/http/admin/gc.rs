@@ -14,7 +14,7 @@ impl Api {
         let dry_run = match Query::parse(query, &["dry_run"])?.take_text("dry_run")?.as_deref() {
             None | Some("false") => false,
             Some("true") => true,
-            Some(other) => return Err(invalid(format!("dry_run is true or false, not {other:?}"))),
+            Some(other) => return Err(invalid(format!("dry_run must be true or false, not {other:?}"))),
         };
         self.tree(tree)?;
         let report = self.site.gc(tree, dry_run).await?;

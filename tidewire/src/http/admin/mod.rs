@@ -23,7 +23,7 @@ use super::json::json_answer;
 use super::query::Query;
 use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
 
-/// Largest body of an order.
+/// The maximum size of an admin command's body.
 const COMMAND_BYTES: usize = 64 * 1024;
 
 /// A resource below `/v1/admin/`.
@@ -33,63 +33,63 @@ pub(super) enum AdminResource {
     Sinks,
     /// One sink, by name.
     Sink(String),
-    /// Something to do with one sink.
+    /// An action on one sink.
     SinkAction(String, SinkAction),
-    /// Other settings of one sink.
+    /// Changes the settings of a sink.
     SinkChange(String),
-    /// Another beginning of one sink.
+    /// Moves a sink to another position.
     SinkReset(String),
-    /// Keys that one sink gets once more.
+    /// Resends keys to a sink.
     SinkResend(String),
     /// The record at which one sink is halted.
     SinkSkip(String),
     /// The dead letters of one sink.
     DeadLetters(String),
-    /// One of those: of a sink, an origin, a partition and an offset.
+    /// One dead letter of a sink, identified by origin, partition and offset.
     SinkLetter(String, String),
-    /// Deliver one of those after all.
+    /// Replays a dead letter of a sink.
     SinkLetterReplay(String, String),
     /// The dead letters of a tree.
     TreeLetters(String),
-    /// One of those: of a tree, an origin, a partition and an offset.
+    /// One dead letter of a tree, identified by origin, partition and offset.
     TreeLetter(String, String),
-    /// Apply one of those after all.
+    /// Replays a dead letter of a tree.
     TreeLetterReplay(String, String),
     /// All named readers of changes.
     Readers,
-    /// One of them.
+    /// One named reader.
     Reader(String),
     /// All trees.
     Trees,
     /// One tree.
     Tree(String),
-    /// Other settings of one tree.
+    /// Changes the settings of a tree.
     TreeSet(String),
-    /// Another home for streams of a tree.
+    /// Changes the home of streams in a tree.
     StreamHome(String, HomeChange),
-    /// Items of a stream of a tree that do not count.
+    /// The rolled-back items of a stream.
     LeftOut(String),
     /// All links.
     Peers,
     /// One peer.
     Peer(String),
-    /// A snapshot of a peer.
+    /// Reseeds from a peer.
     PeerReseed(String),
-    /// Something to do with one peer.
+    /// An action on one peer.
     PeerAction(String, PeerAction),
 }
 
-/// How streams get another home.
+/// How the home of streams changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HomeChange {
-    /// From here to another cluster.
+    /// From this site to another.
     Move,
-    /// To this cluster, from one that is gone for good.
+    /// To this site, from one that is permanently gone.
     Failover,
 }
 
 impl AdminResource {
-    /// The resource of what stands behind `/v1/admin/`, decoded segment by segment.
+    /// Parses the decoded path segments after `/v1/admin/`.
     pub(super) fn parse(segments: &[String]) -> Option<Self> {
         let words: Vec<&str> = segments.iter().map(String::as_str).collect();
         Some(match words.as_slice() {
@@ -138,7 +138,7 @@ impl AdminResource {
         })
     }
 
-    /// The parameters that an order takes.
+    /// Returns the query parameters that the command accepts.
     fn parameters(&self, method: &Method) -> &'static [&'static str] {
         match self {
             Self::Sink(_) | Self::SinkAction(..) | Self::DeadLetters(_) | Self::PeerReseed(_) => &["tree"],
@@ -158,7 +158,7 @@ impl AdminResource {
         }
     }
 
-    /// Whether the order has a body.
+    /// Returns whether the command takes a body.
     fn takes_body(&self, method: &Method) -> bool {
         *method == Method::POST
             && matches!(
@@ -191,9 +191,9 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let mut query = Query::parse(query, resource.parameters(method))?;
-        let received = self.receive(body, COMMAND_BYTES, "the limit of an order").await?;
+        let received = self.receive(body, COMMAND_BYTES, "the limit for an admin command").await?;
         if !resource.takes_body(method) && !received.bytes.is_empty() {
-            let said = "this order takes no body: what it needs stands in its path and its parameters";
+            let said = "this command takes no body; pass its arguments in the path and the query parameters";
             return Err(invalid(said).into());
         }
         let tree = query.take_text("tree")?;
@@ -240,7 +240,7 @@ impl Api {
             }
             AdminResource::Peers if *method == Method::POST => {
                 let peer = serde_json::from_slice(&received.bytes)
-                    .map_err(|error| invalid(format!("the body is no peer: {error}")))?;
+                    .map_err(|error| invalid(format!("the body is not a valid peer: {error}")))?;
                 AdminCommand::AddPeer(peer)
             }
             AdminResource::Peers => {
@@ -257,26 +257,28 @@ impl Api {
 
 fn settings_of(body: &[u8]) -> Result<BTreeMap<String, Value>, Error> {
     serde_json::from_slice(body).map_err(|error| {
-        invalid(format!("the body is no object of settings, such as {{\"wal_retention\":\"7d\"}}: {error}"))
+        invalid(format!(
+            "the body must be an object of settings, such as {{\"wal_retention\":\"7d\"}}: {error}"
+        ))
     })
 }
 
-/// Another home for streams.
+/// Builds the command that changes the home of streams.
 fn home_order(tree: String, change: HomeChange, query: &mut Query) -> Result<AdminCommand, Error> {
     let (prefix, to) = (query.take_text("prefix")?, query.take_text("to")?);
     if change == HomeChange::Move && to.is_none() {
-        return Err(invalid("to is missing: the cluster that the streams move to"));
+        return Err(invalid("to is missing; set it to the site that the streams move to"));
     }
-    let prefix = prefix.ok_or_else(|| invalid("prefix is missing; an empty one is for all streams"))?;
+    let prefix = prefix.ok_or_else(|| invalid("prefix is missing; use an empty prefix for all streams"))?;
     Ok(AdminCommand::StreamHome { tree, prefix, to })
 }
 
-/// A parameter that is true or false; without it, false.
+/// Parses a boolean parameter, which defaults to false.
 fn flag(query: &mut Query, name: &str) -> Result<bool, Error> {
     match query.take_text(name)?.as_deref() {
         None | Some("false") => Ok(false),
         Some("true") => Ok(true),
-        Some(_) => Err(invalid(format!("{name} is true or false"))),
+        Some(_) => Err(invalid(format!("{name} must be true or false"))),
     }
 }
 

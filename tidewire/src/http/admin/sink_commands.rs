@@ -10,7 +10,7 @@ use crate::http::failure::invalid;
 use crate::http::path::check_key;
 use crate::http::query::Query;
 
-/// The order that a resource of one sink stands for.
+/// Returns the command for a resource of one sink.
 pub(super) fn sink_command(
     resource: AdminResource,
     tree: Option<String>,
@@ -24,7 +24,7 @@ pub(super) fn sink_command(
                 Some("beginning") => Start::Beginning,
                 Some("now") => Start::Now,
                 Some(cursor) => Start::At(cursor.parse()?),
-                None => return Err(invalid("to is missing: beginning, now, or a cursor")),
+                None => return Err(invalid("to is missing; set it to beginning, now, or a cursor")),
             };
             AdminCommand::Sink { name, tree, action: SinkAction::Reset(to) }
         }
@@ -32,14 +32,16 @@ pub(super) fn sink_command(
         AdminResource::SinkSkip(name) => match query.take_text("dot")? {
             Some(dot) => AdminCommand::Skip { name, tree, dot },
             None => {
-                return Err(invalid("dot is missing: the identity of the record, which the status names"));
+                return Err(invalid(
+                    "dot is missing; set it to the record's identity, as shown in the sink's status",
+                ));
             }
         },
-        _ => return Err(invalid("this is no order about a sink")),
+        _ => return Err(invalid("this is not a sink command")),
     })
 }
 
-/// The keys that a sink is to get once more.
+/// Parses the range of keys to resend.
 fn keys_of(query: &mut Query) -> Result<KeyRange, Error> {
     let (one, prefix) =
         (query.take_bytes("key", "key_base64")?, query.take_bytes("prefix", "prefix_base64")?);
@@ -49,7 +51,7 @@ fn keys_of(query: &mut Query) -> Result<KeyRange, Error> {
             KeyRange::one(key)
         }
         (None, Some(prefix)) => KeyRange::with_prefix(prefix),
-        _ => return Err(invalid("give either a key, or the prefix of several")),
+        _ => return Err(invalid("specify either a key or a prefix, but not both")),
     };
     Ok(match query.take_bytes("after", "after_base64")? {
         Some(after) => keys.after(&after),

@@ -12,7 +12,8 @@ use crate::http::query::Query;
 impl Api {
     pub(in crate::http) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
         let peer = Query::parse(query, &["peer"])?.take_text("peer")?;
-        let peer = peer.ok_or_else(|| invalid("peer is missing: the id of the cluster to compare with"))?;
+        let peer =
+            peer.ok_or_else(|| invalid("peer is missing; set it to the id of the site to compare with"))?;
         self.tree(tree)?;
         let found = self.site.carry_out(AdminCommand::Verify { tree: tree.to_owned(), peer }).await?;
         Ok(json_answer(&found))

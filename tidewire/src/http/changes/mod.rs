@@ -30,7 +30,7 @@ use super::failure::{error_json, invalid};
 use super::json::{json_answer, write_change, write_line, write_resolved};
 use super::query::Query;
 
-/// What a request for changes can say.
+/// The query parameters of a request for changes.
 const PARAMETERS: &[&str] = &["cursor", "from", "format", "resolved", "as", "ttl"];
 /// One JSON object a line.
 const TYPE: &str = "application/x-ndjson";
@@ -39,7 +39,7 @@ const KEEP_ALIVE: Duration = Duration::from_secs(15);
 /// Lines are handed to the connection in pieces of about this many bytes.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// An event, and where reading goes on behind it.
+/// An event and the position after it.
 type PositionedEvent = (Event, ReadPosition);
 type Events = Pin<Box<dyn Stream<Item = Result<PositionedEvent, Error>> + Send>>;
 
@@ -51,28 +51,30 @@ impl Api {
             Some("flat") => Some(RowWriter::new(tree, FormatName::Flat)),
             Some("debezium") => Some(RowWriter::new(tree, FormatName::Debezium)),
             Some(other) => {
-                return Err(invalid(format!("format {other:?} is not there; it is json, flat or debezium")));
+                return Err(invalid(format!("unknown format {other:?}; use json, flat or debezium")));
             }
         };
         let resolved = match query.take_text("resolved")?.as_deref() {
             None | Some("false") => false,
             Some("true") => true,
-            Some(_) => return Err(invalid("resolved is true or false")),
+            Some(_) => return Err(invalid("resolved must be true or false")),
         };
         let start = match (query.take_text("cursor")?, query.take_text("from")?.as_deref()) {
-            (Some(_), Some(_)) => return Err(invalid("cursor and from exclude each other")),
+            (Some(_), Some(_)) => return Err(invalid("cursor and from cannot be used together")),
             (Some(cursor), None) => NamedStart::Behind(cursor.parse()?),
             (None, None) => NamedStart::Acknowledged,
             (None, Some("now")) => NamedStart::Anew(Start::Now),
             (None, Some("beginning")) => NamedStart::Anew(Start::Beginning),
-            (None, Some(_)) => return Err(invalid("from is now or beginning; a cursor goes into cursor=")),
+            (None, Some(_)) => {
+                return Err(invalid("from must be now or beginning; to resume from a cursor, use cursor="));
+            }
         };
         let place = self.streams.clone().try_acquire_owned().map_err(|_| {
-            Error::new(ErrorKind::Busy, "too many streams of changes are open; close one or ask again later")
+            Error::new(ErrorKind::Busy, "too many change streams are open; close one or retry later")
         })?;
         let (reading, reader) = reading(tree, start, &mut query).await?;
         let mut events: Events = Box::pin(told(reading));
-        // A cursor that is not of this log is known at once, while there still is a status to say it with.
+        // Poll once, so that a cursor from another log is reported with an HTTP error status.
         let first = events.next().now_or_never().flatten().transpose()?;
         let lines = ChangeLines {
             tree: tree.clone(),
@@ -91,7 +93,7 @@ impl Api {
     }
 }
 
-/// The head of a stream that is not opened: a named reader stays where it is.
+/// Handles HEAD without opening the stream, so that a named reader does not move.
 pub(super) fn changes_head(raw: Option<&str>) -> Result<Response, Error> {
     Query::parse(raw, PARAMETERS)?;
     Ok([(CONTENT_TYPE, TYPE)].into_response())
@@ -110,7 +112,7 @@ async fn reading(
         return Ok((changes, Some(reader)));
     }
     if ttl.is_some() {
-        return Err(invalid("ttl is the time to live of a named reader; name it with as="));
+        return Err(invalid("ttl sets the time to live of a named reader; name the reader with as="));
     }
     let changes = match start {
         NamedStart::Behind(position) => tree.changes_from(position),
@@ -120,11 +122,11 @@ async fn reading(
     Ok((changes, None))
 }
 
-/// A named reader is done with everything before a cursor.
+/// Acknowledges all changes before a cursor for a named reader.
 pub(super) async fn acknowledge(tree: &Tree, name: &str, raw: Option<&str>) -> Result<Response, Error> {
     let cursor = Query::parse(raw, &["cursor"])?.take_text("cursor")?;
-    let cursor =
-        cursor.ok_or_else(|| invalid("cursor is missing: that of the last change that is dealt with"))?;
+    let cursor = cursor
+        .ok_or_else(|| invalid("cursor is missing; set it to the cursor of the last processed change"))?;
     tree.acknowledge_as(name, &cursor.parse()?).await?;
     Ok(json_answer(&json!({"reader": name, "cursor": cursor})))
 }
@@ -151,7 +153,7 @@ struct ChangeLines {
     ended: bool,
     stop: CancellationToken,
     _place: OwnedSemaphorePermit,
-    /// While it is there, the log is kept for the reader of this name.
+    /// Retains the log for the named reader while the stream is open.
     _reader: Option<OpenReader>,
 }
 
@@ -207,7 +209,7 @@ impl ChangeLines {
             }
             Ok((Event::Resolved { .. }, _)) => {}
             Err(error) => {
-                // The status is long gone; the last line says why there are no more.
+                // The HTTP status has already been sent, so report the error in the last line.
                 write_line(chunk, &error_json(&error));
                 self.ended = true;
             }

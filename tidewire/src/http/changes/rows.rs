@@ -9,7 +9,7 @@ use tidewire_core::tree::{Change, ReadPosition, Tree};
 pub(super) struct RowWriter {
     encoder: Encoder,
     message: Message,
-    /// Where reading goes on behind the last change, until that is said.
+    /// The position after the last change, until it has been sent to the client.
     pub(super) passed: Option<ReadPosition>,
 }
 
@@ -23,7 +23,7 @@ impl RowWriter {
     /// Writes the lines of a change: a range delete has one for each key that it removed.
     pub(super) fn write(&mut self, into: &mut Vec<u8>, change: &Change, position: ReadPosition) {
         self.encoder.begin(change);
-        // Without columns every change has a form.
+        // Encoding cannot fail when no columns are configured.
         while let Ok(true) = self.encoder.next(&mut self.message) {
             into.extend_from_slice(self.message.value().unwrap_or_default());
             into.push(b'\n');

@@ -24,13 +24,13 @@ use crate::http::preconditions::times_packed;
 struct BatchJson {
     #[serde(default = "atomic_unless_said")]
     atomic: bool,
-    /// What has to hold for the batch to be applied.
+    /// The conditions that must hold for the batch to be applied.
     #[serde(default, rename = "if")]
     conditions: Vec<ConditionJson>,
     ops: Vec<OperationJson>,
 }
 
-/// What a request asks for.
+/// A parsed batch request.
 #[derive(Debug)]
 struct BatchRequest {
     atomic: bool,
@@ -74,7 +74,7 @@ enum OperationKind {
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct OperationJson {
     op: OperationKind,
-    /// Of an append, in the place of a key.
+    /// The stream to append to. Appends have this instead of a key.
     stream: Option<String>,
     key: Option<String>,
     key_base64: Option<String>,
@@ -99,7 +99,7 @@ impl Api {
         headers: &HeaderMap,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let (most, bound) = (self.config.max_batch_bytes, "the limit of a batch");
+        let (most, bound) = (self.config.max_batch_bytes, "the limit for a batch");
         let mut received = self.receive(body, most, bound).await?;
         for _ in 0..times_packed(headers) {
             received = self.unpack(&received, most, bound).await?;
@@ -129,7 +129,7 @@ impl Api {
     }
 }
 
-/// Each operation by itself, in order; the version of the last one.
+/// Commits the operations separately and in order. Returns the version of the last one.
 async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Error> {
     let (count, mut appended) = (steps.len(), Vec::new());
     let mut last = Err(invalid("a batch needs at least one operation"));
@@ -137,7 +137,9 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
         let mut batch = Batch::new();
         step.add_to(&mut batch);
         let mut committed = tree.commit(batch).await.map_err(|error| {
-            error.reworded(format!("{done} of {count} operations are done, the next failed: {error}"))
+            error.reworded(format!(
+                "{done} of {count} operations were applied, and the next one failed: {error}"
+            ))
         })?;
         appended.append(&mut committed.appended);
         last = Ok(committed);
@@ -167,20 +169,20 @@ fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
     // Serde would read a list as the fields of a batch in their order, which no client means.
     if bytes.trim_ascii_start().first() == Some(&b'[') {
         return Err(invalid(
-            "a batch is an object: {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}",
+            "a batch must be an object, such as {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}",
         ));
     }
-    let batch: BatchJson = serde_json::from_slice(bytes)
-        .map_err(|error| invalid(format!("the batch is not understood: {error}")))?;
+    let batch: BatchJson =
+        serde_json::from_slice(bytes).map_err(|error| invalid(format!("cannot parse the batch: {error}")))?;
     if batch.ops.len() > MAX_BATCH_OPERATIONS {
         let said = format!(
-            "a batch has at most {MAX_BATCH_OPERATIONS} operations, this one has {}",
+            "a batch may have at most {MAX_BATCH_OPERATIONS} operations, but this one has {}",
             batch.ops.len()
         );
         return Err(Error::new(ErrorKind::TooLarge, said));
     }
     if !batch.atomic && !batch.conditions.is_empty() {
-        return Err(invalid("conditions are for a batch that is applied whole; leave out \"atomic\":false"));
+        return Err(invalid("conditions require an atomic batch; remove \"atomic\":false"));
     }
     let conditions = batch.conditions.into_iter().enumerate().map(|(at, condition)| {
         condition.check().map_err(|error| error.reworded(format!("if[{at}]: {error}")))
@@ -198,21 +200,21 @@ impl OperationJson {
             return self.append();
         }
         if self.stream.is_some() {
-            return Err(invalid("a stream is named by an append alone"));
+            return Err(invalid("only an append can have a stream"));
         }
         let deadline = match self.deadline_ms.take() {
             None => None,
             Some(DeadlineJson::Number(millis)) => Some(millis),
             Some(DeadlineJson::Text(text)) => {
                 let millis = text.parse();
-                Some(millis.map_err(|_| invalid("deadline_ms is a number of milliseconds since 1970"))?)
+                Some(millis.map_err(|_| invalid("deadline_ms must be a number of milliseconds since 1970"))?)
             }
         };
         if deadline.is_some() && self.ttl_seconds.is_some() {
-            return Err(invalid("deadline_ms and ttl_seconds exclude each other"));
+            return Err(invalid("deadline_ms and ttl_seconds cannot be used together"));
         }
         if deadline.is_some() && matches!(self.op, OperationKind::Delete) {
-            return Err(invalid("a delete has no deadline_ms"));
+            return Err(invalid("a delete cannot have deadline_ms"));
         }
         Ok(BatchStep::Write(self.operation()?, deadline))
     }
@@ -220,33 +222,33 @@ impl OperationJson {
     fn append(self) -> Result<BatchStep, Error> {
         let Self { stream, key, key_base64, ttl_seconds, deadline_ms, .. } = self;
         if key.is_some() || key_base64.is_some() || ttl_seconds.is_some() || deadline_ms.is_some() {
-            return Err(invalid("an append has a stream and a value"));
+            return Err(invalid("an append can have only a stream and a value"));
         }
-        let stream = stream.ok_or_else(|| invalid("a stream is missing"))?;
+        let stream = stream.ok_or_else(|| invalid("the stream is missing"))?;
         let item = bytes_of("value", self.value, self.value_base64)?;
-        let item = item.ok_or_else(|| invalid("a value is missing: value or value_base64"))?;
+        let item = item.ok_or_else(|| invalid("the value is missing; set value or value_base64"))?;
         Ok(BatchStep::Append(stream, item.into()))
     }
 
     fn operation(self) -> Result<Operation, Error> {
         if matches!(self.op, OperationKind::DeleteRange) {
-            return Err(invalid("a range is no part of a batch: DELETE /v1/trees/{tree}/keys?from=&to="));
+            return Err(invalid("a batch cannot delete a range; use DELETE /v1/trees/{tree}/keys?from=&to="));
         }
         let key = bytes_of("key", self.key, self.key_base64)?;
-        let key: Bytes = key.ok_or_else(|| invalid("a key is missing: key or key_base64"))?.into();
+        let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
         check_key(&key)?;
         let value = bytes_of("value", self.value, self.value_base64)?;
         match (self.op, value, self.ttl_seconds) {
             (OperationKind::Set, Some(value), None) => Ok(Operation::Set(key, value.into())),
-            (OperationKind::Set, Some(_), Some(0)) => Err(invalid("ttl_seconds is at least 1")),
+            (OperationKind::Set, Some(_), Some(0)) => Err(invalid("ttl_seconds must be at least 1")),
             (OperationKind::Set, Some(value), Some(seconds)) => {
                 let options = PutOptions::ttl(Duration::from_secs(seconds));
                 Ok(Operation::SetWith(key, value.into(), options))
             }
-            (OperationKind::Set, None, _) => Err(invalid("a value is missing: value or value_base64")),
+            (OperationKind::Set, None, _) => Err(invalid("the value is missing; set value or value_base64")),
             (_, None, None) => Ok(Operation::Delete(key)),
-            (_, Some(_), _) => Err(invalid("a delete has no value")),
-            (_, None, Some(_)) => Err(invalid("a delete has no ttl_seconds")),
+            (_, Some(_), _) => Err(invalid("a delete cannot have a value")),
+            (_, None, Some(_)) => Err(invalid("a delete cannot have ttl_seconds")),
         }
     }
 }
@@ -278,7 +280,7 @@ mod tests {
             (r#"{"op":"delete"}"#, "ops[1]"),
             (r#"{"op":"delete","key":"a","deadline_ms":"5"}"#, "ops[1]"),
             (r#"{"op":"set","key":"a","value":"","deadline_ms":"soon"}"#, "ops[1]"),
-            (r#"{"op":"set","key":"a","value":"","deadline_ms":"5","ttl_seconds":5}"#, "exclude"),
+            (r#"{"op":"set","key":"a","value":"","deadline_ms":"5","ttl_seconds":5}"#, "used together"),
             (r#"{"op":"delete","key":"a","ttl":1}"#, "ttl"),
             (r#"{"op":"rename","key":"a"}"#, "rename"),
             (r#"{"op":"append","key":"a","value":""}"#, "ops[1]"),

@@ -25,7 +25,7 @@ const TOKEN: HeaderName = HeaderName::from_static("tidewire-token");
 const WAIT: HeaderName = HeaderName::from_static("tidewire-wait");
 const TTL: HeaderName = HeaderName::from_static("tidewire-ttl");
 const DEADLINE: HeaderName = HeaderName::from_static("tidewire-deadline-ms");
-/// How long a read waits for its token if it does not say.
+/// How long a read waits for its token by default.
 const DEFAULT_WAIT: Duration = Duration::from_secs(5);
 /// How long a read may wait.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -40,7 +40,8 @@ impl Api {
     ) -> Result<Response, RequestFailure> {
         let ttl = text_of(headers, &TTL)?.map(ttl_of_seconds).transpose()?;
         let deadline = text_of(headers, &DEADLINE)?.map(str::parse::<u64>).transpose();
-        let deadline = deadline.map_err(|_| invalid("Tidewire-Deadline-Ms is milliseconds since 1970"))?;
+        let deadline = deadline
+            .map_err(|_| invalid("Tidewire-Deadline-Ms must be a number of milliseconds since 1970"))?;
         let value = self.receive(body, self.config.max_record_bytes, "max_record_bytes").await?;
         let set = Operation::SetWith(key.clone(), value.bytes.clone(), PutOptions { ttl });
         let version = write_one(tree, key, headers, (set, deadline)).await?;
@@ -66,8 +67,7 @@ impl Api {
         let to = query.take_bytes("to", "to_base64")?;
         let (Some(from), Some(to)) = (from, to) else {
             let name = &tree.identity().tree;
-            let said =
-                format!("deleting a range of {name} needs from and to; without them nothing is deleted");
+            let said = format!("deleting a range of {name} requires both from and to; nothing was deleted");
             return Err(invalid(said));
         };
         let version = tree.delete_range(from, to).await?;
@@ -92,14 +92,14 @@ impl Api {
         Ok(response)
     }
 
-    /// Waits until this cluster has what the request's token stands for, if it has one.
+    /// Waits until this site has caught up with the request's token, if it has one.
     pub(super) async fn await_token(&self, tree: &Tree, headers: &HeaderMap) -> Result<(), Error> {
         let wait = match text_of(headers, &WAIT)?.map(|text| text.trim().parse().map(Duration::from_millis)) {
             None => DEFAULT_WAIT,
             Some(Ok(wait)) if wait <= MAX_WAIT => wait,
             Some(_) => {
                 let most = MAX_WAIT.as_millis();
-                return Err(invalid(format!("Tidewire-Wait is a number of milliseconds up to {most}")));
+                return Err(invalid(format!("Tidewire-Wait must be a number of milliseconds up to {most}")));
             }
         };
         let Some(token) = text_of(headers, &TOKEN)?.map(str::parse::<Token>).transpose()? else {
@@ -108,7 +108,7 @@ impl Api {
         if tree.wait_for(&token, Duration::ZERO).await.is_ok() {
             return Ok(());
         }
-        let busy = "too many reads wait for their tokens; ask again in a moment";
+        let busy = "too many reads are waiting for their tokens; retry in a moment";
         let _place = self.waits.try_acquire().map_err(|_| Error::new(ErrorKind::Busy, busy))?;
         let stop = self.site.stop_token();
         tokio::select! {
@@ -143,11 +143,12 @@ async fn write_one(
     }
 }
 
-/// Refuses a write whose value would not expire though a header says so.
+/// Refuses expiry headers on a request that would ignore them.
 pub(super) fn check_expiry(headers: &HeaderMap, sets_one_key: bool) -> Result<(), Error> {
     match [TTL, DEADLINE].iter().find(|name| !sets_one_key && headers.contains_key(*name)) {
         Some(name) => Err(invalid(format!(
-            "{name} is for the PUT of a key; an operation of a batch has ttl_seconds or deadline_ms"
+            "{name} applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the \
+             operation"
         ))),
         None => Ok(()),
     }
@@ -157,20 +158,20 @@ pub(super) fn text_of<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Result<O
     let mut values = headers.get_all(name).iter();
     let first = values.next();
     if values.next().is_some() {
-        return Err(invalid(format!("the header {name} comes twice")));
+        return Err(invalid(format!("the header {name} appears more than once")));
     }
     let text = first.map(HeaderValue::to_str).transpose();
-    text.map_err(|_| invalid(format!("the header {name} is no text")))
+    text.map_err(|_| invalid(format!("the header {name} is not valid text")))
 }
 
 fn ttl_of_seconds(text: &str) -> Result<Duration, Error> {
     match text.trim().parse::<u64>() {
         Ok(seconds) if seconds > 0 => Ok(Duration::from_secs(seconds)),
-        _ => Err(invalid("Tidewire-TTL is a number of whole seconds, at least 1")),
+        _ => Err(invalid("Tidewire-TTL must be a whole number of seconds, at least 1")),
     }
 }
 
-/// The answer to a write with this version, and the tag of what it wrote.
+/// Returns the response to a write with this version, and the entity tag of the written value.
 fn written(tree: &Tree, version: Version) -> (Response, HeaderValue) {
     let token = tree.token(version).to_string();
     let token = HeaderValue::from_str(&token).expect("numbers are plain ASCII");

@@ -14,7 +14,7 @@ use crate::http::failure::invalid;
 use crate::http::json::{json_body, page_json};
 use crate::http::query::Query;
 
-/// Entries of a page that does not say.
+/// The default number of entries in a page.
 const DEFAULT_LIMIT: usize = 100;
 /// Most entries of a page.
 const MAX_LIMIT: usize = 10_000;
@@ -36,7 +36,7 @@ impl Api {
         let limit = match query.take_text("limit")?.map(|text| text.parse()) {
             None => DEFAULT_LIMIT,
             Some(Ok(limit)) if (1..=MAX_LIMIT).contains(&limit) => limit,
-            Some(_) => return Err(invalid(format!("limit is a number from 1 to {MAX_LIMIT}"))),
+            Some(_) => return Err(invalid(format!("limit must be a number from 1 to {MAX_LIMIT}"))),
         };
         self.await_token(&tree, headers).await?;
         let asked = headers.clone();
@@ -56,7 +56,7 @@ impl Api {
     }
 }
 
-/// A page until its client has taken the last byte, and its part of the budget.
+/// A page that holds its share of the budget until the client has read it.
 struct WaitingPage {
     page: Box<[u8]>,
     _held: OwnedSemaphorePermit,

@@ -42,8 +42,8 @@ const PROTOCOL: &str = "http";
 /// The response to a client that sends plain HTTP to a TLS port.
 const HTTPS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: 52\r\nconnection: close\r\n\r\n\
     this address takes https alone: use https:// in URLs";
-/// Open connections; the next one takes the place of one that is idle, or waits. Never more than half of the files that
-/// the process may open, so that the log can always open its own.
+/// The maximum number of open connections. A further one replaces an idle connection or waits. The limit is capped at
+/// half of the process's file descriptors, so that the log can always open its files.
 const MAX_CONNECTIONS: usize = 1_024;
 /// How long a client may take from connecting, or from an answer, to the end of its next request's headers.
 const HEADER_TIME: Duration = Duration::from_secs(30);
@@ -52,23 +52,50 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of a request's first line and headers: a key of 4 KiB takes 12 KiB when all of it is encoded, a token 9 KiB.
 const HEADER_BYTES: usize = 64 * 1024;
 
-/// The API of one cluster on one address. It stops with its site; this handle only says where it is.
+/// A running HTTP server for one site.
+///
+/// The server stops when its site does. This handle only reports the address, and dropping it has no effect.
+///
+/// # Examples
+///
+/// ```
+/// use std::sync::Arc;
+/// use tidewire::http::{HttpConfig, HttpServer};
+/// use tidewire::{Cluster, ClusterConfig, Limits};
+/// use tidewire_core::tasks::{Tasks, Threads};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let mut site = ClusterConfig::new("eu-west", dir.path());
+/// # site.listen.replication = "127.0.0.1:0".parse()?;
+/// let cluster = Cluster::open(site).await?;
+/// let tasks = Tasks::new(Threads::Spawn);
+/// let config = HttpConfig::new("127.0.0.1:0".parse()?, &Limits::default());
+/// let server = HttpServer::start(config, Arc::new(cluster.clone()), &tasks).await?;
+/// assert_ne!(server.address().port(), 0);
+///
+/// cluster.shutdown().await?;
+/// tasks.join().await;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug)]
 pub struct HttpServer {
     address: SocketAddr,
 }
 
 impl HttpServer {
-    /// Binds and serves, in tasks of `tasks`, until the site's stop token fires.
+    /// Binds the configured address and serves requests on `tasks` until the site's stop token is cancelled.
     ///
     /// # Errors
-    /// `Invalid` when the address cannot be bound or the token is empty; the message says what to do.
+    /// Returns `Invalid` if the address cannot be bound or the token is empty.
     pub async fn start(config: HttpConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
         let listener = bind(PROTOCOL, config.address).await?;
         Self::start_on((listener, Vec::new()), config, site, tasks)
     }
 
-    /// The same on a socket that is bound already, and for connections that were accepted there.
+    /// Starts the server on a bound socket, and also serves the connections already accepted on it.
     pub(crate) fn start_on(
         (listener, accepted): (TcpListener, Vec<TcpStream>),
         mut config: HttpConfig,
@@ -78,7 +105,7 @@ impl HttpServer {
         if config.token.as_deref().is_some_and(|token| token.trim().is_empty()) {
             return Err(Error::new(
                 ErrorKind::Invalid,
-                "the token for http is empty; anybody could present it",
+                "the token for http is empty, so anyone could authenticate with it",
             ));
         }
         let address = listener.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
@@ -96,7 +123,7 @@ impl HttpServer {
         Ok(Self { address })
     }
 
-    /// Where it listens.
+    /// Returns the address that the server listens on.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -104,7 +131,7 @@ impl HttpServer {
 
 async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Drain) {
     if let Err(error) = stream.set_nodelay(true) {
-        tracing::debug!(%error, "http connection without nodelay");
+        tracing::debug!(%error, "cannot set nodelay on an http connection");
     }
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = |stream| WriteTimeout::new(stream, WRITE_TIMEOUT, slot.unsent());
@@ -123,7 +150,7 @@ async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Dr
     }
 }
 
-/// Why a connection ends that its client would keep.
+/// The reason why the server closes a connection that the client would keep open.
 enum CloseReason {
     Stop,
     OtherConnection,
@@ -159,7 +186,7 @@ where
             .max_buf_size(HEADER_BYTES)
             .serve_connection(TokioIo::new(stream), service)
     );
-    // Looked at when one of them stirs, and not with each request: that would take the lock that all connections share.
+    // Poll these only when one of them wakes. Polling on each request would take a lock shared by all connections.
     let mut reasons = FuturesUnordered::from_iter([
         drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
         slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
@@ -169,7 +196,7 @@ where
         Some(reason) = reasons.next() => match reason {
             CloseReason::Stop => None,
             CloseReason::OtherConnection => {
-                tracing::debug!("idle http connection closed for another one");
+                tracing::debug!("closed an idle http connection to make room for a new one");
                 return;
             }
         },
@@ -182,13 +209,13 @@ where
             match drain.finish(connection).await {
                 Some(ended) => ended,
                 None => {
-                    tracing::debug!("http request cut off: it took too long for a stop");
+                    tracing::debug!("aborted an http request that did not finish in time for shutdown");
                     return;
                 }
             }
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(%error, "http connection broke");
+        tracing::debug!(%error, "http connection failed");
     }
 }

@@ -7,11 +7,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use memchr::memchr;
 
-/// Marks a request whose target was longer than what the parser made of it.
+/// Marks a request whose target the parser truncated.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::http) struct TruncatedTarget;
 
-/// What a connection sees of the first line of each request, before the parser does.
+/// Inspects the first line of each request on a connection before the parser sees it.
 #[derive(Debug)]
 pub(in crate::http) struct RequestLine {
     /// The next bytes begin a request.
@@ -26,8 +26,8 @@ impl Default for RequestLine {
 }
 
 impl RequestLine {
-    /// Whether the next bytes begin a request, because the last byte of the one before has come. One that was sent right behind
-    /// it, and has come with it, is not looked at.
+    /// Sets whether the next bytes start a request, which is the case once the previous request is complete. A
+    /// pipelined request that arrived together with the previous one is not inspected.
     pub(in crate::http) fn expect(&self, next: bool) {
         self.awaited.store(next, Ordering::Relaxed);
     }

@@ -41,17 +41,17 @@ const ACCEPT_RETRY: AcceptRetry = AcceptRetry { pause: Duration::from_millis(50)
 const WAIT: Duration = Duration::from_secs(10);
 /// How long the answer to a request may take.
 const ANSWER_TIME: Duration = Duration::from_secs(5);
-/// How long an answer that has begun may go on once the cluster is there.
+/// How long a response in progress may continue after the site has opened.
 const LAST_ANSWERS: Duration = Duration::from_millis(200);
 /// Requests that are answered at once begin like this.
 const PROBES: [&[u8]; 4] = [b"GET /healthz", b"GET /readyz", b"HEAD /healthz", b"HEAD /readyz"];
 
-/// A bound address without a cluster behind it yet.
+/// A bound socket whose site has not opened yet.
 #[derive(Debug)]
 pub(crate) struct StartupListener {
     listener: TcpListener,
     certificate: Option<Arc<ServerCertificate>>,
-    /// Connections whose requests nobody has read yet.
+    /// Connections whose requests have not been read yet.
     waiting: Arc<Mutex<Vec<TcpStream>>>,
 }
 
@@ -108,7 +108,7 @@ impl StartupListener {
     }
 }
 
-/// Answers a connection, or gives it back when the cluster is there.
+/// Answers a connection, or returns it if the site opens first.
 async fn receive(stream: TcpStream, opened: CancellationToken) -> Option<TcpStream> {
     let waits = async {
         if !is_probe(&stream).await {
@@ -124,8 +124,8 @@ async fn receive(stream: TcpStream, opened: CancellationToken) -> Option<TcpStre
     None
 }
 
-/// The same under TLS. What a client asks for is known only after the handshake, which cannot be given back, so every request is
-/// answered at once.
+/// Like [`receive`], for TLS. The request is only known after the handshake, and the connection cannot be handed over
+/// after that, so every request is answered immediately.
 async fn receive_secured(
     stream: TcpStream,
     certificate: &ServerCertificate,
@@ -147,7 +147,7 @@ async fn receive_secured(
     None
 }
 
-/// Lets an answer that has begun end, also when the cluster is there by then.
+/// Lets a response in progress finish, even if the site opens in the meantime.
 async fn until_over(served: impl Future<Output = ()>, opened: CancellationToken) {
     let over = async {
         opened.cancelled().await;
@@ -189,7 +189,7 @@ async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin) {
         .keep_alive(false)
         .serve_connection(TokioIo::new(stream), service);
     if !matches!(tokio::time::timeout(ANSWER_TIME, connection).await, Ok(Ok(()))) {
-        tracing::debug!("an http connection broke while the trees were opening");
+        tracing::debug!("an http connection failed while the trees were being opened");
     }
 }
 
@@ -202,7 +202,7 @@ fn answer(path: &str) -> Response {
         return (close, [(RETRY_AFTER, "1")], not_ready(&["the trees are being opened".to_owned()]))
             .into_response();
     }
-    let said = "the trees are being opened; nothing was done. Ask again in a moment";
+    let said = "the trees are being opened, so the request was not processed; retry in a moment";
     let refused = RequestFailure::from(Error::new(ErrorKind::Unavailable, said));
     (close, [(RETRY_AFTER, "1")], refused).into_response()
 }

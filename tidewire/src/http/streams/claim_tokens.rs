@@ -1,5 +1,7 @@
-//! [`ClaimToken`]: what the holder of a consumer's lease shows. It says which lease that is, and is sealed with what only this
-//! server knows, so nothing of it is kept and it outlives a restart.
+//! [`ClaimToken`]: the token with which a worker proves that it holds a consumer's lease.
+//!
+//! It identifies the lease and is signed with a key that only this server knows, so it needs no storage and survives a
+//! restart.
 
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
@@ -14,12 +16,12 @@ pub(super) struct ClaimToken {
     seal: Vec<u8>,
 }
 
-/// What tokens are sealed with.
+/// The key that signs claim tokens.
 pub(super) struct ClaimKey(hmac::Key);
 
 impl Api {
-    /// Made of all tokens of the server together, which no client knows: who may claim is asked there. Without any, everybody may,
-    /// and the seal keeps mistakes apart.
+    /// Derives the key from all of the server's access tokens together, which no single client knows. Without access
+    /// tokens anyone may claim, and the signature only guards against mistakes.
     pub(super) fn claim_key(&self) -> ClaimKey {
         let mut secrets: Vec<&str> = self.config.token.as_deref().into_iter().collect();
         secrets.extend(self.config.tokens.iter().flat_map(|token| token.secrets.iter().map(String::as_str)));
@@ -56,7 +58,7 @@ pub(super) fn sent(headers: &HeaderMap) -> Option<ClaimToken> {
     Some(ClaimToken { epoch: epoch.parse().ok()?, seal: digits.collect::<Option<_>>()? })
 }
 
-/// The name that the public protocol has for a lease beside its number.
+/// Returns the lease's `wake_id` in the public protocol.
 pub(super) fn wake_of(epoch: u64) -> String {
     format!("wake-{epoch}")
 }

@@ -1,4 +1,4 @@
-//! A stream as server-sent events: data, and behind each piece of it where the reader is.
+//! Serves a stream as server-sent events. Each data event is followed by a control event with the reader's position.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use super::super::failure::error_json;
 use super::read::{Asked, Chunk, Reading, joined};
 use super::{ENCODING, essence};
 
-/// After this long the reader comes back, so that caches between can bring readers together.
+/// The response ends after this long and the reader reconnects, which lets caches combine readers.
 const LIFETIME: Duration = Duration::from_secs(60);
 /// After this long without an event a comment is sent.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -41,7 +41,7 @@ impl Api {
         asked: &Asked,
         content_type: &str,
     ) -> Result<Response, Error> {
-        let busy = "too many live readers are open; close one or ask again later";
+        let busy = "too many live readers are open; close one or retry later";
         let place =
             self.streams.clone().try_acquire_owned().map_err(|_| Error::new(ErrorKind::Busy, busy))?;
         let form = match essence(content_type).as_str() {
@@ -133,12 +133,12 @@ impl Events {
     }
 }
 
-/// An event: every line of its data is one, so none can end the event early.
+/// Formats an event. Each line of the data gets its own `data:` field, so the data cannot end the event early.
 fn event(name: &str, data: &[u8]) -> Vec<u8> {
     let text = String::from_utf8_lossy(data).replace("\r\n", "\n").replace('\r', "\n");
     let mut event = format!("event: {name}\n");
     for line in text.split('\n') {
-        // One blank behind the colon is taken away by the reader.
+        // The client strips one space after the colon.
         event += if line.starts_with(' ') { "data: " } else { "data:" };
         event += line;
         event.push('\n');

@@ -1,4 +1,4 @@
-//! Creating a stream that continues another one.
+//! Creates forks, which are streams that continue another stream.
 
 use axum::http::{HeaderMap, StatusCode};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
@@ -15,31 +15,33 @@ use crate::http::keys::text_of;
 /// Which stream a new one continues, and from where on.
 pub(super) struct Forking {
     source: Stream,
-    /// None: behind its last item.
+    /// The fork point, or `None` to fork after the last item.
     offset: Option<StreamStart>,
     part: u64,
 }
 
 impl Api {
-    /// What the headers say of a fork, if the new stream is to be one.
+    /// Parses the fork headers. Returns `None` if the new stream is not a fork.
     pub(super) fn forking(&self, tree: &Tree, headers: &HeaderMap) -> Result<Option<Forking>, Error> {
         let offset = text_of(headers, &FORK_OFFSET)?.map(start_of).transpose()?;
         let part = text_of(headers, &FORK_PART)?;
         let Some(source) = text_of(headers, &FORKED_FROM)? else {
             let is_whole = offset.is_none() && part.is_none();
-            return is_whole
-                .then_some(None)
-                .ok_or_else(|| invalid("Stream-Forked-From is missing: the path of the stream to continue"));
+            return is_whole.then_some(None).ok_or_else(|| {
+                invalid("Stream-Forked-From is missing; set it to the path of the stream to fork")
+            });
         };
         let Ok(Resource::Stream(name, path)) = Resource::parse(source) else {
-            return Err(invalid("Stream-Forked-From is the path of a stream, such as /v1/stream/mail/eu"));
+            return Err(invalid(
+                "Stream-Forked-From must be the path of a stream, such as /v1/stream/mail/eu",
+            ));
         };
         let name = if name.is_empty() { self.streams_tree()? } else { name };
         if name != tree.identity().tree.as_str() {
-            return Err(invalid(format!("a fork is in the tree of its source, which is {name}")));
+            return Err(invalid(format!("a fork must be in the same tree as its source, which is {name}")));
         }
         let part = part.map_or(Some(0), whole_number);
-        let part = part.ok_or_else(|| invalid("Stream-Fork-Sub-Offset is a whole number"))?;
+        let part = part.ok_or_else(|| invalid("Stream-Fork-Sub-Offset must be a whole number"))?;
         Ok(Some(Forking { source: tree.stream(path), offset, part }))
     }
 }
@@ -50,7 +52,10 @@ impl Forking {
         let source = self.source.existing().map_err(taken)?.options.content_type;
         match &wanted.content_type {
             Some(kind) if essence(kind) != essence(&source) => {
-                let said = format!("{:?} holds {source}, and so do its forks", self.source.path());
+                let said = format!(
+                    "{:?} has the content type {source}, and its forks must have the same type",
+                    self.source.path()
+                );
                 Err(Error::new(ErrorKind::Conflict, said).into())
             }
             _ => Ok(source),
@@ -71,7 +76,7 @@ impl Forking {
         &self.source
     }
 
-    /// Whether a stream is what the same request has made before.
+    /// Returns whether an identical fork request created this stream.
     pub(super) fn has_made(&self, there: &StreamInfo) -> bool {
         let behind = match self.offset {
             None | Some(StreamStart::Now) => None,
@@ -86,7 +91,7 @@ impl Forking {
     }
 }
 
-/// A deleted stream that forks need has its path still.
+/// Returns 409 if the path still belongs to a deleted stream that its forks depend on.
 pub(super) fn taken(error: Error) -> RequestFailure {
     match error.detail() {
         Some(ErrorDetail::FellOff) => {

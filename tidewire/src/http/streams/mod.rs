@@ -1,7 +1,8 @@
-//! Streams over HTTP: the public Durable Streams protocol.
+//! Serves streams with the public Durable Streams protocol.
 //!
-//! A stream is a URL. PUT creates it, POST appends, GET reads from an offset on and may wait for more, as one answer or as
-//! server-sent events. An offset is the position of the last item that the reader has.
+//! Each stream has a URL. PUT creates it, POST appends to it, and GET reads from an offset. A read can wait for new
+//! items, either by long polling or with server-sent events. An offset is the position of the last item that the reader
+//! has received.
 
 mod claim_tokens;
 mod events;
@@ -43,7 +44,7 @@ const PRODUCER_EXPECTED: HeaderName = HeaderName::from_static("producer-expected
 const PRODUCER_RECEIVED: HeaderName = HeaderName::from_static("producer-received-seq");
 
 const TRUE: HeaderValue = HeaderValue::from_static("true");
-/// Of a stream that was created without one.
+/// The default content type of a stream.
 const OCTETS: &str = "application/octet-stream";
 
 impl Api {
@@ -68,7 +69,9 @@ impl Api {
                 match before.map(|text| text.parse()).transpose() {
                     Ok(None) => stream.delete().await?,
                     Ok(Some(before)) => stream.trim(before).await?,
-                    Err(_) => return Err(invalid("before is the number of the first item to keep").into()),
+                    Err(_) => {
+                        return Err(invalid("before must be the number of the first item to keep").into());
+                    }
                 }
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
@@ -82,7 +85,7 @@ impl Api {
         let mut query = Query::parse(raw, &["prefix", "after", "limit"])?;
         let limit = query.take_text("limit")?.map_or(Ok(100), |text| text.parse());
         let limit = limit.ok().filter(|limit| (1..=1_000).contains(limit));
-        let limit = limit.ok_or_else(|| invalid("limit is a number from 1 to 1000"))?;
+        let limit = limit.ok_or_else(|| invalid("limit must be a number from 1 to 1000"))?;
         let (prefix, after) = (query.take_text("prefix")?.unwrap_or_default(), query.take_text("after")?);
         let found = tree.streams(&prefix, after.as_deref(), limit)?;
         let next = found.last().filter(|_| found.len() == limit).map(|last| last.path.clone());
@@ -90,7 +93,7 @@ impl Api {
         Ok(json_answer(&json!({"streams": streams, "next": next})))
     }
 
-    /// The answer to a browser that asks what it may send from a page. Which pages may, it does not say: those of this server.
+    /// Answers a preflight request for a stream. It names no allowed origin, so only this server's pages can use it.
     pub(super) fn preflight() -> Response {
         let headers = format!(
             "authorization, content-type, {IF_NONE_MATCH}, {TTL}, {EXPIRES_AT}, {SEQUENCE}, {CLOSED}, {FORKED_FROM}, {FORK_OFFSET}, {FORK_PART}, {PRODUCER_ID}, {PRODUCER_EPOCH}, {PRODUCER_SEQ}"
@@ -119,7 +122,7 @@ fn missing(path: &str) -> Error {
     Error::new(ErrorKind::NotFound, format!("there is no stream {path:?}"))
 }
 
-/// What HEAD answers.
+/// Builds the response to HEAD.
 fn head(info: &StreamInfo) -> Response {
     let StreamOptions { ttl_seconds, expires_at_ms, .. } = info.options;
     let mut response = with_offset(StatusCode::OK, info.last, info.is_closed);

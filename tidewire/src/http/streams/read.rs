@@ -1,4 +1,4 @@
-//! Reading streams, with or without waiting for more.
+//! Reads streams, optionally waiting for new items.
 
 use axum::http::header::{CONTENT_TYPE, ETAG};
 use axum::http::request::Parts;
@@ -15,11 +15,11 @@ use super::super::failure::{RequestFailure, invalid};
 use super::super::path::percent_decode;
 use super::{CLOSED, CURSOR, NEXT_OFFSET, TRUE, UP_TO_DATE, content_type_of, is_json};
 
-/// An answer ends with the item that reaches so many bytes.
+/// A response ends with the item that brings it to this size.
 const CHUNK_BYTES: usize = 1024 * 1024;
-/// What reading an item costs beside its bytes.
+/// The overhead counted for each item, in addition to its bytes.
 const AROUND_AN_ITEM: usize = 100;
-/// Cursors count these stretches since this moment, in milliseconds since 1970.
+/// A cursor counts intervals of this length since `CURSOR_START`, which is in milliseconds since 1970.
 const CURSOR_MILLIS: u64 = 20_000;
 const CURSOR_START: u64 = 1_728_432_000_000;
 
@@ -31,7 +31,7 @@ enum Live {
     Events,
 }
 
-/// What a reader asks for.
+/// The parameters of a read.
 #[derive(Debug)]
 pub(super) struct Asked {
     from: StreamStart,
@@ -49,29 +49,29 @@ impl Asked {
             let mut values = pairs.filter(|(name, _)| *name == wanted).map(|(_, value)| value);
             let first = values.next();
             if values.next().is_some() {
-                return Err(invalid(format!("the parameter {wanted} comes twice")));
+                return Err(invalid(format!("the parameter {wanted} appears more than once")));
             }
             let text = first.map(|value| percent_decode(&value.replace('+', " "))).transpose()?;
             text.map(String::from_utf8)
                 .transpose()
-                .map_err(|_| invalid(format!("the parameter {wanted} is no text")))
+                .map_err(|_| invalid(format!("the parameter {wanted} is not valid UTF-8")))
         };
         let offset = value("offset")?;
         let live = match value("live")?.as_deref() {
             None => Live::No,
             Some("long-poll") => Live::LongPoll,
             Some("sse") => Live::Events,
-            Some(_) => return Err(invalid("live is long-poll or sse")),
+            Some(_) => return Err(invalid("live must be long-poll or sse")),
         };
         if live != Live::No && offset.is_none() {
-            return Err(invalid("a reader that waits says from which offset on; -1 is the beginning"));
+            return Err(invalid("a live read requires an offset; use -1 for the beginning"));
         }
         let from = offset.as_deref().map_or(Ok(StreamStart::Beginning), start_of)?;
         Ok(Self { from, live, cursor: value("cursor")?.and_then(|text| text.parse().ok()) })
     }
 }
 
-/// What an offset names.
+/// Parses an offset.
 pub(super) fn start_of(offset: &str) -> Result<StreamStart, Error> {
     match offset {
         "-1" | "0000000000000000_0000000000000000" => Ok(StreamStart::Beginning),
@@ -80,13 +80,13 @@ pub(super) fn start_of(offset: &str) -> Result<StreamStart, Error> {
     }
 }
 
-/// What a reader gets at once.
+/// The items of one response or event.
 pub(super) struct Chunk {
     pub(super) items: Vec<Bytes>,
     pub(super) next: StreamPosition,
     /// There was nothing more.
     pub(super) is_up_to_date: bool,
-    /// And nothing will come.
+    /// Whether the stream is closed and has been read to its end.
     pub(super) is_closed: bool,
 }
 
@@ -109,7 +109,7 @@ impl Reading {
         Ok(Self { reader: stream.read(from)?, stream, next })
     }
 
-    /// What is there now, up to a size.
+    /// Returns the available items, up to about `CHUNK_BYTES`.
     pub(super) fn take(&mut self) -> Result<Chunk, Error> {
         // Read before the items, so that one appended with the end is not left out.
         let info = self.stream.existing()?;
@@ -129,14 +129,16 @@ impl Reading {
         Ok(Chunk { items, next: self.next, is_up_to_date, is_closed: is_up_to_date && info.is_closed })
     }
 
-    /// Says so if the next item is only missing here: a reader that does not wait would ask for it without end.
+    /// Fails if the next item exists but has not reached this site. A reader that does not wait would otherwise poll
+    /// for it forever.
     fn check_next(&self) -> Result<(), Error> {
         let (info, next) = (self.stream.existing()?, self.next.number + 1);
         if !(info.first..=info.last.number).contains(&next) {
             return Ok(());
         }
         let said = format!(
-            "item {next} of the stream {:?} has not arrived here: ask again later, ask {}, or look for it among the dead letters",
+            "item {next} of the stream {:?} has not arrived at this site; retry later, read from {}, or look \
+             for it among the dead letters",
             self.stream.path(),
             info.home
         );
@@ -158,7 +160,7 @@ impl Api {
         let asked = Asked::parse(parts.uri.query())?;
         if let Err(error) = stream.visit().await {
             // Reads go on while the log fails.
-            tracing::debug!(%error, "a visit of a stream is not noted");
+            tracing::debug!(%error, "cannot record an access to a stream");
         }
         let info = stream.existing()?;
         let (is_json, kind) = (is_json(&info.options.content_type), content_type_of(&info));
@@ -176,7 +178,7 @@ impl Api {
                 is_closed: info.is_closed,
             });
         }
-        let busy = "too many readers wait; ask again in a moment";
+        let busy = "too many readers are waiting; retry in a moment";
         let _place = match asked.live {
             Live::No => None,
             _ => Some(self.waits.try_acquire().map_err(|_| Error::new(ErrorKind::Busy, busy))?),
@@ -221,7 +223,7 @@ impl Api {
         Ok(response)
     }
 
-    /// The cursor of an answer: it rises, so that no cache between gives a reader the same answer for ever.
+    /// Returns the cursor for a response. It always increases, so that a cache cannot serve the same response forever.
     pub(super) fn next_cursor(&self, last: Option<u64>) -> u64 {
         let now = self.site.wall_millis().saturating_sub(CURSOR_START);
         match last {

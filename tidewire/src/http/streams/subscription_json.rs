@@ -1,4 +1,4 @@
-//! Subscriptions and their items as JSON.
+//! The JSON representation of subscriptions and their items.
 
 use serde_json::{Value, json};
 use tidewire_connectors::json::text_or_base64;
@@ -14,7 +14,7 @@ const BEFORE_ALL: &str = "0000000000000000_0000000000000000";
 /// Streams of a subscription that are listed.
 pub(super) const LISTED: usize = 1_000;
 
-/// The streams of a subscription, those first that have something for it.
+/// Lists the streams of a subscription, starting with those that have pending items.
 pub(super) async fn streams_json(consumer: &Consumer) -> Result<Vec<Value>, Error> {
     let streams = consumer.streams(LISTED).await?;
     let text = |position: Option<StreamPosition>, none: &str| {

@@ -1,7 +1,7 @@
-//! Consumers over HTTP: the subscriptions of the public protocol, whose workers ask for work, and what Tidewire adds.
+//! Serves consumers as the pull-based subscriptions of the public protocol, with Tidewire's extensions.
 //!
-//! They lie under a path that no stream has. A worker claims, and gets a token for this lease alone, which `ack` and its like
-//! carry in `Authorization`.
+//! Subscriptions live under a reserved path that no stream can have. A worker claims a lease and receives a token that
+//! is valid only for that lease. It sends the token in the `Authorization` header of `ack` and similar requests.
 
 use std::time::Duration;
 
@@ -22,13 +22,13 @@ use super::claim_tokens::{self, ClaimToken};
 use super::subscription_json::{LISTED, delivery_json, info_json, skipped_json, streams_json};
 use crate::http::keys::batch::{OperationJson, batch_of};
 
-/// What the paths of subscriptions begin with.
+/// The path prefix of subscriptions.
 const SUBSCRIPTIONS: &str = "__ds/subscriptions";
 /// The first part of paths that no stream has.
 pub(super) const RESERVED: &str = "__ds";
 /// The longest time that a claim waits.
 const MAX_WAIT: Duration = Duration::from_secs(60);
-const MAX_BODY: &str = "the limit of a request about a subscription";
+const MAX_BODY: &str = "the limit for a subscription request";
 
 #[derive(Deserialize)]
 struct CreateJson {
@@ -65,7 +65,7 @@ struct AckJson {
     offset: String,
 }
 
-/// What a holder says.
+/// The body of a request from a worker that holds a lease.
 #[derive(Deserialize)]
 struct HolderJson {
     #[serde(default)]
@@ -77,7 +77,7 @@ struct HolderJson {
     done: bool,
     #[serde(default)]
     item: bool,
-    /// What is written together with an acknowledgement.
+    /// The operations to commit together with the acknowledgement.
     #[serde(default)]
     ops: Vec<OperationJson>,
     #[serde(default)]
@@ -109,7 +109,7 @@ fn coded(error: &Error, code: &str, also: Value) -> RequestFailure {
     RequestFailure::Answer(Box::new((status, json_answer(&answer)).into_response()))
 }
 
-/// The same, by what went wrong.
+/// Converts an error to the public protocol, choosing the code from its kind.
 fn refusal(error: Error) -> RequestFailure {
     let code = match (error.detail(), error.kind()) {
         (Some(ErrorDetail::Fenced), _) => "FENCED",
@@ -134,7 +134,7 @@ fn parts_of(path: &str) -> Option<(&str, &str, &str)> {
 }
 
 impl Api {
-    /// Whether a request shows the token of a lease in the place of one of this server: it is good for that consumer alone.
+    /// Returns whether a request carries a valid claim token for this consumer, which replaces an access token.
     pub(in crate::http) fn shows_a_claim(&self, tree: &str, path: &str, headers: &HeaderMap) -> bool {
         let of_holder = ["ack", "release", "retry", "dead-letter"];
         let Some((id, action, _)) = parts_of(path) else { return false };
@@ -155,7 +155,7 @@ impl Api {
             let found: Vec<Value> = found.iter().map(|info| info_json(info, &[])).collect();
             return Ok(json_answer(&json!({"subscriptions": found})));
         }
-        let nothing = || Error::new(ErrorKind::NotFound, "nothing has this path");
+        let nothing = || Error::new(ErrorKind::NotFound, "unknown path");
         let (id, action, rest) = parts_of(path).ok_or_else(nothing)?;
         let consumer = tree.consumer(id);
         match (&parts.method, action) {
@@ -197,7 +197,7 @@ impl Api {
         let received = self.receive(body, self.config.max_batch_bytes, MAX_BODY).await?;
         let bytes = if received.bytes.is_empty() { b"{}" } else { &received.bytes[..] };
         serde_json::from_slice(bytes)
-            .map_err(|error| refusal(invalid(format!("the request is not understood: {error}"))))
+            .map_err(|error| refusal(invalid(format!("cannot parse the request: {error}"))))
     }
 
     async fn create_subscription(
@@ -208,18 +208,21 @@ impl Api {
         let asked: CreateJson = self.json_of(body).await?;
         let refused = |said: &str| refusal(invalid(said));
         if asked.kind == "webhook" {
-            let said = invalid("this server calls no addresses; use the type pull-wake, whose workers claim");
+            let said = invalid(
+                "webhook subscriptions are not supported; use the type pull-wake, in which workers claim \
+                 their work",
+            );
             return Err(coded(&said, "WEBHOOK_URL_REJECTED", Value::Null));
         }
         if asked.kind != "pull-wake" {
-            return Err(refused("the type is pull-wake"));
+            return Err(refused("type must be pull-wake"));
         }
         let source =
             Source::streams(asked.streams.iter().map(|path| bare(path))).and_pattern(bare(&asked.pattern));
         let source = match asked.from.as_deref() {
             None | Some("now") => source.from_now(),
             Some("beginning") => source,
-            Some(_) => return Err(refused("from is now or beginning")),
+            Some(_) => return Err(refused("from must be now or beginning")),
         };
         let mut options = ConsumerOptions::new(source);
         (options.wake_stream, options.description) = (bare(&asked.wake_stream), asked.description);
@@ -231,7 +234,7 @@ impl Api {
             ErrorKind::Conflict => error.into(),
             _ => refusal(error),
         })?;
-        let gone = || Error::new(ErrorKind::NotFound, "the subscription was removed meanwhile");
+        let gone = || Error::new(ErrorKind::NotFound, "the subscription was removed during the request");
         let info = consumer.info()?.ok_or_else(gone).map_err(refusal)?;
         let status = if created { StatusCode::CREATED } else { StatusCode::OK };
         Ok((status, json_answer(&info_json(&info, &streams_json(consumer).await?))).into_response())
@@ -241,11 +244,11 @@ impl Api {
         let ClaimJson { worker, wait_ms, item } = self.json_of(body).await?;
         if worker.is_empty() || worker.len() > 256 || worker.starts_with("task ") {
             return Err(refusal(invalid(
-                "worker is a name of 1 to 256 bytes, and does not begin with \"task \"",
+                "worker must be a name of 1 to 256 bytes that does not begin with \"task \"",
             )));
         }
         let wait = Duration::from_millis(wait_ms).min(MAX_WAIT);
-        let busy = || Error::new(ErrorKind::Busy, "too many readers wait; ask again in a moment");
+        let busy = || Error::new(ErrorKind::Busy, "too many readers are waiting; retry in a moment");
         let _place = match wait_ms {
             0 => None,
             _ => Some(self.waits.try_acquire().map_err(|_| busy())?),
@@ -259,7 +262,7 @@ impl Api {
         let conflict = |said: &str| Error::new(ErrorKind::Conflict, said);
         let lease = match claimed {
             Claimed::Leased(lease) => lease,
-            // A worker that wants the item itself asks again and again: that there is none is no error.
+            // A worker that asks for the item polls repeatedly, so having no item is not an error.
             Claimed::Paused(why) if item => return Ok(json_answer(&json!({"next": null, "paused": why}))),
             Claimed::Later(until) if item => {
                 return Ok(json_answer(&json!({"next": null, "retry_at_ms": until.to_string()})));
@@ -269,12 +272,12 @@ impl Api {
             }
             _ if item => return Ok(json_answer(&json!({"next": null}))),
             Claimed::Held { holder, epoch } => {
-                let said = conflict("somebody else holds the lease");
+                let said = conflict("another worker holds the lease");
                 let also = json!({"current_holder": holder, "generation": epoch});
                 return Err(coded(&said, "ALREADY_CLAIMED", also));
             }
             Claimed::Later(until) => {
-                let said = conflict("the next item has failed, and is tried again later");
+                let said = conflict("the next item failed and will be retried later");
                 return Err(coded(&said, "NO_PENDING_WORK", json!({"retry_at_ms": until.to_string()})));
             }
             Claimed::Paused(why) => {
@@ -297,7 +300,7 @@ impl Api {
         Ok(json_answer(&answer))
     }
 
-    /// What the holder of a lease does.
+    /// Handles a request from the worker that holds the lease.
     async fn hold_on(
         &self,
         consumer: &Consumer,
@@ -306,7 +309,7 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let unknown = || {
-            let said = "the token of the claim is needed: Authorization: Bearer TOKEN";
+            let said = "the claim's token is needed; send the header Authorization: Bearer TOKEN";
             coded(&Error::new(ErrorKind::Unauthorized, said), "TOKEN_INVALID", Value::Null)
         };
         let of = (consumer.tree(), consumer.name());
@@ -314,13 +317,13 @@ impl Api {
         let ClaimToken { epoch, .. } = token.ok_or_else(unknown)?;
         let asked: HolderJson = self.json_of(body).await?;
         if asked.generation != epoch || asked.wake_id != claim_tokens::wake_of(epoch) {
-            return Err(refusal(Error::fenced("this is not the lease of the token")));
+            return Err(refusal(Error::fenced("generation or wake_id does not match the token's lease")));
         }
         let mut acks = Vec::new();
         for ack in &asked.acks {
             let path = ack.stream.as_deref().or(ack.path.as_deref()).unwrap_or_default();
             let position: StreamPosition = ack.offset.parse().map_err(|_| {
-                let said = format!("{:?} is no position behind an item", ack.offset);
+                let said = format!("{:?} is not the offset of an item", ack.offset);
                 coded(&Error::new(ErrorKind::Conflict, said), "INVALID_OFFSET", Value::Null)
             })?;
             acks.push((bare(path), position));
@@ -335,7 +338,7 @@ impl Api {
             });
         }
         let [(path, position)] = acks.as_slice() else {
-            return Err(refusal(invalid("acks names one item, with its stream and its offset")));
+            return Err(refusal(invalid("acks must contain exactly one item, with its stream and offset")));
         };
         let outcome = match action {
             "ack" => Outcome::Ack,
@@ -351,7 +354,7 @@ impl Api {
         Ok(json_answer(&json!({"ok": true, "next": next})))
     }
 
-    /// What an operator does.
+    /// Handles an operator's request to pause, resume, skip or restart.
     async fn operate(
         &self,
         consumer: &Consumer,

@@ -1,4 +1,4 @@
-//! Creating streams and appending to them.
+//! Creates streams and appends to them.
 
 use axum::body::Body;
 use axum::http::header::{CONTENT_TYPE, HOST, HeaderName, LOCATION};
@@ -25,7 +25,7 @@ use crate::http::keys::text_of;
 
 /// The greatest number that every client can hold exactly.
 const MOST: u64 = (1 << 53) - 1;
-/// Of a body in pieces, what a record has beside the stream's path and the bytes of an item, at most.
+/// The maximum overhead of a record, excluding the stream's path and the item. Used when splitting a body.
 const AROUND_AN_ITEM: usize = 256;
 
 impl Api {
@@ -69,7 +69,7 @@ impl Api {
             Appended::Done(_) => StatusCode::CREATED,
             _ if wanted.has_made(&info, forking.as_ref()) => StatusCode::OK,
             _ => {
-                let said = format!("the stream {:?} is there, and was created in another way", stream.path());
+                let said = format!("the stream {:?} already exists with different settings", stream.path());
                 return Err(Error::new(ErrorKind::Conflict, said).into());
             }
         };
@@ -95,13 +95,16 @@ impl Api {
         let (producer, closes) = (producer_of(headers)?, closes(headers)?);
         let items = self.items(stream, &content_type, body).await?;
         if items.is_empty() && !closes {
-            return Err(invalid("an append has at least one byte, and of JSON one value").into());
+            return Err(
+                invalid("an append must contain at least one byte, or one value for a JSON stream").into()
+            );
         }
         if !items.is_empty() {
             let sent = text_of(headers, &CONTENT_TYPE)?;
-            let sent = sent.ok_or_else(|| invalid("an append says its Content-Type"))?;
+            let sent = sent.ok_or_else(|| invalid("an append requires a Content-Type header"))?;
             if sent != content_type && essence(sent) != essence(&content_type) {
-                let said = format!("the stream holds {content_type}, and this is {sent}");
+                let said =
+                    format!("the stream has the content type {content_type}, but the request has {sent}");
                 return Err(Error::new(ErrorKind::Conflict, said).into());
             }
         }
@@ -113,7 +116,8 @@ impl Api {
         Ok(answer(&appended, producer.as_ref(), is_data, closes).ok_or_else(|| missing(stream.path()))?)
     }
 
-    /// The items of a body: of JSON the elements of an array or the value, of other types its bytes, which have no boundaries.
+    /// Splits a body into items. JSON yields the elements of an array, or the single value. Other types are split by
+    /// size.
     async fn items(
         &self,
         stream: &Stream,
@@ -121,10 +125,10 @@ impl Api {
         body: &mut Body,
     ) -> Result<Vec<Bytes>, RequestFailure> {
         let most = self.config.max_batch_bytes / 2;
-        let body = self.receive(body, most, "what one append may have").await?.bytes;
+        let body = self.receive(body, most, "the limit for an append").await?.bytes;
         if is_json(content_type) && !body.is_empty() {
-            let text =
-                std::str::from_utf8(&body).map_err(|_| invalid("the body is no JSON: it is no text"))?;
+            let text = std::str::from_utf8(&body)
+                .map_err(|_| invalid("the body is not valid JSON: it is not UTF-8"))?;
             return Ok(values(text)?);
         }
         let piece = self.config.max_record_bytes.saturating_sub(AROUND_AN_ITEM + stream.path().len()).max(1);
@@ -149,15 +153,15 @@ impl Wanted {
             closes: closes(headers)?,
         };
         if wanted.ttl_seconds.is_some() && wanted.expires_at_ms.is_some() {
-            return Err(invalid("Stream-TTL and Stream-Expires-At exclude each other"));
+            return Err(invalid("Stream-TTL and Stream-Expires-At cannot be used together"));
         }
         if wanted.expires_at_ms.is_some_and(|end| end <= now) {
-            return Err(invalid("Stream-Expires-At has passed"));
+            return Err(invalid("Stream-Expires-At is in the past"));
         }
         Ok(wanted)
     }
 
-    /// Whether a stream is what the same request has made before. A fork has from its source what was not asked for.
+    /// Returns whether an identical request created this stream. A fork inherits unspecified options from its source.
     fn has_made(&self, there: &StreamInfo, forking: Option<&Forking>) -> bool {
         let StreamOptions { content_type, ttl_seconds, expires_at_ms } = &there.options;
         let inherits = forking.is_some();
@@ -172,7 +176,7 @@ impl Wanted {
     }
 }
 
-/// A body in pieces of at most so many bytes; a text is cut between two characters.
+/// Splits a body into pieces of at most `most` bytes. UTF-8 text is split at character boundaries.
 fn pieces(body: &Bytes, most: usize) -> Vec<Bytes> {
     let text = std::str::from_utf8(body).ok();
     let (mut pieces, mut start) = (Vec::new(), 0);
@@ -186,7 +190,7 @@ fn pieces(body: &Bytes, most: usize) -> Vec<Bytes> {
 }
 
 fn values(text: &str) -> Result<Vec<Bytes>, Error> {
-    let broken = |error: serde_json::Error| invalid(format!("the body is no JSON: {error}"));
+    let broken = |error: serde_json::Error| invalid(format!("the body is not valid JSON: {error}"));
     let value: &RawValue = serde_json::from_str(text).map_err(broken)?;
     let elements: Vec<&RawValue> =
         if value.get().starts_with('[') { serde_json::from_str(text).map_err(broken)? } else { vec![value] };
@@ -220,22 +224,26 @@ fn answer(
             (response, Vec::new())
         }
         Appended::Fenced(epoch) => (
-            refused(ErrorKind::Refused, "a later epoch of the producer has written"),
+            refused(
+                ErrorKind::Refused,
+                "the producer is fenced, because a later epoch has written to the stream",
+            ),
             vec![number(PRODUCER_EPOCH, epoch)],
         ),
         Appended::Gap { begins: true, .. } => {
-            (refused(ErrorKind::Invalid, "an epoch of a producer begins with Producer-Seq 0"), Vec::new())
+            (refused(ErrorKind::Invalid, "a new producer epoch must start with Producer-Seq 0"), Vec::new())
         }
         Appended::Gap { expected, .. } => {
             let received = producer.map_or(0, |by| by.sequence);
             let sent = vec![number(PRODUCER_EXPECTED, expected), number(PRODUCER_RECEIVED, received)];
-            (refused(ErrorKind::Conflict, "appends of the producer are missing before this one"), sent)
+            (refused(ErrorKind::Conflict, "earlier appends from this producer are missing"), sent)
         }
-        Appended::OtherType => {
-            (refused(ErrorKind::Conflict, "the stream was deleted and created with another type"), Vec::new())
-        }
+        Appended::OtherType => (
+            refused(ErrorKind::Conflict, "the stream was deleted and recreated with another content type"),
+            Vec::new(),
+        ),
         Appended::Behind => (
-            refused(ErrorKind::Conflict, "Stream-Seq has to be greater than that of the last append"),
+            refused(ErrorKind::Conflict, "Stream-Seq must be greater than that of the last append"),
             Vec::new(),
         ),
         _ => return None,
@@ -261,10 +269,10 @@ fn producer_of(headers: &HeaderMap) -> Result<Option<StreamProducer>, Error> {
             let number = |text: &str| whole_number(text).filter(|number| *number <= MOST);
             let numbers = number(epoch).zip(number(sequence));
             let (epoch, sequence) = numbers
-                .ok_or_else(|| invalid("Producer-Epoch and Producer-Seq are whole numbers below 2^53"))?;
+                .ok_or_else(|| invalid("Producer-Epoch and Producer-Seq must be whole numbers below 2^53"))?;
             Ok(Some(StreamProducer { id: id.to_owned(), epoch, sequence }))
         }
-        _ => Err(invalid("Producer-Id, Producer-Epoch and Producer-Seq belong together")),
+        _ => Err(invalid("Producer-Id, Producer-Epoch and Producer-Seq must be sent together")),
     }
 }
 
@@ -277,13 +285,13 @@ pub(super) fn whole_number(text: &str) -> Option<u64> {
 fn ttl_of(text: &str) -> Result<u64, Error> {
     whole_number(text)
         .filter(|seconds| *seconds > 0)
-        .ok_or_else(|| invalid("Stream-TTL is a number of whole seconds, such as 3600"))
+        .ok_or_else(|| invalid("Stream-TTL must be a positive whole number of seconds, such as 3600"))
 }
 
 fn moment_of(text: &str) -> Result<u64, Error> {
     let moment = OffsetDateTime::parse(text, &Rfc3339).ok();
     let millis = moment.and_then(|moment| u64::try_from(moment.unix_timestamp_nanos() / 1_000_000).ok());
-    millis.ok_or_else(|| invalid("Stream-Expires-At is a moment such as 2030-01-31T12:00:00Z"))
+    millis.ok_or_else(|| invalid("Stream-Expires-At must be an RFC 3339 time, such as 2030-01-31T12:00:00Z"))
 }
 
 /// A moment as a header.

@@ -1,4 +1,4 @@
-//! Claims about access: tokens, limits of connections, unknown resources, and shutdown.
+//! Tests access tokens, connection limits, unknown resources and shutdown.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

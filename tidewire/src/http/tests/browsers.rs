@@ -1,4 +1,4 @@
-//! Pages in a browser cannot use a server that trusts its machine.
+//! Tests that other web pages cannot use a server that trusts local clients.
 
 use tidewire_core::tasks::Threads;
 

@@ -1,4 +1,4 @@
-//! The page as a browser gets it, and what it asks for.
+//! Tests the dashboard's files and the endpoints that it calls.
 
 use tidewire_core::tasks::Threads;
 

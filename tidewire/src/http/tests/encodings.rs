@@ -1,4 +1,4 @@
-//! Packed bodies, tags of answers, and what asks for neither.
+//! Tests compressed bodies, entity tags, and requests that use neither.
 
 use std::io::{Read, Write};
 

@@ -1,4 +1,4 @@
-//! A server over one tree, and a client that sends exactly the given bytes.
+//! The test fixture: a server with one tree, and a client that sends raw bytes.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

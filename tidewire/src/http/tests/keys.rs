@@ -1,4 +1,4 @@
-//! Put, get and delete of one key.
+//! Tests putting, getting and deleting single keys.
 
 use std::time::Duration;
 

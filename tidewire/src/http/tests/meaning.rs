@@ -1,4 +1,4 @@
-//! What HTTP says about a request is kept, or the request is refused.
+//! Tests that the server either honors the HTTP semantics of a request or refuses it.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Claims about the API through a real socket, over a tree on a disk in memory.
+//! Tests the API through a real socket, with a tree on an in-memory disk.
 
 mod access;
 mod browsers;

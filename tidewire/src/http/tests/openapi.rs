@@ -1,4 +1,4 @@
-//! `openapi.json` has every call that the server takes, and no other.
+//! Tests that `openapi.json` describes exactly the endpoints that the server has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -143,7 +143,7 @@ async fn every_parameter_that_a_call_knows_is_described_and_no_other() {
             let said = String::from_utf8_lossy(&answer.body).into_owned();
             // Some calls take what they do not know.
             let Some((_, rest)) = said.split_once("unknown parameter") else { continue };
-            let known = rest.split_once("; there are ").map_or("", |(_, known)| known);
+            let known = rest.split_once("; expected one of ").map_or("", |(_, known)| known);
             let known = known.trim_end_matches(['"', '}']).split(", ").filter(|name| !name.is_empty());
             let known: BTreeSet<&str> = known.collect();
             let in_query = parameters(&description, path, operation).into_iter();

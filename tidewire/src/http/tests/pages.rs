@@ -1,4 +1,4 @@
-//! Scans and batches.
+//! Tests scans and batches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

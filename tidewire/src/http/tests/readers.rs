@@ -1,4 +1,4 @@
-//! Named readers over HTTP.
+//! Tests named readers over HTTP.
 
 use std::io::{BufRead, BufReader};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Snapshots on demand.
+//! Tests snapshots on demand.
 
 use super::harness::Served;
 

@@ -1,4 +1,4 @@
-//! Changes as lines.
+//! Tests the stream of changes as JSON lines.
 
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
@@ -241,7 +241,7 @@ async fn what_a_stream_cannot_be_asked_is_an_answer_and_no_stream() {
         ("format=avro", "debezium"),
         ("resolved=1", "true or false"),
         ("from=c1-1-1", "beginning"),
-        ("from=now&cursor=c1-1-1", "exclude"),
+        ("from=now&cursor=c1-1-1", "cannot be used together"),
         ("cursor=x", "cursor"),
         ("form=now", "form"),
     ] {

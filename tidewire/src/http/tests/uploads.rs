@@ -1,4 +1,4 @@
-//! Clients that send slowly, or not at all.
+//! Tests clients that send their request slowly or stall.
 
 use std::io::Write;
 use std::net::TcpStream;

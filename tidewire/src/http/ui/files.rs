@@ -1,4 +1,4 @@
-//! The files of the page, and the headers that keep it to itself.
+//! The dashboard's embedded files, and the security headers that isolate it from other sites.
 
 use axum::http::header::{
     ACCEPT, CONTENT_SECURITY_POLICY, CONTENT_TYPE, REFERRER_POLICY, VARY, X_FRAME_OPTIONS,
@@ -7,8 +7,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use axum::response::{IntoResponse, Response};
 
-/// Everything comes from this server, scripts and styles as files of their own; nothing may frame the page, and a text can
-/// never become markup.
+/// Allows resources only from this server, forbids inline scripts, inline styles and framing, and prevents text from
+/// being interpreted as markup.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
@@ -46,7 +46,7 @@ pub(in crate::http) const FILES: &[PageFile] = page_files![
 ];
 
 impl PageFile {
-    /// The file behind `/ui/`.
+    /// Looks up a file under `/ui/`.
     pub(in crate::http) fn named(name: &str) -> Option<Self> {
         FILES.iter().skip(1).find(|file| file.name == name).copied()
     }
@@ -84,8 +84,8 @@ pub(in crate::http) fn asks_for_page(headers: &HeaderMap) -> bool {
     })
 }
 
-/// Whether a browser opens the page in a window, also by a link of another site: the page holds nothing, and what it asks
-/// for later is checked.
+/// Returns whether a browser is navigating to the dashboard, possibly from a link on another site. That is safe,
+/// because the page contains no data and its later requests are checked.
 pub(in crate::http) fn is_opened(parts: &Parts) -> bool {
     let says = |name: &str, value: &str| parts.headers.get(name).is_some_and(|sent| sent == value);
     parts.method.is_safe()

@@ -1,7 +1,7 @@
-//! The dashboard: a page for browsers at `/`, whose files are in the binary, and the figures that all open pages share.
+//! The dashboard: a web page at `/` whose files are embedded in the binary, and the data that all open pages share.
 //!
-//! A page asks for the status every two seconds and for the history more rarely. However many ask, each is put together
-//! once: the status at most once a second, the history when figures are added.
+//! A page polls the status every two seconds, and the history less often. Both are cached for all pages: the status is
+//! built at most once per second, and the history when a sample is added.
 
 mod files;
 
@@ -35,7 +35,7 @@ use crate::status::Status;
 /// How old a shared status may be.
 const RECENT: Duration = Duration::from_secs(1);
 
-/// What the dashboard is made of, and what it shows.
+/// A file or data endpoint of the dashboard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum UiResource {
     /// A file of the page.
@@ -46,16 +46,16 @@ pub(super) enum UiResource {
 }
 
 impl UiResource {
-    /// The file of this name behind `/ui/`.
+    /// Looks up a file under `/ui/`.
     pub(super) fn file(name: &str) -> Option<Self> {
         PageFile::named(name).map(Self::File)
     }
 }
 
-/// Checks who sends a request, as [`browsers::check_page`] does. Anybody may have the page opened.
+/// Checks a request as [`browsers::check_page`] does, but lets anyone navigate to the dashboard.
 ///
 /// # Errors
-/// `Refused`, with what to do about it.
+/// Returns `Refused` with a message that names the setting to change.
 pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpConfig) -> Result<(), Error> {
     if is_opened(parts) { Ok(()) } else { browsers::check_page(parts, host, config) }
 }
@@ -67,7 +67,7 @@ struct Taken {
     json: Bytes,
 }
 
-/// What all open pages share.
+/// The cached data that all open pages share.
 pub(super) struct Ui {
     status: Mutex<Option<Taken>>,
     history: Arc<Mutex<History>>,
@@ -76,7 +76,7 @@ pub(super) struct Ui {
 }
 
 impl Ui {
-    /// Takes figures from now on, until the site stops.
+    /// Starts sampling the status until the site stops.
     pub(super) fn start(site: &Arc<dyn Site>, tasks: &Tasks) -> Self {
         let history = Arc::<Mutex<History>>::default();
         tasks.spawn("history of the status", take_figures(site.clone(), history.clone()));
