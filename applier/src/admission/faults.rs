@@ -21,9 +21,9 @@ pub(crate) const TOO_LATE: &str = "it arrived too late: tombstones of its age ar
     letter";
 
 /// Advice for when there are too many stale records to store as dead letters.
-pub(crate) const TOO_MUCH: &str = "If there are too many records for that, leave that site unchanged, seal it here (tidewire peers \
-     seal), and rewrite the data that only it has on another site (tidewire scan lists it). Only then \
-     restart it with an empty tree under a new name";
+pub(crate) const TOO_MUCH: &str = "If there are too many records for that, leave that site unchanged, seal \
+    it here (tidewire peers seal), and rewrite the data that only it has on another site (tidewire scan \
+    lists it). Only then restart it with an empty tree under a new name";
 
 /// The number of times a peer sends an invalid record before it becomes a dead letter.
 pub(crate) const TRIES: u32 = 3;
