@@ -1,8 +1,8 @@
-//! [`AppliedState`]: the state that the committer writes, and the progress that everything else reads beside it.
+//! [`AppliedState`]: the state that the committer writes, and the progress that it publishes to other components.
 //!
-//! Applying a large group takes milliseconds and locks the state; readers of keys wait for that. Every link and every
-//! feed asks far more often how far the log is applied, on threads that must not block. So the progress is a value of
-//! its own, [`PublishedProgress`]: written before the lock of the state is released, and read without that lock.
+//! Applying a large group takes milliseconds and locks the state, so reads of keys have to wait. Links and feeds check
+//! how far the log is applied much more often, and they run on threads that must not block. The progress is therefore a
+//! separate value, [`PublishedProgress`]. It is written before the state lock is released, and read without that lock.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -19,18 +19,18 @@ use crate::tree::replication::verify::{ComparisonPace, FindReplica};
 use crate::tree::store::State;
 use crate::wal::Log;
 
-/// The most steps of sorting new keys before a walk: far more than the keys of any tree need, and an end when writers
-/// add keys as fast as they are sorted.
+/// The maximum number of steps spent on sorting new keys before a walk. No tree needs this many, but the limit ends the
+/// loop if writers add keys as fast as they are sorted.
 const SETTLING_STEPS: usize = 1 << 17;
 
-/// How far everything was applied when the state was last changed, all of one moment.
+/// A consistent copy of the progress, taken when the state was last changed.
 #[derive(Debug)]
 pub(crate) struct PublishedProgress {
     /// The end of the applied log.
     pub(crate) next_lsn: Lsn,
     /// The progress that other clusters may rely on: it ends before the first dead letter.
     pub(crate) claimed: Progress,
-    /// How far each origin is applied, dead letters passed over.
+    /// How far each origin is applied, counting dead letters as applied.
     pub(crate) frontier: VersionVector,
     /// Whether the next walk through the keys has many to sort first.
     pub(crate) unsettled: bool,
@@ -41,14 +41,14 @@ pub(crate) struct AppliedState {
     shown: Mutex<Arc<PublishedProgress>>,
     pub(crate) log: Log,
     pub(super) write_times: WriteTimes,
-    /// The end of the applied log, and how often the frontier moved: wakes feeds and waiting reads.
+    /// The end of the applied log, and the number of times that the frontier moved. Wakes feeds and waiting reads.
     pub(crate) moved: Latest<(Lsn, u64)>,
     pub(crate) observers: Arc<Observers>,
     /// One digest at a time.
     pub(crate) digesting: Mutex<()>,
     /// One comparison at a time.
     pub(crate) comparing: ComparisonPace,
-    /// The trees that it is compared with.
+    /// Finds the replicas that this tree can be compared with.
     pub(crate) replicas: Mutex<Option<FindReplica>>,
 }
 
@@ -113,12 +113,12 @@ impl AppliedState {
         self.shown.lock().clone()
     }
 
-    /// The state. Waits for a group that is being applied.
+    /// Locks the state for reading. Blocks while a group is being applied.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read()
     }
 
-    /// The state, to be changed.
+    /// Locks the state for writing.
     pub(crate) fn write(&self) -> StateWriteGuard<'_> {
         StateWriteGuard { state: self.state.write(), shown: &self.shown, unseen: None }
     }

@@ -1,4 +1,4 @@
-//! [`Batch`]: keys and items of streams that are written at once, if conditions hold.
+//! [`Batch`]: an atomic, optionally conditional write of keys and stream items.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,29 @@ use crate::tree::handle::Tree;
 use crate::tree::streams::{Appended, Prepared, Stream, StreamPosition, Verdict, Wanted};
 use crate::wal::Conditional;
 
-/// Writes that happen all at once or not at all, here and on every other cluster.
+/// A set of writes that is applied atomically on every site. Pass it to [`Tree::commit`].
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::{Batch, Condition};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// let mut batch = Batch::new();
+/// batch.require("order-17", Condition::Absent);
+/// batch.put("order-17", "paid").append("mail/eu", "order 17 was paid");
+///
+/// let committed = tree.commit(batch.clone()).await?;
+/// assert_eq!(tree.get("order-17").unwrap().version, committed.version);
+/// assert_eq!(committed.appended[0].number, 1);
+///
+/// // The key exists, so a second commit fails and appends nothing.
+/// assert!(tree.commit(batch).await.is_err());
+/// assert_eq!(tree.stream("mail/eu").existing()?.last.number, 1);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
     operations: Vec<(Operation, Option<u64>)>,
@@ -24,7 +46,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// One that does nothing yet.
+    /// Creates an empty batch.
     pub fn new() -> Self {
         Self::default()
     }
@@ -34,7 +56,7 @@ impl Batch {
         self.operation(Operation::Set(key.into(), value.into()))
     }
 
-    /// Sets a key to a value that is shown for a while.
+    /// Sets a key to a value that expires after `ttl`.
     pub fn put_for(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>, ttl: Duration) -> &mut Self {
         self.operation(Operation::SetWith(key.into(), value.into(), PutOptions::ttl(ttl)))
     }
@@ -49,37 +71,37 @@ impl Batch {
         self.operation_until(operation, None)
     }
 
-    /// Adds an operation whose value expires at a moment, in milliseconds since 1970, if there is one.
+    /// Adds an operation. If `deadline_ms` is set, the value expires at that time, in milliseconds since 1970.
     pub fn operation_until(&mut self, operation: Operation, deadline_ms: Option<u64>) -> &mut Self {
         self.operations.push((operation, deadline_ms));
         self
     }
 
-    /// Appends an item to a stream, which is created if it is not there.
+    /// Appends an item to a stream. The stream is created if it does not exist.
     pub fn append(&mut self, path: impl Into<String>, item: impl Into<Bytes>) -> &mut Self {
         self.appends.push((path.into(), item.into()));
         self
     }
 
-    /// Writes nothing unless this holds of a key, here and at this moment.
+    /// Adds a condition on a key. The batch writes nothing unless the condition holds on this site at commit time.
     pub fn require(&mut self, key: impl Into<Bytes>, condition: Condition) -> &mut Self {
         self.conditions.push((key.into(), condition));
         self
     }
 
-    /// Whether it does nothing.
+    /// Returns whether the batch has no writes. Conditions are not counted.
     pub fn is_empty(&self) -> bool {
         self.operations.is_empty() && self.appends.is_empty()
     }
 }
 
-/// What a batch has written.
+/// The result of a committed [`Batch`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Committed {
-    /// The version of all its writes.
+    /// The version that all writes of the batch share.
     pub version: Version,
-    /// The positions of its items, in the order in which they were added.
+    /// The positions of the appended items, in the order in which they were added to the batch.
     pub appended: Vec<StreamPosition>,
 }
 
@@ -87,24 +109,25 @@ pub struct Committed {
 type Appends = Vec<(Stream, Arc<Wanted>)>;
 
 impl Tree {
-    /// Writes keys and appends items at once, if all conditions hold. Returns once everything is durable and visible. If the
-    /// future is dropped, all of it happens or nothing.
+    /// Commits a batch atomically if all of its conditions hold. Returns once its writes are durable and visible.
+    ///
+    /// If the future is dropped, the batch is written either completely or not at all. See [`Batch`] for an example.
     ///
     /// # Errors
-    /// As [`batch_if`](Self::batch_if), and as [`Stream::append`] for each stream.
+    /// Fails like [`batch_if`](Self::batch_if), and like [`Stream::append`] for each stream in the batch.
     pub async fn commit(&self, batch: Batch) -> Result<Committed, Error> {
         if batch.is_empty() {
             return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
         }
         if batch.conditions.is_empty() && batch.appends.is_empty() {
-            // It depends on nothing that is stored, and waits for no round.
+            // The batch does not depend on stored data, so it need not wait for a round of conditional writes.
             let version = self.batch_until(batch.operations).await?;
             return Ok(Committed { version, appended: Vec::new() });
         }
         self.commit_with(batch, None).await
     }
 
-    /// The same, together with a write of its own keys.
+    /// Commits a batch atomically with `with`, a conditional write of internal keys.
     pub(crate) async fn commit_with(
         &self,
         batch: Batch,
@@ -149,7 +172,8 @@ impl Tree {
         Ok(Committed { version, appended: places.into_iter().map(position).collect() })
     }
 
-    /// Goes on without its caller: another epoch of a stream must not begin before this one can be seen.
+    /// Commits a batch that starts stream epochs. Runs to completion even if the caller is dropped, because the next
+    /// epoch of a stream must not start before this one is visible.
     async fn begin_and_commit(
         &self,
         parts: Vec<Conditional>,
@@ -158,7 +182,7 @@ impl Tree {
         let tree = self.clone();
         let begins = async move {
             let mut held = Vec::new();
-            // In the order of their paths, as everybody takes them.
+            // All callers take these locks in path order, which prevents deadlocks.
             for (stream, _) in &streams {
                 held.push(stream.begins().await);
             }
@@ -168,7 +192,7 @@ impl Tree {
         self.0.tasks.finish(name, begins).await?.ok_or_else(Error::shutting_down)
     }
 
-    /// Writes everything, unless an epoch of a stream has to begin for that and may not; then the answer is None.
+    /// Writes the whole batch. Returns `None` if a stream needs a new epoch and `may_begin` is false.
     async fn attempt_all(
         &self,
         parts: &[Conditional],

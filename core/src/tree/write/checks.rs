@@ -10,10 +10,10 @@ use crate::record::{Kind, Mutation};
 use crate::tree::handle::Tree;
 
 impl Tree {
-    /// Checks what can be said of a caller's write before it is in the log.
+    /// Validates a caller's write before it enters the log.
     pub(crate) fn check_write(&self, mutations: &[Mutation]) -> Result<(), Error> {
         if mutations.iter().any(|mutation| is_stream_key(&mutation.key)) {
-            let said = "keys that begin with these bytes belong to streams, which have calls of their own";
+            let said = "this key prefix is reserved for streams; use the stream API, or choose another key";
             return Err(Error::new(ErrorKind::Refused, said));
         }
         self.check_mutations(mutations)
@@ -50,7 +50,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Refuses what would make the tree larger while memory is full.
+    /// Rejects a write that would grow the tree while memory is full.
     pub(crate) fn check_memory(&self, bytes: u64) -> Result<(), Error> {
         self.0
             .limits
@@ -59,7 +59,7 @@ impl Tree {
             .map_or(Ok(()), |full| Err(Error::new(ErrorKind::Unavailable, full)))
     }
 
-    /// Refuses writes of keys that this cluster does not hold: a peer that is seeded from here would never get them.
+    /// Rejects writes to keys outside this site's interest. A peer that is seeded from this site would never get them.
     pub(crate) fn check_interest(&self, mutation: &Mutation) -> Result<(), Error> {
         let TreeIdentity { tree, cluster, .. } = &self.0.identity;
         let interest = self.0.interest.read();
@@ -67,19 +67,20 @@ impl Tree {
             return Ok(());
         }
         let what = if mutation.end_key.is_some() {
-            "a range outside of it, or of more than one prefix"
+            "ranges that are outside these keys or span several prefixes"
         } else {
             "other keys"
         };
         let said = format!(
-            "{cluster} holds {interest} of tree {tree}: write {what} on a cluster that holds them, or widen interest"
+            "{cluster} holds only {interest} of tree {tree}: write {what} on a site that holds them, \
+             or widen interest"
         );
         Err(Error::new(ErrorKind::Invalid, said))
     }
 
     pub(crate) fn check_key(&self, key: &[u8]) -> Result<(), Error> {
         if key.is_empty() {
-            return Err(Error::new(ErrorKind::Invalid, "a key has at least one byte"));
+            return Err(Error::new(ErrorKind::Invalid, "a key must have at least one byte"));
         }
         if key.len() > MAX_KEY_BYTES {
             let said = format!("a key of {} bytes is over the limit of {MAX_KEY_BYTES} bytes", key.len());

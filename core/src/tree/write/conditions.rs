@@ -1,6 +1,7 @@
-//! [`Condition`]: what has to hold of a key for a write to happen.
+//! [`Condition`]: a requirement on a key that must hold for a write to be applied.
 //!
-//! A condition holds on the cluster that answers. Two clusters may both say yes at the same time; then the later version wins.
+//! A condition is checked only on the site that receives the write. Two sites can both accept conflicting writes at the
+//! same time, in which case the higher version wins.
 
 use std::sync::Arc;
 
@@ -14,17 +15,17 @@ use crate::record::Mutation;
 use crate::tree::handle::Tree;
 use crate::wal::{Conditional, Found};
 
-/// What has to hold of a key. An expired value is not there.
+/// A requirement on a key that must hold for a write to be applied. An expired value counts as absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Condition {
-    /// It has no value.
+    /// The key has no value.
     Absent,
-    /// It has one.
+    /// The key has a value.
     Present,
-    /// Its value is that of this write.
+    /// The key's value has this version.
     Version(Version),
-    /// It has this value.
+    /// The key has this value.
     Value(Bytes),
 }
 
@@ -33,7 +34,7 @@ impl Condition {
         if let Self::Value(value) = self { value.len() } else { 0 }
     }
 
-    /// Why it does not hold of what was found.
+    /// Returns the reason why the condition fails for `found`, or `None` if it holds.
     fn broken_by(&self, found: Option<&Found>) -> Option<&'static str> {
         match (self, found) {
             (Self::Absent, None) | (Self::Present, Some(_)) => None,
@@ -41,22 +42,22 @@ impl Condition {
             (Self::Value(wanted), Some(found)) if found.value == *wanted => None,
             (Self::Absent, Some(_)) => Some("the key has a value"),
             (_, None) => Some("the key has no value"),
-            (Self::Version(_), Some(_)) => Some("the key was written since"),
-            (Self::Value(_), Some(_)) => Some("the key has another value"),
+            (Self::Version(_), Some(_)) => Some("the key has a different version"),
+            (Self::Value(_), Some(_)) => Some("the key has a different value"),
         }
     }
 }
 
 impl Tree {
-    /// Sets a key if something holds of it, here and at this moment: compare and set. Returns the version once it is durable and
+    /// Sets a key if a condition holds for it (compare-and-set). Returns the version once the write is durable and
     /// visible.
     ///
-    /// The condition holds on this cluster. Writes of others that have not arrived are not seen; of concurrent ones the later
-    /// wins, as always.
+    /// The condition is checked on this site only, so it does not see writes of other sites that have not arrived yet.
+    /// As with any conflict, the higher version wins.
     ///
     /// # Errors
-    /// `Conflict` with the detail [`ConditionFailed`](crate::error::ErrorDetail::ConditionFailed) if it does not hold: then
-    /// nothing was written. Else as [`put`](Self::put).
+    /// Returns `Conflict` with the detail [`ConditionFailed`](crate::error::ErrorDetail::ConditionFailed) if the
+    /// condition does not hold. Nothing is written in that case. Otherwise fails like [`put`](Self::put).
     pub async fn put_if(
         &self,
         key: impl Into<Bytes>,
@@ -68,10 +69,11 @@ impl Tree {
         self.batch_if(vec![(key, condition)], vec![(set, None)]).await
     }
 
-    /// Applies a [batch](Self::batch_until) if all conditions hold of their keys, which need not be those that it writes.
+    /// Applies a [batch](Self::batch_until) if all conditions hold. The conditions may refer to keys that the batch
+    /// does not write.
     ///
     /// # Errors
-    /// As [`put_if`](Self::put_if); `Invalid` for a batch that is.
+    /// Fails like [`put_if`](Self::put_if), and returns `Invalid` for an invalid batch.
     pub async fn batch_if(
         &self,
         conditions: Vec<(Bytes, Condition)>,
@@ -83,14 +85,14 @@ impl Tree {
         Ok(Version { hlc, origin: self.0.identity.origin() })
     }
 
-    /// The write that happens if all conditions hold.
+    /// Builds a write that is applied only if all conditions hold.
     pub(super) fn conditional(
         &self,
         conditions: Vec<(Bytes, Condition)>,
         mutations: Vec<Mutation>,
     ) -> Result<Conditional, Error> {
         if conditions.len() > MAX_BATCH_OPERATIONS {
-            let said = format!("a batch has at most {MAX_BATCH_OPERATIONS} conditions");
+            let said = format!("a batch can have at most {MAX_BATCH_OPERATIONS} conditions");
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         for (key, _) in &conditions {
@@ -101,8 +103,10 @@ impl Tree {
         let asked: usize = conditions.iter().map(|(key, condition)| key.len() + condition.bytes()).sum();
         let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
         if asked > limit {
-            let said =
-                format!("conditions of {asked} bytes are over the limit of {limit} bytes; ask for versions");
+            let said = format!(
+                "conditions of {asked} bytes are over the limit of {limit} bytes; \
+                 compare versions instead of values"
+            );
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         let is_one = conditions.len() == 1;
@@ -115,8 +119,8 @@ impl Tree {
             decide: Arc::new(move |look| {
                 for (at, (key, condition)) in conditions.iter().enumerate() {
                     if let Some(why) = condition.broken_by(look(key).as_ref()) {
-                        let place = if is_one { String::new() } else { format!("condition {at}, from 0: ") };
-                        return Err(Error::condition_failed(format!("{place}{why}; nothing is written")));
+                        let place = if is_one { String::new() } else { format!("condition {at} (from 0): ") };
+                        return Err(Error::condition_failed(format!("{place}{why}; nothing was written")));
                     }
                 }
                 Ok(mutations.clone())

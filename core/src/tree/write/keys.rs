@@ -1,4 +1,4 @@
-//! Writes of keys without a condition: puts, deletes and batches.
+//! Unconditional writes: puts, deletes and batches.
 
 use bytes::Bytes;
 
@@ -10,20 +10,33 @@ use crate::record::Mutation;
 use crate::tree::handle::Tree;
 
 impl Tree {
-    /// Sets a key. Returns its version once it is durable and visible.
+    /// Sets a key. Returns the version once the write is durable and visible.
     ///
     /// # Errors
-    /// `TooLarge` or `Invalid` for a key or value outside the limits; `Unavailable` when the log failed, the disk is
-    /// full, memory is full or the tree is stopping: then the write did not happen, unless the error's
-    /// [`detail`](Error::detail) says that its outcome is unknown.
+    /// - `TooLarge` or `Invalid` if the key or value is outside the limits.
+    /// - `Unavailable` if the log failed, the disk or memory is full, or the tree is stopping. The write was not
+    ///   applied, unless the error's [`detail`](Error::detail) says that the outcome is unknown.
+    ///
+    /// # Examples
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// let first = tree.put("order-17", "open").await?;
+    /// let second = tree.put("order-17", "paid").await?;
+    /// assert!(second > first);
+    /// assert_eq!(tree.get("order-17").unwrap().value, "paid");
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<Version, Error> {
         self.write(vec![Mutation::set(key, value)]).await
     }
 
-    /// Sets a key with options. Returns its version once it is durable and visible.
+    /// Sets a key with [options](PutOptions). Returns the version once the write is durable and visible.
     ///
     /// # Errors
-    /// As [`put`](Self::put); `Invalid` for a time to live below a millisecond.
+    /// Fails like [`put`](Self::put), and returns `Invalid` for a time to live of less than a millisecond.
     pub async fn put_with(
         &self,
         key: impl Into<Bytes>,
@@ -34,32 +47,36 @@ impl Tree {
         self.write(vec![set.mutation(|| self.0.clock.wall_millis())?]).await
     }
 
-    /// Deletes a key, whether it exists or not.
+    /// Deletes a key. Succeeds even if the key does not exist.
     ///
     /// # Errors
-    /// As [`put`](Self::put).
+    /// Fails like [`put`](Self::put).
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<Version, Error> {
         self.write(vec![Mutation::delete(key)]).await
     }
 
-    /// Applies operations on distinct keys all at once: one version, visible together on every cluster.
+    /// Applies operations on distinct keys atomically. They share one version and become visible together on every
+    /// site.
     ///
     /// # Errors
-    /// As [`put`](Self::put); `Invalid` for an empty batch or a key that occurs twice.
+    /// Fails like [`put`](Self::put), and returns `Invalid` if the batch is empty or contains a key twice.
     pub async fn batch(&self, operations: Vec<Operation>) -> Result<Version, Error> {
         self.write(self.mutations(operations.into_iter().map(|operation| (operation, None)))?).await
     }
 
-    /// As [`batch`](Self::batch), with the moments at which values expire, in milliseconds since 1970: a copy of a value
-    /// expires when the original does. If the moment has passed, the key has no value after this, as where it was copied.
+    /// Applies a [`batch`](Self::batch) in which each value can have a deadline, in milliseconds since 1970.
+    ///
+    /// Use this to copy values, so that a copy expires together with its original. If the deadline has already passed,
+    /// the key has no value afterwards, just like the original.
     ///
     /// # Errors
-    /// As [`batch`](Self::batch); `Invalid` for a moment of a delete, or beside a time to live.
+    /// Fails like [`batch`](Self::batch), and returns `Invalid` for a deadline on a delete or on a value that also has
+    /// a time to live.
     pub async fn batch_until(&self, operations: Vec<(Operation, Option<u64>)>) -> Result<Version, Error> {
         self.write(self.mutations(operations.into_iter())?).await
     }
 
-    /// What operations with their deadlines ask of the log.
+    /// Validates operations and their deadlines, and converts them to log mutations.
     pub(crate) fn mutations(
         &self,
         operations: impl ExactSizeIterator<Item = (Operation, Option<u64>)>,
@@ -69,7 +86,9 @@ impl Tree {
             return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
         }
         if count > MAX_BATCH_OPERATIONS {
-            let said = format!("a batch has at most {MAX_BATCH_OPERATIONS} operations, this one has {count}");
+            let said = format!(
+                "a batch can have at most {MAX_BATCH_OPERATIONS} operations, but this one has {count}"
+            );
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         let mut now = None;
@@ -86,7 +105,7 @@ impl Tree {
         if keys.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err(Error::new(
                 ErrorKind::Invalid,
-                "a key occurs twice in the batch; its operations share one version",
+                "a key occurs twice in the batch; keys must be distinct because the batch has one version",
             ));
         }
         Ok(mutations)

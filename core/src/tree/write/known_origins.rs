@@ -8,8 +8,8 @@ use crate::error::StorageError;
 use crate::id::{ClusterId, Incarnation};
 use crate::wal::{LogIdentity, WalStorage};
 
-/// The identity of the log as everything in the tree reads it. An origin is in it once the log has stored it, and before
-/// the first block of that origin is appended.
+/// The log identity that all parts of the tree share. An origin is added after the log has stored it, and before the
+/// first block of that origin is appended.
 pub(crate) struct KnownOrigins(RwLock<Arc<LogIdentity>>);
 
 impl KnownOrigins {
@@ -21,11 +21,11 @@ impl KnownOrigins {
         self.0.read().clone()
     }
 
-    /// Has the log store an origin, then knows it. If the future is dropped the log may know it alone; another call is
-    /// needed then, and harmless.
+    /// Stores an origin in the log, then adds it to the identity. If the future is dropped, the origin may be stored
+    /// only in the log. The call must then be repeated, which is safe.
     ///
     /// # Errors
-    /// As [`enroll`](WalStorage::enroll).
+    /// Fails like [`enroll`](WalStorage::enroll).
     pub(crate) async fn add(
         &self,
         log: &dyn WalStorage,

@@ -1,8 +1,8 @@
-//! [`Observer`]: code in this process that learns of every effective write, before its writer does.
+//! [`Observer`]: an in-process callback that sees every effective write before the write is acknowledged.
 //!
-//! For caches and counters that must be current when a writer gets its answer. It sees groups that are applied while
-//! the process runs, not those that a start replays; a consumer that needs every change reads
-//! [`changes`](crate::tree::Tree::changes).
+//! Use an observer for caches and counters that must be up to date when a write returns. It sees the groups that are
+//! applied while the process runs, but not those replayed at startup. To receive every change, read
+//! [`changes`](crate::tree::Tree::changes) instead.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -16,31 +16,33 @@ use crate::id::{Lsn, OriginTag, TreeName, Version};
 use crate::record::{Group, Kind, RecordView};
 use crate::tree::store::Superseded;
 
-/// Learns of effective writes.
+/// A callback for effective writes, meaning writes that did not lose to a higher version.
 ///
-/// Called once for each, in log order, by one thread at a time: after its whole group is visible, and before the
-/// writers and readers that wait for it are woken. It runs where the log is committed: it must not block, nor wait for
-/// a write of the same tree; reading the tree is fine. A panic is logged and ends this observer alone.
+/// The observer is called once per write, in log order, by one thread at a time. The call happens after the write's
+/// whole group is visible, and before the writers and readers that wait for the group are woken.
+///
+/// The call runs on the thread that commits the log, so it must not block or wait for a write to the same tree. It may
+/// read the tree. If it panics, the panic is logged and only this observer is removed.
 pub trait Observer: Send + Sync + 'static {
-    /// A write was applied, and won.
+    /// Called after an effective write was applied.
     fn applied(&self, write: &ObservedWrite<'_>);
 }
 
-/// A write as an [`Observer`] sees it: borrowed, so copy what you keep.
+/// A write that is passed to an [`Observer`]. Its data is borrowed, so copy anything that you want to keep.
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedWrite<'a> {
     /// The record, with key and value.
     pub record: RecordView<'a>,
-    /// Its version.
+    /// The version of the write.
     pub version: Version,
-    /// Where it lies in this log.
+    /// The position of the record in this site's log.
     pub lsn: Lsn,
-    /// Whether it was committed here; else it came from elsewhere.
+    /// Whether the write was made on this site, as opposed to being replicated to it.
     pub local: bool,
 }
 
-/// A registered observer, removed when this is dropped. A running call may still end after that.
-#[must_use = "dropping it ends the observer"]
+/// A guard that removes its observer when dropped. A call that is already running may finish after the drop.
+#[must_use = "the observer is removed when this guard is dropped"]
 pub struct Observing {
     number: u64,
     observers: Weak<Observers>,
@@ -63,7 +65,7 @@ impl Drop for Observing {
 /// The observers of a tree.
 #[derive(Default)]
 pub(crate) struct Observers {
-    /// How many there are: a tree without any looks at nothing else.
+    /// The number of observers. Lets a tree without observers skip the lock.
     count: AtomicUsize,
     list: Mutex<List>,
 }
@@ -89,7 +91,7 @@ impl Observers {
         let at = list.observers.iter().position(|(known, _)| *known == number);
         let removed = at.map(|at| list.observers.remove(at));
         self.count.store(list.observers.len(), Ordering::Release);
-        // What an observer holds is dropped outside the lock: that may be another one.
+        // Drop the observer outside the lock, because it may own the guard of another observer.
         drop(list);
         drop(removed);
     }
@@ -99,14 +101,14 @@ impl Observers {
         self.count.load(Ordering::Acquire) == 0
     }
 
-    /// Shows a group that was applied, without what lost.
+    /// Passes the effective writes of an applied group to all observers.
     pub(super) fn show(&self, tree: &TreeName, own: OriginTag, group: &Group, lost: &Superseded) {
         let observers = self.list.lock().observers.clone();
         for (number, observer) in observers {
             let shown = catch_unwind(AssertUnwindSafe(|| show(observer.as_ref(), own, group, lost)));
             if let Err(panic) = shown {
                 let said = message(panic.as_ref());
-                tracing::error!(%tree, observer = number, panic = said, "an observer panicked; it is called no more");
+                tracing::error!(%tree, observer = number, panic = said, "an observer panicked and was removed");
                 self.remove(number);
             }
         }

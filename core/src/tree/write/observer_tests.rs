@@ -1,4 +1,4 @@
-//! Claims about observers: which writes they see, and when; and that a panic in one harms nothing else.
+//! Tests which writes an observer sees and when, and that a panic in one observer affects nothing else.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! [`Operation`] and [`PutOptions`]: what a caller asks of a tree.
+//! [`Operation`] and [`PutOptions`]: the description of a write to one key.
 
 use std::time::Duration;
 
@@ -7,11 +7,31 @@ use bytes::Bytes;
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
 
-/// How a key is set.
+/// Options for setting a key with [`Tree::put_with`](crate::tree::Tree::put_with).
+///
+/// # Examples
+/// ```
+/// use std::time::Duration;
+/// use tidewire_core::tree::PutOptions;
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// tree.put_with("session-4", "alice", PutOptions::ttl(Duration::from_secs(3_600))).await?;
+/// assert!(tree.get("session-4").unwrap().deadline_ms.is_some());
+///
+/// // A later write without a time to live removes the deadline.
+/// tree.put("session-4", "alice").await?;
+/// assert_eq!(tree.get("session-4").unwrap().deadline_ms, None);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PutOptions {
-    /// How long the value is shown, by the clock of this cluster: a moment is fixed here, and every cluster compares
-    /// it with its own clock. At least a millisecond; None: for ever.
+    /// The time to live of the value, at least one millisecond. With `None`, the value never expires.
+    ///
+    /// This site converts the duration to a deadline using its own clock. Every site then compares that deadline with
+    /// its local clock.
     pub ttl: Option<Duration>,
 }
 
@@ -27,7 +47,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// The mutation for the log, whose clock says `now`.
+    /// Converts the operation to a log mutation. `now` returns the current time, from which a time to live counts.
     pub(crate) fn mutation(self, now: impl FnOnce() -> u64) -> Result<Mutation, Error> {
         match self {
             Self::Set(key, value) => Ok(Mutation::set(key, value)),
@@ -38,7 +58,7 @@ impl Operation {
         }
     }
 
-    /// The same, of a value that expires at a given moment if there is one.
+    /// Converts the operation to a log mutation with an optional absolute deadline.
     pub(crate) fn mutation_until(
         self,
         deadline_ms: Option<u64>,
@@ -50,15 +70,15 @@ impl Operation {
                 Ok(Mutation { deadline_ms, ..Mutation::set(key, value) })
             }
             (_, Self::SetWith(..)) => {
-                Err(Error::new(ErrorKind::Invalid, "a deadline and a time to live exclude each other"))
+                Err(Error::new(ErrorKind::Invalid, "cannot set both a deadline and a time to live"))
             }
-            (_, Self::Delete(_)) => Err(Error::new(ErrorKind::Invalid, "a delete has no deadline")),
+            (_, Self::Delete(_)) => Err(Error::new(ErrorKind::Invalid, "a delete cannot have a deadline")),
         }
     }
 }
 
 impl PutOptions {
-    /// A value that is shown for a while.
+    /// Returns options for a value that expires after `ttl`.
     pub fn ttl(ttl: Duration) -> Self {
         Self { ttl: Some(ttl) }
     }
@@ -69,12 +89,12 @@ impl PutOptions {
         if millis == 0 {
             return Err(Error::new(
                 ErrorKind::Invalid,
-                "a time to live is at least a millisecond; to remove a key, delete it",
+                "a time to live must be at least a millisecond; to remove a key, delete it",
             ));
         }
         let deadline = now().checked_add(millis);
         deadline.map(Some).ok_or_else(|| {
-            Error::new(ErrorKind::Invalid, "a time to live that never ends; leave it out to keep the value")
+            Error::new(ErrorKind::Invalid, "the time to live is too long; omit it to keep the value forever")
         })
     }
 }

@@ -9,12 +9,16 @@ use crate::record::Mutation;
 use crate::tree::handle::Tree;
 
 impl Tree {
-    /// Deletes the keys from `from` up to, and without, `to`: one write with one version. It removes writes with a
-    /// lower version on every cluster, also those that arrive there later; a newer write stays, and so do streams.
+    /// Deletes all keys from `from` (inclusive) to `to` (exclusive), as a single write with one version.
+    ///
+    /// On every site, the delete removes the writes in the range that have a lower version, including those that arrive
+    /// later. Newer writes and streams are not affected.
     ///
     /// # Errors
-    /// As [`put`](Self::put); `Invalid` when `from` is not below `to`; `TooLarge` when the range holds more keys than
-    /// `range_delete_keys`: delete it in smaller ranges. Writes that come in meanwhile are not counted.
+    /// Fails like [`put`](Self::put), and also returns:
+    /// - `Invalid` if `from` is not less than `to`.
+    /// - `TooLarge` if the range contains more keys than `range_delete_keys`. Delete it in smaller ranges. Keys that
+    ///   are written during the call are not counted.
     pub async fn delete_range(&self, from: impl Into<Bytes>, to: impl Into<Bytes>) -> Result<Version, Error> {
         let (from, to) = (from.into(), to.into());
         self.check_key(&from)?;
@@ -22,12 +26,12 @@ impl Tree {
         if from >= to {
             return Err(Error::new(
                 ErrorKind::Invalid,
-                "a range ends behind its beginning: `from` is its first key, `to` the key after its last",
+                "`from` must be less than `to`: the range includes `from` and excludes `to`",
             ));
         }
         let mut ranges = beside_streams(&from, &to);
         if ranges.is_empty() {
-            // Refused as a write of the keys of a stream.
+            // The range contains only stream keys. Pass it on, so that the write check rejects it.
             ranges.push((from, to));
         }
         let limit = self.0.limits.range_delete_keys;
@@ -47,7 +51,7 @@ impl Tree {
     }
 }
 
-/// The parts of a range that lie before and behind the keys of streams.
+/// Returns the parts of a range before and after the keys that are reserved for streams.
 fn beside_streams(from: &Bytes, to: &Bytes) -> Vec<(Bytes, Bytes)> {
     let before = (from.clone(), to.clone().min(Bytes::from_static(&STREAMS)));
     let behind = (from.clone().max(Bytes::from_static(&BEHIND_STREAMS)), to.clone());

@@ -1,6 +1,6 @@
 //! [`StateApplier`]: the step that applies every durable group to the state of its tree.
 //!
-//! The log calls it once for each group, in order, after the sync and before the writers of the group are answered.
+//! The log calls it once for each group, in order, after the sync and before the group's writes are acknowledged.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +17,7 @@ use crate::tree::store::Value;
 use crate::tree::streams::{Streams, path_of_state};
 use crate::wal::{DurableGroups, Found, Lookup, WalStorage};
 
-/// Applies every durable group to the state, in log order: the step between the log's sync and the writer's answer.
+/// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
 pub(crate) struct StateApplier {
     pub(crate) tree: TreeName,
     pub(crate) applied: Arc<AppliedState>,
@@ -29,13 +29,13 @@ pub(crate) struct StateApplier {
     pub(crate) own: (OriginTag, Incarnation),
     pub(crate) conflicts: Counter,
     pub(crate) passed_over: Counter,
-    /// Below it the log's losers are forgotten.
+    /// The log position below which superseded positions have been dropped.
     pub(crate) forgotten: AtomicU64,
 }
 
 impl DurableGroups for StateApplier {
     fn apply(&self, group: &Arc<Group>) {
-        // Followers may look as soon as the state has it: by then it must be there to be read.
+        // Cache the group first, because feeds may read it as soon as it is applied to the state.
         self.applied.log.remember(group);
         let known = self.known.get();
         let (outcome, kept) = {

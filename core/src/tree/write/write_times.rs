@@ -1,7 +1,7 @@
-//! [`WriteTimes`]: when the records were written at which consumers stand, so that their lag counts from there.
+//! [`WriteTimes`]: a cache of the write times of log positions, used to compute the lag of the log's readers.
 //!
-//! A status never waits for the disk. Of a position that is not in memory it gets the estimate of the log's index, and the group
-//! is read in the background for the next time.
+//! A status request never waits for the disk. For a position that is not in memory, it gets an estimate from the log's
+//! index, and the group is read in the background for the next request.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use crate::id::{Hlc, Lsn};
 use crate::record::Group;
 use crate::tree::handle::Tree;
 
-/// Positions that are remembered.
+/// The maximum number of cached positions.
 const KEPT: usize = 1_024;
-/// Groups that are being read at one time.
+/// The maximum number of concurrent background reads.
 const READS: usize = 16;
 
-/// The positions that were asked for, the oldest question first; without a time while the group is being read.
+/// The requested positions, oldest request first. The time is `None` while the group is being read.
 pub(super) type WriteTimes = Mutex<VecDeque<(Lsn, Option<Hlc>)>>;
 
 fn first_hlc(groups: &[Arc<Group>]) -> Option<Hlc> {
@@ -26,7 +26,8 @@ fn first_hlc(groups: &[Arc<Group>]) -> Option<Hlc> {
 }
 
 impl Tree {
-    /// The HLC of the first group that reaches beyond a position, or for now that of a later one.
+    /// Returns the HLC of the first group that ends after `lsn`. Until that group has been read, returns the HLC of a
+    /// later group as an estimate.
     pub(crate) fn written_at(&self, lsn: Lsn) -> Option<Hlc> {
         let (applied, bounds) = (&self.0.applied, self.bounds());
         let lsn = Some(lsn.max(bounds.first)).filter(|lsn| *lsn < bounds.next)?;
@@ -52,7 +53,7 @@ impl Tree {
         drop(times);
         let (applied, stop) = (self.0.applied.clone(), self.0.tasks.stop_token());
         self.0.tasks.spawn("read the time of a write", async move {
-            // If the log cannot be read, its consumer reports why, and the next question tries again.
+            // If the read fails, the log's reader reports the error, and the next request tries again.
             let groups = stop.run_until_cancelled(applied.log.read(lsn, 1)).await.and_then(Result::ok);
             let hlc = groups.and_then(|groups| first_hlc(&groups));
             let mut times = applied.write_times.lock();
