@@ -1,8 +1,9 @@
-//! [`Changes`]: the feed decoded, one change at a time, for programs that want keys and values.
+//! [`Changes`]: a reader that decodes the feed into individual changes of keys and values.
 //!
-//! What a reader lacks and the log does not hold comes first, as rows of the state: keys that were set last before the log
-//! begins, or that came with a seed. A row that the log overwrites meanwhile is left out, because the log brings what did
-//! that. A log that is trimmed past the reader while it gets the rows, or later, brings more rows, not an error.
+//! If a reader needs data that is not in the log, it first receives snapshot rows. These are the keys that were last
+//! set before the start of the log, or that came with a seed. A row that is overwritten in the meantime is skipped,
+//! because the log delivers the newer write. If the log is trimmed past the reader, during or after the rows, the
+//! reader receives more rows instead of an error.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,48 +22,72 @@ use crate::record::Kind;
 use crate::tree::handle::Tree;
 use crate::tree::store::ReapGuard;
 
-/// How long a reading that has caught up waits before it says how far everything is complete.
+/// How long a reader that has caught up waits before it emits [`Event::Resolved`].
 const MARK_PAUSE: Duration = Duration::from_millis(500);
 
-/// Bytes of the log that are decoded at once. A reading keeps several times as much for as long as its caller does not go on.
+/// The number of log bytes decoded at once. A reader holds several times this much until its caller takes the changes.
 const STEP_BYTES: usize = 64 * 1024;
 
-/// Entries of the state that are looked at under one lock.
+/// The maximum number of entries examined under one lock.
 const ROWS_AT_ONCE: usize = if cfg!(test) { 5 } else { 1_024 };
-/// Bytes of them that are handed out at once.
+/// The maximum size of the snapshot rows returned at once.
 const ROWS_BYTES: u64 = 256 * 1024;
 
-/// An item of the stream of changes.
+/// An event returned by [`Changes`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A key changed.
     Change(Change),
-    /// Everything of each origin up to its HLC has been handed out.
+    /// All changes of each origin up to its timestamp in `frontier` have been delivered.
     Resolved {
-        /// Up to where, by origin.
+        /// The timestamp up to which each origin is complete.
         frontier: VersionVector,
-        /// Where reading goes on.
+        /// The cursor from which to resume.
         cursor: Cursor,
     },
 }
 
-/// A reading of a tree's changes, in the order of this cluster's log, behind rows of the state if the log does not hold
-/// everything.
+/// A reader that follows the changes to a tree, in the order of this site's log.
 ///
-/// A row is a change without a dot. Rows come in the order of their keys, deletes included. The cursor of a row begins the
-/// rows anew; [`position`](Changes::position) goes on behind it. While rows are left, the tree keeps what is deleted: drop a
-/// reading that you do not go on with.
+/// If the log does not contain everything that the reader needs, the reader first receives *snapshot rows*. A row is a
+/// change without a dot. Rows arrive in key order and include deletes. Resuming from a row's cursor restarts the rows,
+/// so use [`position`](Changes::position) to resume after a row.
+///
+/// While rows remain, the tree does not remove tombstones. Drop a reader that you have stopped using.
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::{Event, Start};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// tree.put("order-17", "paid").await?;
+/// tree.put("order-18", "open").await?;
+///
+/// let mut changes = tree.changes(Start::Beginning);
+/// let Event::Change(first) = changes.next().await? else { panic!("expected a change") };
+/// assert_eq!(first.key, "order-17");
+///
+/// // Save the position as text, and resume from it later.
+/// let saved = changes.position().to_string();
+/// let mut resumed = tree.changes_from(saved.parse()?);
+/// let Event::Change(second) = resumed.next().await? else { panic!("expected a change") };
+/// assert_eq!(second.key, "order-18");
+/// # Ok(())
+/// # }
+/// ```
 pub struct Changes {
     tree: Tree,
     reader: Box<dyn FeedReader>,
-    /// Records below it were handed out before.
+    /// Records below this position have already been delivered.
     from: Lsn,
     waiting: VecDeque<Change>,
     /// Rows that are not in `waiting` yet.
     rows: Option<RowsLeft>,
-    /// Nothing that the reader may lack is reaped while rows are left.
+    /// Keeps tombstones that the reader may need from being reaped while rows remain.
     reading: Option<ReapGuard>,
-    /// Behind what was handed out.
+    /// The position after the last delivered event.
     reached: ReadPosition,
     marked: bool,
 }
@@ -74,19 +99,19 @@ impl std::fmt::Debug for Changes {
 }
 
 impl Tree {
-    /// Reads changes from a start. Each reading is its own.
+    /// Returns an independent reader of this tree's changes, beginning at `start`. See [`Changes`] for an example.
     pub fn changes(&self, start: Start) -> Changes {
         self.changes_from(match start {
             Start::Beginning => self.cursor_at(Lsn::ZERO).into(),
             Start::Now => self.position_at(self.0.applied.shown().next_lsn),
-            // The cursor of a row, or of the first record: everything is to come.
+            // This is the cursor of a row or of the first record, so the reader needs everything.
             Start::At(cursor) if cursor.lsn == Lsn::ZERO => cursor.into(),
-            // A cursor says nothing of seeds. What came with the last one counts as known.
+            // A cursor carries no seed number. Assume that the reader has the data of the latest seed.
             Start::At(cursor) => ReadPosition { seed: self.0.seeds.joined(), ..cursor.into() },
         })
     }
 
-    /// Reads changes from where another reading was, also within the rows of the state.
+    /// Returns a reader that resumes at the position of an earlier reader, which may be within the snapshot rows.
     pub fn changes_from(&self, position: ReadPosition) -> Changes {
         let reached = self.completed(position);
         Changes {
@@ -101,16 +126,16 @@ impl Tree {
         }
     }
 
-    /// The position of a reader who has everything below a record of the log.
+    /// Returns the position of a reader that has received everything below `lsn`.
     pub(crate) fn position_at(&self, lsn: Lsn) -> ReadPosition {
         ReadPosition { cursor: self.cursor_at(lsn), seed: self.0.seeds.joined(), rows: None }
     }
 
-    /// Adds to a position the rows of the state that are needed because the log does not hold all that comes behind it. One
-    /// that is not of this log stays as it is; reading there fails.
+    /// Adds snapshot rows to a position if the log does not contain everything after it. A position from another log is
+    /// returned without rows, and reading from it fails.
     fn completed(&self, position: ReadPosition) -> ReadPosition {
         let first = self.0.storage.bounds().first;
-        // A seed is joined within the lock of the state.
+        // Seeds are merged under the state lock, so the seed number matches the state.
         let state = self.0.applied.read();
         let (seed, end) = (self.0.seeds.joined(), state.next_lsn());
         let ReadPosition { cursor, seed: known, rows } = position;
@@ -127,24 +152,25 @@ impl Tree {
         } else {
             WhichRows::AllAndNoOther
         };
-        // What of the log is older than a seed may be dead by it, and what says so may be forgotten.
+        // A seed may have superseded older log records, and the tombstones that show this may be gone. Skip them.
         let seeded = seed > SeedNumber::ZERO && !matches!(which, WhichRows::Since(_));
         let cursor = self.cursor_at(if seeded { end } else { first });
         ReadPosition { cursor, seed, rows: Some(RowsLeft { which, after: None }) }
     }
 
-    /// The next rows that a reader lacks, and after which key to go on. `place` is where it goes on in the log.
+    /// Returns the next snapshot rows for a reader, and the key after which to continue. `place` is the cursor at which
+    /// the reader resumes in the log.
     fn rows_left(&self, left: &RowsLeft, place: Cursor) -> (Vec<Change>, Option<Bytes>) {
         let (since, after) =
             (if let WhichRows::Since(lsn) = left.which { lsn } else { Lsn::ZERO }, &left.after);
-        // What came with a seed is said to lie at the first position.
+        // Entries from a seed count as being at the first log position.
         let within = since..place.lsn.max(Lsn::ZERO.next());
         let state = self.0.applied.read();
         let found = state.rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES));
         let mut changes = Vec::with_capacity(found.rows.len());
         decode_rows(&Batch::of_rows(found.rows, place), &mut changes);
         if left.which == WhichRows::AllAndNoOther {
-            // Whatever was there and is forgotten is no newer than this.
+            // No reaped entry is newer than this version.
             let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
             let gap = |(from, to)| Change {
                 kind: Kind::DeleteRange,
@@ -168,11 +194,11 @@ impl Tree {
 }
 
 impl Changes {
-    /// The next event; waits while there is none. Cancel-safe.
+    /// Returns the next event, waiting until there is one. Cancel-safe.
     ///
     /// # Errors
-    /// `Conflict` when the start is of another log, or behind the end of this one; then a new reading has to start.
-    /// `NotFound` once the tree was deleted.
+    /// - `Conflict` if the start position belongs to another log or is past the end of this one. Start a new reader.
+    /// - `NotFound` if the tree was deleted.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
             if let Some(change) = self.waiting.pop_front() {
@@ -211,12 +237,12 @@ impl Changes {
         }
     }
 
-    /// Where reading goes on behind the events that were handed out.
+    /// Returns the position after the last delivered event. Pass it to [`Tree::changes_from`] to resume.
     pub fn position(&self) -> &ReadPosition {
         &self.reached
     }
 
-    /// Goes on where the log cannot: with rows of the state.
+    /// Falls back to snapshot rows when the reader cannot continue from the log.
     fn begin_again(&mut self) {
         self.reached.reach(self.reader.cursor());
         let reading = self.reading.take();
@@ -229,7 +255,7 @@ impl Changes {
         self.reading.get_or_insert_with(|| tree.0.applied.read().begin_reading());
         let (changes, after) = tree.rows_left(&left, self.reached.cursor);
         if tree.0.seeds.joined() != self.reached.seed {
-            // What came just now belongs behind more of the log.
+            // A seed was just merged, and its rows belong after a later log position. Recompute the position.
             *self = tree.changes_from(self.reached.clone());
             return;
         }
@@ -237,7 +263,7 @@ impl Changes {
         self.rows = after.map(|after| RowsLeft { after: Some(after), ..left });
     }
 
-    /// The same as a stream; it ends after an error.
+    /// Converts the reader into a stream of events. The stream ends after the first error.
     pub fn into_stream(self) -> impl Stream<Item = Result<Event, Error>> + Send {
         futures::stream::unfold(Some(self), |reading| async {
             let mut reading = reading?;
@@ -247,7 +273,7 @@ impl Changes {
         })
     }
 
-    /// How far everything is complete, if everything applied has been handed out.
+    /// Returns an [`Event::Resolved`] if all applied records have been delivered.
     fn mark(&self) -> Option<Event> {
         let shown = self.tree.0.applied.shown();
         let (cursor, frontier) = (self.reader.cursor(), || shown.claimed.frontier.clone());
@@ -299,7 +325,7 @@ impl ChangeView for Tree {
         found.rows.retain(|row| !is_stream_key(&row.key));
         let forgotten = |key: &&Bytes| state.interest().contains(key) && state.find(key).is_none();
         if let Some(key) = keys.only().filter(forgotten) {
-            // Whatever was there is no newer than this.
+            // No reaped entry is newer than this version.
             let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
             found.rows.push(StateRow { key: key.clone(), value: None, deadline_ms: None, version });
         }

@@ -1,4 +1,4 @@
-//! Claims about readers of changes whose log was trimmed, who are cut off, and who come back.
+//! Tests change readers that fall behind a trimmed log, are disconnected, and resume.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

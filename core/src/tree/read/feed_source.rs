@@ -18,20 +18,20 @@ impl FeedSource for Tree {
     }
 }
 
-/// One reading of a tree's log. Counts what is applied, not what is durable.
+/// A reader of a tree's log. It returns records once they are applied, which is later than when they are durable.
 struct TreeReader {
     tree: Tree,
     moved: Follower<(Lsn, u64)>,
     cursor: Cursor,
-    /// Bytes of a batch, if its groups are no larger.
+    /// The size of a batch in bytes. A single larger group can exceed it.
     step: usize,
     disk: Box<dyn GroupReader>,
-    /// The epoch of seeds when the reading began.
+    /// The seed epoch when the reader was created.
     epoch: u64,
 }
 
 impl Tree {
-    /// Reads the log in batches of about so many bytes.
+    /// Returns a log reader whose batches have about `bytes` bytes.
     pub(super) fn feed_in_steps(&self, from: Cursor, bytes: usize) -> Box<dyn FeedReader> {
         let step = bytes.min(self.0.limits.read_bytes);
         Box::new(TreeReader {
@@ -44,9 +44,9 @@ impl Tree {
         })
     }
 
-    /// Whether a reading can go on at a cursor.
+    /// Checks that a reader can resume at `cursor`.
     pub(super) fn check_cursor(&self, cursor: Cursor) -> Result<(), FeedError> {
-        // A group is in the state a moment before it is announced; a reading may start in between.
+        // A group is applied shortly before it is announced, and a reader may start in between.
         let end = self.0.applied.shown().next_lsn;
         if cursor.incarnation != self.0.identity.incarnation || cursor.lsn > end {
             return Err(FeedError::Foreign { cursor });
@@ -55,12 +55,13 @@ impl Tree {
         if cursor.lsn < lowest { Err(FeedError::FellOff { lowest }) } else { Ok(()) }
     }
 
-    /// Whether the log lacks no more than when a reading began: what is read afterwards may lie behind what it lacks.
+    /// Checks that no seed was merged since `epoch`. A seed's data is not in the log, and later records may depend on
+    /// it.
     pub(super) fn check_seeds(&self, epoch: u64) -> Result<(), FeedError> {
         if self.0.seeds.epoch() == epoch { Ok(()) } else { Err(FeedError::Seeded) }
     }
 
-    /// The error that a consumer gets for a failed read.
+    /// Converts a failed read of the log into a feed error.
     pub(super) fn feed_error(&self, error: StorageError) -> FeedError {
         if error.kind() == StorageErrorKind::Trimmed {
             return FeedError::FellOff { lowest: self.0.storage.bounds().first };
@@ -70,7 +71,7 @@ impl Tree {
 }
 
 impl TreeReader {
-    /// Groups from the cursor on: from memory if they are there, else from the disk, which reads ahead.
+    /// Reads groups from the cursor on: from memory if they are cached, otherwise from disk with read-ahead.
     async fn read(&mut self, end: Lsn) -> Result<Vec<Arc<Group>>, FeedError> {
         let (inner, from) = (&self.tree.0, self.cursor.lsn);
         if let Some(groups) = inner.applied.log.recent(from, self.step) {
@@ -98,7 +99,8 @@ impl FeedReader for TreeReader {
                     self.cursor = Cursor { lsn: last.next_lsn(), ..start };
                     return Ok(Batch::new(groups, start, self.cursor));
                 }
-                let said = format!("the log ends at {}, and {end} is applied", self.cursor.lsn);
+                let said =
+                    format!("the log ends at {}, but the tree has applied it up to {end}", self.cursor.lsn);
                 return Err(FeedError::Failed(Error::new(ErrorKind::Corrupt, said)));
             }
             self.disk.rest();
@@ -114,8 +116,8 @@ impl FeedReader for TreeReader {
         if self.cursor.lsn < end {
             return Ok(None);
         }
-        // Nothing was applied between the two looks if the writer stands where the applied log ended: then the promise
-        // is about these tails and no others.
+        // If the writer is at the end of the applied log, nothing was applied between the two checks. The closed
+        // timestamp then refers to exactly these tails.
         let Some((closed, next)) = self.tree.0.writer.resolved().await? else { return Ok(None) };
         self.tree.check_seeds(self.epoch)?;
         let unchanged = self.tree.0.applied.shown().next_lsn == end && next >= end;

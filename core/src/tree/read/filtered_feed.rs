@@ -1,4 +1,4 @@
-//! [`FilteredFeed`]: reads the records of a tree's log that pass a filter; and reads one partition of it, by offset.
+//! [`FilteredFeed`], which reads the log records that match a filter, and reads of a single partition by offset.
 
 use crate::contract::Change;
 use crate::contract::stream_keys::is_stream_key;
@@ -10,12 +10,13 @@ use crate::record::Kind;
 use crate::tree::handle::Tree;
 use crate::wal::{LogIdentity, LogSelector, PartitionExtent, Selected, Selection};
 
-/// One reading of a tree's log through a filter. Counts what is applied, not what is durable.
+/// A reader of the records in a tree's log that match a filter. It returns records once they are applied, which is
+/// later than when they are durable.
 pub struct FilteredFeed {
     tree: Tree,
     moved: Follower<(Lsn, u64)>,
     cursor: Cursor,
-    /// Of the seeds when it began.
+    /// The seed epoch when the reader was created.
     epoch: u64,
     disk: LogSelector,
 }
@@ -26,17 +27,17 @@ impl std::fmt::Debug for FilteredFeed {
     }
 }
 
-/// Records of one partition, and the offset at which reading goes on.
+/// A page of records from one partition, returned by [`Tree::read_partition`].
 #[derive(Clone, Debug)]
 pub struct PartitionPage {
-    /// The records, by offset.
+    /// The records, in offset order.
     pub records: Selection,
-    /// The offset to ask for next; gaps included.
+    /// The offset to request next. It accounts for gaps in the offsets.
     pub next: Offset,
 }
 
 impl Tree {
-    /// Starts a reading at a cursor that brings what the options want.
+    /// Returns a reader that starts at `from` and returns the records selected by `options`.
     pub fn feed_with(&self, from: Cursor, options: FeedOptions) -> FilteredFeed {
         FilteredFeed {
             tree: self.clone(),
@@ -47,7 +48,7 @@ impl Tree {
         }
     }
 
-    /// The effective changes of a filtered batch: what lost on arrival is left out.
+    /// Decodes a filtered batch into changes. Omits writes that had already lost to a higher version when they arrived.
     pub fn decode_filtered(&self, batch: &FilteredBatch) -> Vec<Change> {
         let (selection, known_log) = (batch.selection(), self.0.known.get());
         let state = self.0.applied.read();
@@ -60,8 +61,8 @@ impl Tree {
         selection.iter().filter(won).map(change).collect()
     }
 
-    /// The part of a partition of an origin that the log retains, from the index: its first offset, the next one, and
-    /// how many records and bytes.
+    /// Returns the extent of an origin's partition in the retained log: its first offset, its next offset, and its size
+    /// in records and bytes. The numbers come from the log's index.
     pub fn partition(&self, origin: OriginTag, partition: PartitionId) -> PartitionExtent {
         let extent = self.0.storage.partition((origin, partition));
         let state = self.0.applied.read();
@@ -71,10 +72,11 @@ impl Tree {
         PartitionExtent { next: extent.next.max(covered), ..extent }
     }
 
-    /// Records of one partition of an origin from an offset on, about `limit` bytes of them.
+    /// Reads about `limit` bytes of records from one partition of an origin, starting at offset `from`.
     ///
     /// # Errors
-    /// `Conflict` below what the log retains; `Invalid` for a partition that the tree does not have.
+    /// - `Conflict` if the log has been trimmed past `from`.
+    /// - `Invalid` if the tree has no such partition.
     pub async fn read_partition(
         &self,
         (origin, partition): (OriginTag, PartitionId),
@@ -84,7 +86,7 @@ impl Tree {
         let partitions = self.0.identity.partitions;
         if partition.get() >= partitions {
             let said = format!(
-                "the tree has {partitions} partitions, numbered from 0, and {partition} was asked for"
+                "partition {partition} does not exist: the tree has {partitions} partitions, numbered from 0"
             );
             return Err(Error::new(ErrorKind::Invalid, said));
         }
@@ -96,25 +98,27 @@ impl Tree {
         let first = self.0.storage.trimmed_end(origin, partition);
         if from < first {
             let said = format!(
-                "the log retains the partition from offset {first} on, and {from} was asked for: take a snapshot and go on from there"
+                "offset {from} has been trimmed and the partition starts at offset {first}: \
+                 take a snapshot and resume from there"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let key = (origin, partition);
         let records = self.0.storage.read_partition(key, from, end, limit.max(1)).await?;
         let last = records.iter().last().map(|last| last.offset.next());
-        // Nothing more up to what was covered when the reading began: the rest are gaps.
+        // A short page contains all records up to `covered`, so the remaining offsets are gaps.
         let next = if records.bytes() >= limit { last.unwrap_or(from) } else { covered.max(from) };
         Ok(PartitionPage { records, next })
     }
 }
 
 impl FilteredFeed {
-    /// The next stretch of the log with what is wanted of it; waits while there is none. Cancel-safe: a batch is handed out
-    /// or the position stays.
+    /// Returns the matching records from the next section of the log, waiting until there is a new section.
+    ///
+    /// Cancel-safe: the cursor advances only when a batch is returned.
     ///
     /// # Errors
-    /// The reading is over then; start a new one.
+    /// After any error, the reader cannot continue. Create a new one.
     pub async fn next(&mut self) -> Result<FilteredBatch, FeedError> {
         loop {
             let end = self.moved.get().0;
@@ -126,7 +130,10 @@ impl FilteredFeed {
                 let start = self.cursor;
                 let next = selection.next();
                 if next <= start.lsn || next > end {
-                    let said = format!("the log was read from {} to {next}, and {end} is applied", start.lsn);
+                    let said = format!(
+                        "a read of the log from {} ended at {next}, but the tree has applied it up to {end}",
+                        start.lsn
+                    );
                     return Err(FeedError::Failed(Error::new(ErrorKind::Corrupt, said)));
                 }
                 self.cursor = Cursor { lsn: next, ..start };
@@ -137,7 +144,7 @@ impl FilteredFeed {
         }
     }
 
-    /// Out of memory, if it is there, else as the log's provider does it.
+    /// Selects records from memory if they are cached, otherwise through the log's provider.
     async fn select(&mut self, end: Lsn) -> Result<Selection, FeedError> {
         let (inner, from) = (&self.tree.0, self.cursor.lsn);
         if let Some(groups) = inner.applied.log.recent(from, inner.limits.read_bytes) {
@@ -148,7 +155,7 @@ impl FilteredFeed {
         self.disk.next(from, end).await.map_err(|error| self.tree.feed_error(error))
     }
 
-    /// Where reading goes on.
+    /// Returns the cursor from which the next batch is read.
     pub fn cursor(&self) -> Cursor {
         self.cursor
     }

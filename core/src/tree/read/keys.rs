@@ -5,14 +5,15 @@ use crate::error::Error;
 use crate::tree::handle::Tree;
 use crate::tree::store::{Row, Value};
 
-/// Some of the live keys of a tree, as they were at one moment.
+/// A page of live keys, all read at the same point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
     /// The rows, in key order.
     pub rows: Vec<Row>,
-    /// Whether there are more behind the last one.
+    /// Whether more rows follow the last one.
     pub more: bool,
-    /// Where changes begin that the rows do not show.
+    /// The position of the first change that the rows do not reflect. Pass it to [`Tree::changes_from`] to follow later
+    /// changes.
     pub position: ReadPosition,
 }
 
@@ -22,16 +23,56 @@ impl Tree {
     /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients.
     ///
     /// # Errors
-    /// None while the entries are in this process's memory. Callers must handle an error all the same.
+    /// This call does not fail while the entries are in this process's memory. Callers must still handle errors.
+    ///
+    /// # Examples
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// let version = tree.put("order-17", "paid").await?;
+    ///
+    /// let found = tree.fetch("order-17").await?.expect("the key was just written");
+    /// assert_eq!(found.value, "paid");
+    /// assert_eq!(found.version, version);
+    /// assert_eq!(tree.fetch("order-18").await?, None);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn fetch(&self, key: impl AsRef<[u8]>) -> Result<Option<Value>, Error> {
         Ok(self.get(key))
     }
 
-    /// Reads the same page as [`page`](Self::page), without blocking the async runtime: a page may first have to sort the
-    /// keys that were added since the last one.
+    /// Reads the same page as [`page`](Self::page), without blocking the async runtime. Reading a page can be slow,
+    /// because it first sorts the keys that were added since the previous read.
     ///
     /// # Errors
-    /// `Unavailable` if the read cannot run because the process is stopping.
+    /// Returns `Unavailable` if the read cannot run because the process is stopping.
+    ///
+    /// # Examples
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// for key in ["order-3", "order-1", "user-1", "order-2"] {
+    ///     tree.put(key, "value").await?;
+    /// }
+    /// let limits = (2, 1 << 20); // two rows or about 1 MiB per page
+    ///
+    /// let first = tree.fetch_page(b"order-", None, limits).await?;
+    /// let keys: Vec<_> = first.rows.iter().map(|row| &row.key).collect();
+    /// assert_eq!(keys, ["order-1", "order-2"]);
+    /// assert!(first.more);
+    ///
+    /// // To get the next page, pass the last key of this one.
+    /// let after = first.rows.last().map(|row| &row.key[..]);
+    /// let second = tree.fetch_page(b"order-", after, limits).await?;
+    /// let keys: Vec<_> = second.rows.iter().map(|row| &row.key).collect();
+    /// assert_eq!(keys, ["order-3"]);
+    /// assert!(!second.more);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn fetch_page(
         &self,
         prefix: &[u8],
@@ -42,21 +83,53 @@ impl Tree {
         self.0.tasks.blocking(move || tree.page(&prefix, after.as_deref(), (limit, bytes))).await
     }
 
-    /// The value of a key, if it is there.
+    /// Returns the value of a key, or `None` if the key does not exist or has expired.
+    ///
+    /// # Examples
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// tree.put("order-17", "paid").await?;
+    /// assert_eq!(tree.get("order-17").unwrap().value, "paid");
+    ///
+    /// tree.delete("order-17").await?;
+    /// assert_eq!(tree.get("order-17"), None);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
         self.0.applied.read().get(key.as_ref(), || self.0.clock.shown_millis())
     }
 
-    /// Live rows in key order: those with the prefix, after a key, at most `limit`. One call sees one moment.
+    /// Returns up to `limit` live rows whose keys start with `prefix`, in key order. If `after` is set, the scan starts
+    /// after that key. All rows are read at the same point in time.
+    ///
+    /// # Examples
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// for key in ["order-2", "user-1", "order-1"] {
+    ///     tree.put(key, "value").await?;
+    /// }
+    /// let keys: Vec<_> = tree.scan(b"order-", None, 10).into_iter().map(|row| row.key).collect();
+    /// assert_eq!(keys, ["order-1", "order-2"]);
+    /// # Ok(())
+    /// # }
+    /// ```
     pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
         self.0.applied.read().scan(prefix, after, (limit, usize::MAX), now).0
     }
 
-    /// A page of live rows in key order: those with the prefix, after a key, at most `limit`, and no more once their keys and
-    /// values have `bytes`. All of it is of one moment, so it shows a batch whole or not at all. Writes wait while it is
-    /// copied: ask for a few MiB at most.
+    /// Returns a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts
+    /// after that key.
+    ///
+    /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. All rows are read at the
+    /// same point in time, so a page never shows part of an atomic batch's effect. Writes wait while the page is
+    /// copied, so request a few MiB at most. See [`fetch_page`](Self::fetch_page) for an example.
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();

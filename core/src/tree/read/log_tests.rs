@@ -1,4 +1,4 @@
-//! Claims about reading a tree's log: through filters, one partition by offset, and all of it when the tree is opened.
+//! Tests reading a tree's log: through filters, by partition and offset, and in full when the tree is opened.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

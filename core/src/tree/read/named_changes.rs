@@ -1,4 +1,4 @@
-//! [`NamedChanges`]: a reading of changes under a name, for which the log is kept.
+//! [`NamedChanges`]: a named reader, for which the site stores a position and retains the log.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -12,23 +12,25 @@ use crate::feed::FeedError;
 use crate::id::ReaderName;
 use crate::tree::handle::Tree;
 
-/// Where a reading under a name begins.
+/// The position at which a named reader starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum NamedStart {
-    /// Behind what the reader has acknowledged; a new one begins with everything.
+    /// After the last acknowledged change. A new reader starts at the beginning.
     #[default]
     Acknowledged,
-    /// Here, and everything before it is acknowledged.
+    /// At this position. All earlier changes count as acknowledged.
     Behind(ReadPosition),
-    /// Anew, whatever it has acknowledged.
+    /// At this start, regardless of the reader's stored position.
     Anew(Start),
 }
 
-/// A reading of a tree's changes under a name: until the reader acknowledges a change, the log is kept from there on, also
-/// while nothing reads, up to its time to live.
+/// A named reader of a tree's changes.
 ///
-/// What is handed out is not acknowledged by that: call [`acknowledge`](Self::acknowledge) when it is dealt with. The next
-/// reading under this name goes on there.
+/// The site retains the log from the first unacknowledged change on. It does so even while the reader is closed, until
+/// the reader's time to live expires.
+///
+/// Receiving a change does not acknowledge it. Call [`acknowledge`](Self::acknowledge) after processing it. The next
+/// reader with the same name resumes from the acknowledged position.
 #[derive(Debug)]
 pub struct NamedChanges {
     changes: Changes,
@@ -36,29 +38,30 @@ pub struct NamedChanges {
 }
 
 impl NamedChanges {
-    /// The next event; waits while there is none. Cancel-safe.
+    /// Returns the next event, waiting until there is one. Cancel-safe.
     ///
     /// # Errors
-    /// As [`Changes::next`].
+    /// Fails like [`Changes::next`].
     pub async fn next(&mut self) -> Result<Event, Error> {
         self.changes.next().await
     }
 
-    /// Where reading goes on behind the events that were handed out.
+    /// Returns the position after the last delivered event.
     pub fn position(&self) -> &ReadPosition {
         self.changes.position()
     }
 
-    /// Everything that was handed out is dealt with. Durable when this returns: it does not come again.
+    /// Acknowledges all delivered events. When this returns, the position is durable and the events are not delivered
+    /// again.
     ///
     /// # Errors
-    /// When it cannot be stored; then it may come again.
+    /// Fails if the position cannot be stored. The events may then be delivered again.
     pub async fn acknowledge(&self) -> Result<(), Error> {
         let position = self.position();
         self.reader.acknowledge(position.cursor, &position.to_string()).await
     }
 
-    /// The reading, and what keeps the name from counting as silent.
+    /// Splits this into the reader and the handle that keeps its name marked as active.
     #[doc(hidden)]
     pub fn into_parts(self) -> (Changes, OpenReader) {
         (self.changes, self.reader)
@@ -66,21 +69,25 @@ impl NamedChanges {
 }
 
 impl Tree {
-    /// Reads changes under a name, behind what this reader has acknowledged. The log is kept for it while it reads, and for
-    /// `ttl` of silence after that. Silence counts while the cluster runs; the time of day plays no part.
+    /// Opens a named reader, which resumes after its last acknowledged change.
+    ///
+    /// The log is retained while the reader is open, and for `ttl` of inactivity after that. Only time during which the
+    /// node runs counts as inactivity, so the wall clock has no effect.
     ///
     /// # Errors
-    /// `Invalid` for a name that cannot be; `Conflict` with the detail
-    /// [`FellOff`](crate::error::ErrorDetail::FellOff) when the reader was silent for too long, and has to begin anew with
-    /// [`changes_as_from`](Self::changes_as_from); or when it cannot be stored.
+    /// - `Invalid` if the name is not valid.
+    /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader was inactive for too
+    ///   long. Start over with [`changes_as_from`](Self::changes_as_from).
+    /// - A storage error if the reader cannot be stored.
     pub async fn changes_as(&self, name: &str, ttl: Duration) -> Result<NamedChanges, Error> {
         self.changes_as_from(name, Some(ttl), NamedStart::Acknowledged).await
     }
 
-    /// The same from a start. Without `ttl` it is as before, and 7 days for a new reader.
+    /// Opens a named reader at `start`. If `ttl` is `None`, an existing reader keeps its time to live and a new reader
+    /// gets 7 days.
     ///
     /// # Errors
-    /// As [`changes_as`](Self::changes_as); `Conflict` for a position of another log.
+    /// Fails like [`changes_as`](Self::changes_as), and returns `Conflict` for a position from another log.
     pub async fn changes_as_from(
         &self,
         name: &str,
@@ -88,13 +95,13 @@ impl Tree {
         start: NamedStart,
     ) -> Result<NamedChanges, Error> {
         if ttl.is_some_and(|ttl| ttl < Duration::from_secs(1)) {
-            return Err(Error::new(ErrorKind::Invalid, "the time to live of a reader is a second at least"));
+            return Err(Error::new(ErrorKind::Invalid, "a reader's time to live must be at least a second"));
         }
         let name = ReaderName::new(name)?;
         if let NamedStart::Behind(position) = &start {
             self.check_position(position)?;
         }
-        // To its end, also if the caller is gone: a reader that is half registered would hold the log unseen.
+        // Run to completion even if the caller is dropped. A partly registered reader would retain the log unnoticed.
         let tree = self.clone();
         let begin = async move { tree.begin_as(&name, ttl, start).await };
         self.0.tasks.finish(format!("beginning a reader of {}", self.0.identity.tree), begin).await
@@ -123,35 +130,37 @@ impl Tree {
         Ok(NamedChanges { changes, reader })
     }
 
-    /// A reader is done with everything before a position. Durable when this returns.
+    /// Acknowledges all changes before `position` for the named reader. The position is durable when this returns.
     ///
     /// # Errors
-    /// `NotFound` when there is no such reader; otherwise as [`changes_as_from`](Self::changes_as_from).
+    /// Returns `NotFound` if the reader does not exist. Otherwise fails like
+    /// [`changes_as_from`](Self::changes_as_from).
     pub async fn acknowledge_as(&self, name: &str, position: &ReadPosition) -> Result<(), Error> {
         let name = ReaderName::new(name)?;
         self.check_position(position)?;
         self.readers()?.acknowledge(&name, position.cursor, &position.to_string()).await
     }
 
-    /// The named readers of its changes.
+    /// Lists the named readers of this tree.
     pub fn named_readers(&self) -> Vec<ReaderInfo> {
         self.readers().map(|readers| readers.list()).unwrap_or_default()
     }
 
-    /// Tells the tree its readers; false if it has some. For the cluster, which keeps them, and the log for them.
+    /// Sets the registry of named readers, and returns false if one is already set. Called by `Cluster`, which owns the
+    /// registry and retains the log for its readers.
     #[doc(hidden)]
     pub fn know_readers(&self, readers: &Arc<Readers>) -> bool {
         self.0.readers.set(Arc::downgrade(readers)).is_ok()
     }
 
-    /// What keeps its named readers.
+    /// Returns the registry of named readers.
     ///
     /// # Errors
-    /// `Unavailable` when its cluster does not run.
+    /// Returns `Unavailable` if the tree does not belong to a running `Cluster`.
     #[doc(hidden)]
     pub fn readers(&self) -> Result<Arc<Readers>, Error> {
         self.0.readers.get().and_then(Weak::upgrade).ok_or_else(|| {
-            let said = "named readers belong to a cluster that runs, and this tree has none";
+            let said = "named readers are unavailable because this tree does not belong to a running node";
             Error::new(ErrorKind::Unavailable, said)
         })
     }
@@ -159,7 +168,7 @@ impl Tree {
     fn check_position(&self, position: &ReadPosition) -> Result<(), Error> {
         match self.check_cursor(position.cursor) {
             Err(error @ FeedError::Foreign { .. }) => Err(Error::new(ErrorKind::Conflict, error.to_string())),
-            // What the log does not hold comes as rows of the state.
+            // A trimmed position is valid: the missing data is delivered as snapshot rows.
             _ => Ok(()),
         }
     }

@@ -1,4 +1,4 @@
-//! [`ReadPosition`]: where a reading of changes goes on, also within the rows of the state.
+//! [`ReadPosition`]: the position from which a change reader resumes, in the log or within the snapshot rows.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,19 +10,21 @@ use crate::error::Error;
 use crate::feed::Cursor;
 use crate::id::{Incarnation, Lsn, SeedNumber};
 
-/// Where a reading of changes goes on. Unlike a [`Cursor`] it has room for a key, so a reader that is cut off within the
-/// rows of the state gets the remaining ones. Opaque text outside this crate; the text of a cursor is one, too.
+/// The position from which a change reader resumes.
+///
+/// Unlike a [`Cursor`], a position can include a key, so a reader that is interrupted within the snapshot rows receives
+/// only the remaining rows. Treat its text form as opaque. The text of a cursor is also a valid position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadPosition {
     /// The next record of the log.
     pub(super) cursor: Cursor,
-    /// The last seed that the reader has heard of: what it brought is in no log.
+    /// The latest seed that the reader knows about. The data of a seed is not in the log.
     pub(super) seed: SeedNumber,
-    /// The rows of the state that come before that record.
+    /// The snapshot rows to deliver before that record.
     pub(super) rows: Option<RowsLeft>,
 }
 
-/// Rows of the state that a reader still has to get.
+/// The snapshot rows that a reader has not received yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RowsLeft {
     pub(super) which: WhichRows,
@@ -33,27 +35,28 @@ pub(super) struct RowsLeft {
 /// Which keys of the state a reader lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WhichRows {
-    /// All: it begins with nothing.
+    /// All keys, because the reader starts empty.
     All,
-    /// All, and it has to drop every other key: the state has forgotten some of the deletes that it missed.
+    /// All keys, and the reader must drop every other key, because some deletes that it missed have been reaped.
     AllAndNoOther,
-    /// Those that were set or deleted at this position of the log or later.
+    /// The keys that were set or deleted at or after this log position.
     Since(Lsn),
 }
 
 impl ReadPosition {
-    /// Whether a reader here has everything that one at the other position has. Positions of different logs do not compare.
+    /// Returns whether a reader at this position has received everything that a reader at `other` has. Returns false
+    /// for positions from different logs.
     pub fn reaches(&self, other: &Self) -> bool {
         let (here, there) = (self.cursor, other.cursor);
         self.rows.is_none() && here.incarnation == there.incarnation && here.lsn >= there.lsn
     }
 
-    /// Whether rows of the state are left, before the log goes on.
+    /// Returns whether snapshot rows remain to be delivered before the reader continues with the log.
     pub fn is_within_rows(&self) -> bool {
         self.rows.is_some()
     }
 
-    /// Takes note that the reader has a change.
+    /// Advances the position past a delivered change.
     pub(super) fn pass(&mut self, change: &Change) {
         match &mut self.rows {
             Some(rows) if change.dot.is_none() => rows.after = Some(change.key.clone()),
@@ -61,13 +64,13 @@ impl ReadPosition {
         }
     }
 
-    /// Takes note that the reader has everything before a record of the log.
+    /// Advances the position to `cursor`, with no rows remaining.
     pub(super) fn reach(&mut self, cursor: Cursor) {
         (self.cursor, self.rows) = (cursor, None);
     }
 }
 
-/// A cursor says nothing of seeds, so it counts as one from before the first.
+/// A cursor carries no seed number, so it is treated as a position from before the first seed.
 impl From<Cursor> for ReadPosition {
     fn from(cursor: Cursor) -> Self {
         Self { cursor, seed: SeedNumber::ZERO, rows: None }
@@ -95,7 +98,7 @@ impl FromStr for ReadPosition {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        // What is neither is refused as a cursor is.
+        // Text in neither format gets the parse error of a cursor.
         text.strip_prefix("c2-").and_then(parse).map_or_else(|| text.parse().map(Cursor::into), Ok)
     }
 }

@@ -1,4 +1,4 @@
-//! [`Token`]: how much a client has seen, as text that it can send to another cluster.
+//! [`Token`]: the writes that a client has seen, in a text form that it can send to another site.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,23 +8,23 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 
-/// A frontier that a read can ask for.
+/// A read-your-writes token: a frontier that a site must reach before it serves a read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Token(VersionVector);
 
 impl Token {
-    /// The token of a frontier.
+    /// Creates a token for a frontier.
     pub fn new(frontier: VersionVector) -> Self {
         Self(frontier)
     }
 
-    /// The frontier that a cluster must reach.
+    /// Returns the frontier that a site must reach.
     pub fn frontier(&self) -> &VersionVector {
         &self.0
     }
 }
 
-/// Adds a number in hexadecimal digits, without zeros in front.
+/// Appends a number in hexadecimal, without leading zeros.
 fn push_hex(text: &mut String, number: u64) {
     let (mut digits, mut at, mut rest) = ([0; 16], 16, number);
     while at == 16 || rest > 0 {
@@ -37,7 +37,7 @@ fn push_hex(text: &mut String, number: u64) {
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Each answer to a write has a token: `{:x}` for each number takes longer than all of this.
+        // Every write response has a token, and formatting each number with `{:x}` is slower than this whole function.
         let mut text = String::with_capacity("t1".len() + self.0.len() * (2 + 2 * 16));
         text.push_str("t1");
         for (origin, hlc) in self.0.iter() {
@@ -55,7 +55,10 @@ impl FromStr for Token {
 
     fn from_str(text: &str) -> Result<Self, Error> {
         let invalid = || {
-            Error::new(ErrorKind::Invalid, "this is no Tidewire-Token; send one back as a write answered it")
+            Error::new(
+                ErrorKind::Invalid,
+                "invalid Tidewire-Token; send the token exactly as a write returned it",
+            )
         };
         let mut parts = text.trim().split('.');
         if parts.next() != Some("t1") {

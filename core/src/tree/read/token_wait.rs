@@ -1,4 +1,4 @@
-//! Read your writes: the token for what a client has seen, and the wait until a cluster has all of it.
+//! Read-your-writes: creates the token for a write, and waits until a site has caught up with a token.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use crate::id::Version;
 use crate::tree::handle::Tree;
 
 impl Tree {
-    /// A token for a client that got `version` as an answer: it stands for everything that the client has seen, and can
-    /// be sent to another cluster.
+    /// Returns the token for a write that returned `version`. The token represents the write and everything that this
+    /// site has seen. Pass it to [`wait_for`](Self::wait_for) on another site to read your own writes there.
     pub fn token(&self, version: Version) -> Token {
         let mut seen = self.0.writer.observed();
         seen.raise(version.origin, version.hlc);
         Token::new(seen)
     }
 
-    /// Waits until this cluster has everything that a token stands for. Cancel-safe.
+    /// Waits until this site has applied all writes that `token` represents. Cancel-safe.
     ///
     /// # Errors
-    /// `Conflict` when that takes longer than `wait`; it names the origin that is missing.
+    /// Returns `Conflict` if that takes longer than `wait`. The message names the origin whose writes are missing.
     pub async fn wait_for(&self, token: &Token, wait: Duration) -> Result<(), Error> {
         let mut moved = self.0.applied.moved.follow();
         let arrives = async {
@@ -42,10 +42,7 @@ impl Tree {
         });
         Err(Error::new(
             ErrorKind::Conflict,
-            format!(
-                "this cluster does not have what the token stands for after {} ms{named}",
-                wait.as_millis()
-            ),
+            format!("this site has not caught up with the token after {} ms{named}", wait.as_millis()),
         ))
     }
 
@@ -53,12 +50,12 @@ impl Tree {
         self.seen_now().covers(wanted)
     }
 
-    /// How far every origin is applied here, with every own write that was answered.
+    /// Returns how far each origin is applied on this site, including all acknowledged local writes.
     pub(crate) fn seen_now(&self) -> VersionVector {
         let (shown, own) = (self.0.applied.shown(), self.0.identity.origin());
         let Progress { frontier, watermarks, .. } = &shown.claimed;
         let mut seen = frontier.clone();
-        // Own writes are visible when they are answered, whether or not their group has promised anything yet.
+        // A local write is visible once it is acknowledged, even if the frontier does not cover its group yet.
         if let Some(last) = watermarks.origin(own).and_then(|own| own.iter().map(|(_, mark)| mark.hlc).max())
         {
             seen.raise(own, last);
