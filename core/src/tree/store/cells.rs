@@ -1,19 +1,19 @@
-//! [`Cells`]: pieces of memory of any length, side by side without holes.
+//! [`Cells`]: compact storage for byte strings of any length.
 //!
-//! An allocation for each key would take its rounding and a pointer with a length, and where keys are deleted it would leave
-//! holes. Here pieces of about the same length share pages. Each begins with the number of its owner: where one is taken out, the
-//! last of its length moves in, and the caller notes the new place with its owner.
+//! One allocation per key would waste space on rounding, a pointer and a length, and deletes would fragment the heap.
+//! Instead, pieces of similar length share pages. Each piece starts with the number of its owner. When a piece is
+//! removed, the last piece of the same size class moves into the gap, and the caller updates that piece's owner.
 
-/// The number of the owner, in front of a piece.
+/// The size of the owner number that precedes each piece.
 const OWNER: usize = 4;
-/// Most bytes of a page: just below a power of two. Allocators add a few bytes and round up to their next size, which would waste
-/// up to a quarter; with huge pages that is resident too.
+/// The maximum size of a page, just below a power of two. Allocators add a few bytes and round up to their next size
+/// class, which would waste up to a quarter. With huge pages, that waste is resident too.
 pub(super) const PAGE: usize = if cfg!(test) { 1 << 10 } else { (256 << 10) - 64 };
-/// Up to so many bytes a cell has at most three more than its piece.
+/// Up to this size, a cell is at most three bytes larger than its piece.
 const FINE: usize = 256;
 const FINE_ROWS: usize = FINE / 4;
-/// Beyond that each doubling is divided into so many lengths: a cell wastes less than 2 %, and each length in use a part of one
-/// page.
+/// The number of size classes per doubling above `FINE`. A cell wastes less than 2%, and each class in use wastes part
+/// of one page.
 const STEPS: usize = 64;
 /// Larger pieces have an allocation each.
 const LARGEST: usize = 2 * 1024;
@@ -35,7 +35,7 @@ struct Row {
     pages: Vec<Vec<u8>>,
 }
 
-/// The row for so many bytes; None: they are large.
+/// Returns the row for cells of this size, or `None` if they need their own allocation.
 fn row_of(bytes: usize) -> Option<usize> {
     if bytes <= FINE {
         return Some(bytes.div_ceil(4));
@@ -60,7 +60,7 @@ impl Cells {
         one == other || row_of(one + OWNER).is_some_and(|row| Some(row) == row_of(other + OWNER))
     }
 
-    /// Puts a piece, in three parts, somewhere. Answers where.
+    /// Stores a piece that is given in three parts, and returns its place.
     pub(super) fn put(&mut self, owner: u32, parts: [&[u8]; 3]) -> u32 {
         let bytes = OWNER + parts.iter().map(|part| part.len()).sum::<usize>();
         let place = match row_of(bytes) {
@@ -79,7 +79,7 @@ impl Cells {
         u32::try_from(place).expect("no more cells than owners")
     }
 
-    /// The piece of so many bytes at a place.
+    /// Returns the piece of length `bytes` at `place`.
     pub(super) fn get(&self, place: u32, bytes: usize) -> &[u8] {
         let cell = match row_of(bytes + OWNER) {
             Some(row) => self.rows[row].get(place as usize),
@@ -103,7 +103,7 @@ impl Cells {
         }
     }
 
-    /// Takes a piece of so many bytes out. Answers whose piece lies there now.
+    /// Removes the piece of length `bytes` at `place`. Returns the owner of the piece that moved there, if any.
     pub(super) fn remove(&mut self, place: u32, bytes: usize) -> Option<u32> {
         let place = place as usize;
         let moved = match row_of(bytes + OWNER) {
@@ -134,7 +134,7 @@ impl Row {
 
     /// The page of a cell, and where it begins there.
     fn place(&self, at: usize) -> (usize, usize) {
-        // Half as long as a division in 64 bits.
+        // A 32-bit division takes half as long as a 64-bit one.
         let at = u32::try_from(at).expect("no more cells than owners");
         ((at / self.cells) as usize, (at % self.cells) as usize * self.bytes)
     }
@@ -164,7 +164,7 @@ impl Row {
         at
     }
 
-    /// Takes a cell out. Says whether the last one moved in.
+    /// Removes a cell. Returns whether the last cell moved into its place.
     fn remove(&mut self, at: usize) -> bool {
         let last = self.len() - 1;
         let ((page, begin), (last_page, last_begin)) = (self.place(at), self.place(last));

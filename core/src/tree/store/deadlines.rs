@@ -1,4 +1,4 @@
-//! [`Deadlines`]: how many entries have expired at a moment, without looking at each.
+//! [`Deadlines`]: counts the entries that have expired at a given time, without visiting each entry.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -12,8 +12,8 @@ pub(super) struct Deadlines {
     passed: Mutex<Passed>,
 }
 
-/// How many deadlines lie at or before a moment: the moment that was asked for last, from where the next count goes
-/// on. Clocks may be set back, so it goes both ways.
+/// The number of deadlines at or before the time of the last query. The next query adjusts this count in either
+/// direction, because the clock may be set back.
 #[derive(Debug, Default)]
 struct Passed {
     until: u64,
@@ -21,16 +21,16 @@ struct Passed {
 }
 
 impl Deadlines {
-    /// An entry expires at a moment.
+    /// Adds the deadline of an entry.
     pub(super) fn add(&mut self, deadline_ms: u64) {
         *self.entries.entry(deadline_ms).or_default() += 1;
         let passed = self.passed.get_mut();
         passed.count += u64::from(deadline_ms <= passed.until);
     }
 
-    /// An entry that expired at a moment is not there any more.
+    /// Removes the deadline of an entry.
     pub(super) fn remove(&mut self, deadline_ms: u64) {
-        let count = self.entries.get_mut(&deadline_ms).expect("what is removed was added");
+        let count = self.entries.get_mut(&deadline_ms).expect("a removed deadline was added before");
         *count -= 1;
         if *count == 0 {
             self.entries.remove(&deadline_ms);
@@ -39,7 +39,7 @@ impl Deadlines {
         passed.count -= u64::from(deadline_ms <= passed.until);
     }
 
-    /// Whether a deadline lies after one moment, and at another or before it.
+    /// Returns whether any deadline is later than `after` and no later than `until`.
     pub(super) fn any_between(&self, after: u64, until: u64) -> bool {
         after < until && self.entries.range((Bound::Excluded(after), Bound::Included(until))).next().is_some()
     }

@@ -1,8 +1,8 @@
-//! [`Entries`]: the entries of a state by slot.
+//! [`Entries`]: the entries of a state, indexed by slot.
 //!
-//! Memory is what a tree runs out of, so a key has little beside its bytes and those of its value: a slot of 24 bytes, and the
-//! number of that slot in front of them. Everything lies in chunks and pages that never move: a state that copied all of it into a
-//! larger buffer to grow would block every reader and writer meanwhile, and need memory for both buffers.
+//! Memory limits the size of a tree, so the overhead per key is small: a 24-byte slot, and the slot number in front of
+//! the key and value. All data is stored in chunks and pages that never move. Growing by copying into a larger buffer
+//! would block all readers and writers, and would need memory for both buffers.
 
 use super::cells::Cells;
 use super::entry::{Data, Entry, GONE, NewEntry, PACKED, deadline_bytes};
@@ -23,7 +23,7 @@ impl Slot {
         self.shape.value_bytes as usize
     }
 
-    /// Of key, value and deadline.
+    /// The combined size of key, value and deadline.
     fn bytes(self) -> usize {
         self.key_bytes() + self.value_bytes() + deadline_bytes(self.flags())
     }
@@ -38,7 +38,7 @@ impl Slot {
     }
 }
 
-/// Rows of a chunk of a snapshot that have not been unpacked, in consecutive slots.
+/// The rows of a snapshot chunk that have not been moved into cells yet. They occupy consecutive slots.
 #[derive(Debug)]
 struct Run {
     first: usize,
@@ -52,10 +52,10 @@ struct Run {
 pub(super) struct Entries {
     slots: Slots,
     cells: Cells,
-    /// A tree knows few origins, so a slot has a number for its own.
+    /// The known origins. There are few, so a slot stores only an index into this list.
     origins: Vec<OriginTag>,
     packed: Vec<Run>,
-    /// The runs before this one are unpacked.
+    /// The number of leading runs that have been moved into cells.
     unpacked: usize,
 }
 
@@ -122,7 +122,7 @@ impl Entries {
         u16::try_from(known).expect("a tree has few origins")
     }
 
-    /// Makes an entry another one.
+    /// Replaces the entry in a slot.
     pub(super) fn set(&mut self, slot: usize, new: &NewEntry<'_>) {
         self.write(slot, new, new.flags());
     }
@@ -148,7 +148,7 @@ impl Entries {
         self.slots.set(slot, fresh);
     }
 
-    /// Gives the bytes of a slot back. Its entry has to be written anew.
+    /// Frees the cell of a slot. The caller must then overwrite or remove the slot.
     fn free(&mut self, old: Slot) {
         if old.has_cell()
             && let Some(moved) = self.cells.remove(old.place, old.bytes())
@@ -157,14 +157,14 @@ impl Entries {
         }
     }
 
-    /// Makes an entry one that is nowhere shown or found: of what it was, the key stays, which has a place in the order of keys.
+    /// Marks an entry as reaped, which hides it. The key is kept, because the key index still refers to it.
     pub(super) fn leave(&mut self, slot: usize) {
         let Entry { version, lsn, .. } = self.get(slot);
         let key = self.key(slot).to_vec();
         self.write(slot, &NewEntry::new(&key, None, None, version, lsn), GONE);
     }
 
-    /// Makes it nothing: its key has no place in the order any more.
+    /// Clears a slot completely, once the key index has stopped referring to it.
     pub(super) fn vacate(&mut self, slot: usize) {
         let Entry { version, lsn, .. } = self.get(slot);
         self.write(slot, &NewEntry::new(&[], None, None, version, lsn), GONE);
@@ -176,14 +176,14 @@ impl Entries {
         self.set(slot, new);
     }
 
-    /// Takes the last one out.
+    /// Removes the last entry.
     pub(super) fn pop(&mut self) {
         if let Some(last) = self.slots.pop() {
             self.free(last);
         }
     }
 
-    /// Takes over rows of a snapshot, which stay packed until they are [unpacked](Self::unpack_some).
+    /// Adds the rows of a snapshot chunk. They stay in the chunk until [`unpack_some`](Self::unpack_some) moves them.
     pub(super) fn append(&mut self, rows: PackedRows, places: &[PackedRow]) {
         let (first, run) = (self.len(), u32::try_from(self.packed.len()).expect("a chunk has many rows"));
         for row in places {
@@ -195,7 +195,8 @@ impl Entries {
         self.packed.push(Run { first, rows, places });
     }
 
-    /// Gives bytes of their own to some of the entries that came packed, from a slot on. Answers where to go on.
+    /// Moves about `most` bytes of snapshot rows into cells, starting at slot `from`. Returns the slot at which to
+    /// resume.
     pub(super) fn unpack_some(&mut self, from: usize, most: usize) -> Option<usize> {
         let (mut at, end, mut bytes) = (from, self.len(), 0);
         while at < end && bytes < most {
@@ -224,7 +225,7 @@ impl Entries {
         let ((key_at, value_at), flags) = (places[at - first], found.flags() & !PACKED);
         let (key_at, deadline_bytes) = (key_at as usize, deadline_bytes(flags));
         let key = &rows.keys()[key_at..][..found.key_bytes()];
-        // The first value that is read unpacks all of the run.
+        // Reading the first value decompresses the whole run.
         let value = if found.value_bytes() == 0 {
             &[]
         } else {
@@ -236,7 +237,7 @@ impl Entries {
         self.slots.set(at, Slot { place, shape: Shape { flags, ..found.shape }, ..found });
     }
 
-    /// How many entries are packed.
+    /// Returns the number of entries that are still in snapshot chunks.
     #[cfg(test)]
     pub(super) fn packed(&self) -> usize {
         (0..self.len()).filter(|slot| self.slots.get(*slot).is_packed()).count()

@@ -1,4 +1,4 @@
-//! [`Entry`]: what the state keeps of one key. [`NewEntry`]: a write that sets it.
+//! [`Entry`], the stored data of one key, and [`NewEntry`], a write that sets it.
 
 use bytes::Bytes;
 
@@ -11,11 +11,11 @@ pub(super) const GONE: u8 = 4;
 pub(super) const PACKED: u8 = 8;
 const DEADLINE_BYTES: usize = 8;
 
-/// The winning write of one key, where it lies.
+/// A borrowed view of the winning write of one key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry<'a> {
     pub(crate) version: Version,
-    /// Where in this log the write lies that set it, or the delete that removed it.
+    /// The position in this site's log of the write that set or deleted the key.
     pub(crate) lsn: Lsn,
     pub(super) data: Data<'a>,
     pub(super) key_bytes: usize,
@@ -26,9 +26,9 @@ pub(crate) struct Entry<'a> {
 /// Key, value, and the deadline if there is one.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Data<'a> {
-    /// One behind the other.
+    /// Stored contiguously in a cell.
     Own(&'a [u8]),
-    /// A row of a snapshot, for as long as it has not been unpacked: the deadline lies before the key.
+    /// A row that is still in its snapshot chunk. The deadline precedes the key.
     Packed { rows: &'a PackedRows, key_at: usize, value_at: usize },
 }
 
@@ -53,7 +53,7 @@ impl<'a> Entry<'a> {
         })
     }
 
-    /// The value that a reader sees whose clock says `now`.
+    /// Returns the value, unless it has expired at `now`.
     pub(super) fn value_at(&self, now: u64) -> Option<&'a [u8]> {
         if self.deadline_ms().is_some_and(|deadline| deadline <= now) { None } else { self.value() }
     }
@@ -99,7 +99,7 @@ pub(super) fn deadline_bytes(flags: u8) -> usize {
     if flags & EXPIRES == 0 { 0 } else { DEADLINE_BYTES }
 }
 
-/// What an entry is to be.
+/// The contents of an entry that is about to be written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NewEntry<'a> {
     pub(super) key: &'a [u8],
@@ -127,14 +127,14 @@ impl<'a> NewEntry<'a> {
     }
 }
 
-/// A live key as a reader sees it.
+/// The value of a live key, with its metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Value {
     /// The value.
     pub value: Bytes,
     /// The version of the write that set it.
     pub version: Version,
-    /// When it expires, in milliseconds since 1970.
+    /// The time when the value expires, in milliseconds since 1970, or `None` if it never expires.
     pub deadline_ms: Option<u64>,
 }
 
@@ -147,6 +147,6 @@ pub struct Row {
     pub value: Bytes,
     /// The version of the write that set it.
     pub version: Version,
-    /// When it expires, in milliseconds since 1970.
+    /// The time when the value expires, in milliseconds since 1970, or `None` if it never expires.
     pub deadline_ms: Option<u64>,
 }

@@ -1,13 +1,13 @@
-//! [`KeyIndex`]: the order of keys, kept lazily.
+//! [`KeyIndex`]: a lazily sorted index of keys.
 //!
-//! New keys are only noted; a scan sorts them into runs first. Runs double in size, as in a log-structured merge tree
-//! (O'Neil et al., 1996), so that a key is merged a logarithmic number of times.
+//! New keys are appended unsorted, and the next scan sorts them into runs. Runs double in size, as in a log-structured
+//! merge tree (O'Neil et al., 1996), so each key is merged a logarithmic number of times.
 
 use super::key_order::{Compared, sort_by_key};
 
 /// New keys that one [`step`](KeyIndex::step) sorts: about a millisecond.
 const STEP_SORTED: usize = 8 * 1024;
-/// Keys that one step looks at to merge them, half of them in each run; a sweep looks at as many.
+/// The number of keys that one merge step examines, half from each run. A sweep step examines the same number.
 const STEP_MERGED: usize = 16 * 1024;
 
 /// The slots of all keys, in runs ordered by key.
@@ -23,10 +23,10 @@ pub(super) struct KeyIndex {
     pub(super) most_sorted: usize,
 }
 
-/// How far slots that are gone have been left out.
+/// The progress of a sweep, which removes reaped slots from the runs.
 #[derive(Debug, Default)]
 struct Sweep {
-    /// The runs before it hold none that was gone when the sweep began.
+    /// The current run. Earlier runs contain no slot that was reaped before the sweep began.
     run: usize,
     at: usize,
     kept: Vec<u32>,
@@ -40,7 +40,7 @@ struct Merging {
 }
 
 impl KeyIndex {
-    /// Of keys whose slots are in key order already: so many, from the first on.
+    /// Creates the index for the first `slots` slots, which must already be in key order.
     pub(super) fn sorted(slots: u32) -> Self {
         let runs = if slots == 0 { Vec::new() } else { vec![(0..slots).collect()] };
         Self { runs, ..Self::default() }
@@ -79,14 +79,14 @@ impl KeyIndex {
             return false;
         }
         let part = self.fresh.len() - self.fresh.len().min(STEP_SORTED);
-        // The last part takes the buffer along, which has room for all keys that were new at one time.
+        // The last part takes over the buffer, whose capacity is the peak number of new keys.
         let mut run = if part == 0 { std::mem::take(&mut self.fresh) } else { self.fresh.split_off(part) };
         sort_by_key(&mut run, &key);
         self.push_run(run);
         true
     }
 
-    /// A sweep looks at it unless it is behind a run that it has not come to.
+    /// Adds a run. If a sweep has already reached this index, it restarts at the new run.
     fn push_run(&mut self, mut run: Vec<u32>) {
         run.shrink_to_fit();
         self.runs.push(run);
@@ -96,14 +96,13 @@ impl KeyIndex {
         }
     }
 
-    /// Begins to leave out slots: those that are gone now.
+    /// Starts a sweep that removes the slots that are reaped at this point.
     pub(super) fn begin_sweep(&mut self, gone: impl Fn(u32) -> bool) {
         self.fresh.retain(|slot| !gone(*slot));
         self.sweep = Some(Sweep::default());
     }
 
-    /// Looks at some more slots. Says whether there may be more to do; if not, none is left that was gone at the
-    /// beginning.
+    /// Advances the sweep by one step. Returns false once all slots that were reaped at its start are removed.
     pub(super) fn sweep_some(&mut self, gone: impl Fn(u32) -> bool) -> bool {
         let Some(mut sweep) = self.sweep.take() else { return false };
         let Some(run) = self.runs.get_mut(sweep.run) else { return false };
@@ -111,7 +110,7 @@ impl KeyIndex {
         sweep.kept.extend(run[sweep.at..end].iter().copied().filter(|slot| !gone(*slot)));
         sweep.at = end;
         if end == run.len() {
-            // Who merges this run begins again.
+            // The run changes, so any merge in progress must restart.
             self.merging = None;
             sweep.kept.shrink_to_fit();
             *run = std::mem::take(&mut sweep.kept);
@@ -126,7 +125,7 @@ impl KeyIndex {
         true
     }
 
-    /// Sorts in what is new.
+    /// Sorts all new keys into the runs.
     pub(super) fn settle<'k>(&mut self, key: impl Fn(u32) -> &'k [u8]) {
         if self.fresh.is_empty() {
             return;
@@ -186,12 +185,12 @@ impl Merging {
         Self { merged: Vec::with_capacity(left.len() + right.len()), left: 0, right: 0 }
     }
 
-    /// Merges some more; says whether nothing is left.
+    /// Advances the merge by one step. Returns whether it is complete.
     fn advance<'k>(&mut self, left: &[u32], right: &[u32], key: &impl Fn(u32) -> &'k [u8]) -> bool {
         let next = |run: &[u32], at: usize| run[at..].len().min(STEP_MERGED / 2) + at;
         let (left_end, right_end) = (next(left, self.left), next(right, self.right));
         let compared = Compared::of(&left[self.left..left_end], &right[self.right..right_end], key);
-        // Behind the end of one part may lie keys that come before the rest of the other.
+        // Keys after the end of one part may sort before the rest of the other part.
         let (from_left, from_right) =
             compared.merge_into(&mut self.merged, (left_end == left.len(), right_end == right.len()), key);
         (self.left, self.right) = (self.left + from_left, self.right + from_right);

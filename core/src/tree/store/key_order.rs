@@ -1,16 +1,18 @@
-//! Sorts and merges slots by their keys, which lie all over the memory: bytes of many keys are fetched first, one beside the
-//! other, so that the processor does not wait for each of them in turn. That halves the time of the first scan behind two million new
-//! keys in random order.
+//! Sorts and merges slots by key.
+//!
+//! Keys are scattered in memory, so a few bytes of many keys are first copied into one array. The processor then does
+//! not have to wait for each key in turn. This halves the time of the first scan after two million keys were added in
+//! random order.
 
-/// A slot with the eight bytes of its key in which keys differ first.
+/// A slot, with the eight bytes of its key that follow the common prefix.
 type Fetched = (u64, u32);
 
-/// How many first bytes keys have in common.
+/// Returns the length of the common prefix of two keys.
 fn common(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
 }
 
-/// The eight bytes of a key behind so many; zeros where it has none.
+/// Returns the eight bytes of a key at offset `skipped`, padded with zeros.
 fn bytes_behind(key: &[u8], skipped: usize) -> u64 {
     let rest = &key[skipped..];
     if let Some(bytes) = rest.first_chunk() {
@@ -22,13 +24,13 @@ fn bytes_behind(key: &[u8], skipped: usize) -> u64 {
     u64::from_be_bytes(bytes)
 }
 
-/// Whether one comes before the other.
+/// Returns whether `a` sorts before `b`.
 fn is_before<'k>(a: &Fetched, b: &Fetched, key: &impl Fn(u32) -> &'k [u8]) -> bool {
     if a.0 == b.0 { key(a.1) < key(b.1) } else { a.0 < b.0 }
 }
 
-/// Fetches the keys of slots, which have `skipped` bytes in common. First where they lie, then what they are: so many reads of the
-/// memory are on their way at once.
+/// Fetches the keys of slots, skipping their common prefix. It loads all addresses before any key bytes, so that many
+/// memory reads are in flight at once.
 fn fetch<'k>(
     slots: &[u32],
     skipped: impl FnOnce(&[&[u8]]) -> usize,
@@ -54,9 +56,9 @@ pub(super) struct Compared {
 }
 
 impl Compared {
-    /// Fetches what the merge will compare.
+    /// Fetches the key bytes that the merge compares.
     pub(super) fn of<'k>(left: &[u32], right: &[u32], key: &impl Fn(u32) -> &'k [u8]) -> Self {
-        // Sorted keys have in common what the first and the last have.
+        // The common prefix of sorted keys is that of the first and the last key.
         let ends = [left.first(), left.last(), right.first(), right.last()];
         let mut ends = ends.into_iter().flatten().map(|slot| key(*slot));
         let first = ends.next().unwrap_or_default();
@@ -64,8 +66,8 @@ impl Compared {
         Self { left: fetch(left, |_| skipped, key), right: fetch(right, |_| skipped, key) }
     }
 
-    /// Merges until one part is used up, and the rest of the other if nothing of the first one's run comes later. `is_last` says of
-    /// both parts whether they end their runs. Answers how many slots of each were taken.
+    /// Merges until one part is exhausted. If that part ends its run, also takes the rest of the other part. `is_last`
+    /// says for each part whether it ends its run. Returns the number of slots taken from each part.
     pub(super) fn merge_into<'k>(
         &self,
         merged: &mut Vec<u32>,

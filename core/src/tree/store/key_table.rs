@@ -1,4 +1,4 @@
-//! [`KeyTable`]: where the entry of a key lies. Knows keys by a tag only: the caller compares what it finds.
+//! [`KeyTable`]: a hash table from keys to slots. It stores only a tag per key, so the caller must compare the keys.
 
 use hashbrown::HashTable;
 use xxhash_rust::xxh3::xxh3_64;
@@ -6,9 +6,9 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Tables that the keys are spread over: each grows on its own, so that no write waits until all of them have moved,
 /// and several can be filled at once.
 const SHARDS: usize = 16;
-/// The share of each shard, in parts of 256. Each has a little more than the one before, the last twice as much as the first: a
-/// table doubles when it is full, and as they do that one after the other, there is never a time at which most of them are half
-/// empty. A key takes 14 to 16 bytes here; with equal shares, 10 to 21.
+/// The share of each shard, in parts of 256. The shares increase, and the last is twice the first. A table doubles when
+/// it is full, and unequal shares make the shards double at different times, so they are never all half empty. A key
+/// takes 14 to 16 bytes here, compared with 10 to 21 for equal shares.
 const SHARES: [u8; SHARDS] = [11, 12, 12, 13, 13, 14, 15, 15, 16, 17, 17, 18, 19, 20, 21, 23];
 /// The shard of a tag by its lowest eight bits.
 static SHARD_OF: [u8; 256] = {
@@ -25,8 +25,8 @@ static SHARD_OF: [u8; 256] = {
     shards
 };
 
-/// Half of the hash of a key. A table keeps it beside each place, so that it grows, and passes over other keys,
-/// without looking at any entry.
+/// Half of a key's hash. The table stores it with each slot, so it can grow and skip other keys without reading
+/// entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KeyTag(u32);
 
@@ -41,8 +41,8 @@ impl KeyTag {
         usize::from(SHARD_OF[self.0 as usize % SHARD_OF.len()])
     }
 
-    /// Spread over 64 bits again: tables take places from the lower bits and tell keys apart by the upper ones. The lower ones
-    /// of a product depend on those that the tags of a shard have in common.
+    /// Expands the tag to 64 bits. Tables choose buckets by the low bits and distinguish keys by the high bits. The
+    /// high half is mixed in because the low bits of the product depend on bits that the tags of a shard share.
     fn hash(self) -> u64 {
         let spread = u64::from(self.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         spread ^ (spread >> 32)
@@ -70,7 +70,7 @@ impl Default for KeyTable {
 }
 
 impl KeyTable {
-    /// The slot among those of a tag that `is_it` says yes to.
+    /// Returns the slot with this tag for which `is_it` returns true.
     pub(super) fn find(&self, tag: KeyTag, is_it: impl Fn(u32) -> bool) -> Option<u32> {
         let shard = &self.shards[tag.shard()];
         shard.find(tag.hash(), |place| place.tag == tag && is_it(place.slot)).map(|place| place.slot)
@@ -85,11 +85,11 @@ impl KeyTable {
     pub(super) fn remove(&mut self, tag: KeyTag, slot: u32) {
         let found = self.shards[tag.shard()]
             .find_entry(tag.hash(), |place| place.slot == slot)
-            .expect("what is removed was inserted");
+            .expect("a removed slot was inserted before");
         found.remove();
     }
 
-    /// Gives memory back where most of a shard is empty. Says whether there is a shard behind it.
+    /// Shrinks a shard if it is mostly empty. Returns whether another shard follows.
     pub(super) fn shrink(&mut self, shard: usize) -> bool {
         if let Some(shard) = self.shards.get_mut(shard).filter(|shard| shard.len() < shard.capacity() / 4) {
             shard.shrink_to(shard.len() * 2, |place| place.tag.hash());
@@ -103,8 +103,8 @@ impl KeyTable {
 pub(crate) struct KeyTablePart(Vec<Shard>);
 
 impl KeyTablePart {
-    /// Every how many-th shard one of `parts` parts has: the `part`-th, filled with the slots of distinct keys, which
-    /// are the places of their tags.
+    /// Builds part number `part` of `parts`, which owns every `parts`-th shard. The index of a tag in `tags` is its
+    /// slot, and the keys must be distinct.
     pub(crate) fn fill(tags: &[KeyTag], part: usize, parts: usize) -> Self {
         let mut shards: Vec<Shard> = (part..SHARDS)
             .step_by(parts)

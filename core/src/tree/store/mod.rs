@@ -1,7 +1,7 @@
 //! The entries of a tree in memory, and the rule that decides which of two writes wins.
 //!
-//! [`State`] owns the entries. Its fields are private, and nothing in this folder names `Tree`, so another way of
-//! storing entries only has to offer what this module exports.
+//! [`State`] owns the entries. Its fields are private, and nothing in this folder names `Tree`, so an alternative store
+//! only has to provide the exports of this module.
 
 mod cells;
 mod deadlines;

@@ -1,8 +1,7 @@
-//! [`PackedRows`]: rows that came with a snapshot: their keys, and their values as they lie in its file until one is
-//! read.
+//! [`PackedRows`]: rows loaded from a snapshot. Their values stay in the file's compressed form until one is read.
 //!
-//! Most of the time to open a tree from a snapshot would go into allocating values that are not needed soon. So the
-//! values of a chunk stay packed together, and the tree unpacks them in the background once it is open.
+//! Otherwise, opening a tree would spend most of its time allocating values that are not needed soon. The tree
+//! decompresses the values in the background once it is open.
 
 use std::sync::OnceLock;
 
@@ -12,10 +11,10 @@ use super::entry::flags;
 use crate::id::{Lsn, Version};
 use crate::record::FormatError;
 
-/// What packing gains at most: a byte of length stands for 255 bytes.
+/// The maximum compression ratio: one length byte represents 255 bytes.
 const MAX_GAIN: usize = 256;
 
-/// Bytes that are packed, or lie as they are because packing would not make them fewer.
+/// Bytes that are compressed, or stored raw if compression would not shrink them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PackedBytes<'a> {
     packed: &'a [u8],
@@ -23,15 +22,16 @@ pub(crate) struct PackedBytes<'a> {
 }
 
 impl<'a> PackedBytes<'a> {
-    /// Bytes that unpack to so many.
+    /// Wraps bytes that decompress to `length` bytes.
     pub(crate) fn new(packed: &'a [u8], length: usize) -> Result<Self, FormatError> {
         if packed.len() > length || length > packed.len().saturating_mul(MAX_GAIN) {
-            return Err(FormatError::Field("a chunk of a snapshot has a field that cannot be"));
+            return Err(FormatError::Field("a snapshot chunk has an invalid length"));
         }
         Ok(Self { packed, length })
     }
 
-    /// Packs bytes if that makes them fewer, behind what is in `out`. What does not unpack to what it was stays as it is.
+    /// Appends `raw` to `out` in compressed form, and returns the appended length. Appends the raw bytes instead if
+    /// compression does not shrink them or fails a round trip.
     pub(crate) fn pack(raw: &[u8], out: &mut Vec<u8>) -> usize {
         let begin = out.len();
         out.resize(begin + lz4_flex::block::get_maximum_output_size(raw.len()), 0);
@@ -53,41 +53,41 @@ impl<'a> PackedBytes<'a> {
         self.length
     }
 
-    /// Unpacks all of it in place of what is in `out`.
+    /// Decompresses the bytes, replacing the contents of `out`.
     pub(crate) fn unpack(&self, out: &mut Vec<u8>) -> Result<(), FormatError> {
-        // What is written over need not be zero.
+        // The old contents are overwritten, so they need not be zeroed.
         out.resize(self.length, 0);
         if self.packed.len() == self.length {
             out.copy_from_slice(self.packed);
             return Ok(());
         }
         let written = lz4_flex::block::decompress_into(self.packed, out)
-            .map_err(|_| FormatError::Field("a chunk of a snapshot cannot be unpacked"))?;
+            .map_err(|_| FormatError::Field("a snapshot chunk cannot be decompressed"))?;
         if written == self.length {
             Ok(())
         } else {
-            Err(FormatError::Field("a chunk of a snapshot unpacks to another length than it says"))
+            Err(FormatError::Field("a snapshot chunk does not decompress to its declared length"))
         }
     }
 }
 
-/// Where a packed row lies in its chunk, and what is known of it without.
+/// The metadata of a row, and its offsets in its chunk.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PackedRow {
     pub(super) version: Version,
     pub(super) lsn: Lsn,
-    /// Where the key begins; a deadline lies before it.
+    /// The offset of the key. A deadline precedes the key.
     pub(super) key_at: u32,
     pub(super) value_at: u32,
     pub(super) value_bytes: u32,
     pub(super) key_bytes: u16,
-    /// Those of an [`Entry`](super::entry::Entry).
+    /// The same flags as in an [`Entry`](super::entry::Entry).
     pub(super) flags: u8,
 }
 
 impl PackedRow {
-    /// Of a key of so many bytes and a value of so many, None for a tombstone, with a deadline or without. Both begin so far behind
-    /// the first ones.
+    /// Creates a row from its lengths, version and offsets. `value_bytes` is `None` for a tombstone. The offsets are
+    /// relative to the chunk's first key and first value.
     pub(crate) fn new(
         (key_bytes, value_bytes, has_deadline): (usize, Option<usize>, bool),
         (version, lsn): (Version, Lsn),
@@ -116,9 +116,10 @@ pub(crate) struct PackedRows {
 }
 
 impl PackedRows {
-    /// Of the key of each row, behind its deadline if there is one, and the values, one after the other, a part of `chunk`.
+    /// Creates the rows of a chunk. `keys` holds each key, preceded by its deadline if it has one. `values` holds the
+    /// concatenated values and must be a slice of `chunk`.
     pub(crate) fn new(keys: Vec<u8>, values: PackedBytes<'_>, chunk: &Bytes) -> Self {
-        // A part of a chunk holds all of it in memory.
+        // A slice keeps the whole chunk in memory, so copy the values if they are only a small part of it.
         let is_most = values.packed.len() > chunk.len() / 2;
         Self {
             keys: keys.into_boxed_slice(),
@@ -132,21 +133,22 @@ impl PackedRows {
         }
     }
 
-    /// Of values that are not packed.
+    /// Creates rows from uncompressed values.
     pub(crate) fn whole(keys: Vec<u8>, values: Vec<u8>) -> Self {
         let length = values.len();
         Self { keys: keys.into_boxed_slice(), packed: values.into(), length, values: OnceLock::new() }
     }
 
-    /// The key of each row, behind its deadline if there is one.
+    /// Returns the keys, each preceded by its deadline if it has one.
     pub(crate) fn keys(&self) -> &[u8] {
         &self.keys
     }
 
-    /// The values. The first who asks for one that is packed unpacks all of them.
+    /// Returns the values. The first call decompresses all of them.
     ///
     /// # Panics
-    /// If they cannot be unpacked. They were when they were written, and their checksum was right when they were read.
+    /// Panics if decompression fails. That should be impossible, because it was tested when the chunk was written and
+    /// the checksum was verified when it was read.
     pub(crate) fn values(&self) -> &[u8] {
         if self.packed.len() == self.length {
             return &self.packed;
@@ -155,7 +157,7 @@ impl PackedRows {
             let mut values = Vec::new();
             PackedBytes { packed: &self.packed, length: self.length }
                 .unpack(&mut values)
-                .expect("what unpacked when it was written, and has kept its checksum, unpacks");
+                .expect("the chunk decompressed when it was written, and its checksum is valid");
             values
         })
     }

@@ -1,7 +1,7 @@
-//! [`RangeTombstones`]: deleted ranges, which also hold against older writes that arrive later.
+//! [`RangeTombstones`]: deleted ranges, which also suppress older writes that arrive later.
 //!
-//! Kept as fragments that do not overlap, each with the greatest version that deleted it: an older delete of the same
-//! keys removes nothing that the newer one leaves.
+//! The ranges are stored as non-overlapping fragments. Each keeps only the highest version that deleted it, because an
+//! older delete of the same keys has no additional effect.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -11,9 +11,9 @@ use crate::id::{Hlc, Lsn, Version};
 /// The delete that made a fragment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RangeDeletion {
-    /// The version of the range delete: every lower one of its keys is dead.
+    /// The version of the range delete. It removes all lower versions of the keys in the range.
     pub(crate) version: Version,
-    /// Where in this log it lies.
+    /// The position of the delete in this site's log.
     pub(crate) lsn: Lsn,
 }
 
@@ -79,8 +79,9 @@ impl RangeTombstones {
         starts.into_iter().filter_map(|start| self.fragments.remove_entry(&start)).collect()
     }
 
-    /// Looks at no more than `most` fragments, those that begin after a key, and forgets the ones that were deleted at or
-    /// below an HLC: nothing arrives any more that they would hold against. Says where to go on, and how many went.
+    /// Examines up to `most` fragments that start after the key `after`, and removes those deleted at or before
+    /// `until`, because no older write can still arrive. Returns the key after which to resume, and the number of
+    /// removed fragments.
     pub(super) fn forget(
         &mut self,
         after: Option<&[u8]>,
@@ -102,13 +103,13 @@ impl RangeTombstones {
         self.fragments.len()
     }
 
-    /// Its fragments in key order: first key, end, what deleted it.
+    /// Returns the fragments in key order, each as first key, end and delete.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8], RangeDeletion)> {
         self.fragments.iter().map(|(start, fragment)| (&start[..], &fragment.to[..], fragment.cut))
     }
 }
 
-/// Fragments in the making, in key order; neighbours of one delete are one.
+/// A builder of fragments in key order. It joins adjacent fragments of the same delete.
 #[derive(Default)]
 struct Pieces<'a>(Vec<(&'a [u8], &'a [u8], RangeDeletion)>);
 

@@ -1,8 +1,8 @@
-//! [`ReapGuard`]: while a reader walks through the entries of a state, it holds one, and nothing newer is reaped.
+//! [`ReapGuard`]: keeps newer tombstones from being reaped while a reader walks through the entries of a state.
 
 use std::sync::Arc;
 
-/// While one is held, nothing is reaped that was not reaped when it was taken.
+/// A guard that keeps the reaping horizon from advancing while it is held.
 #[derive(Debug)]
 pub(in crate::tree) struct ReapGuard {
     _counted: Arc<()>,

@@ -1,8 +1,8 @@
-//! [`Slots`]: the entries of a state but for their bytes, by number.
+//! [`Slots`]: the fixed-size metadata of a state's entries, indexed by number.
 //!
-//! A slot takes 24 bytes, because lengths, flags and origin share 32 bits. Measured alone: 4 bytes less for each key, of about 58
-//! beside its payload. Where they need more bits, they lie apart and take about 40 bytes more: for keys from 1 KiB, values from
-//! 4 KiB, and origins after the 63rd.
+//! A slot takes 24 bytes, because the lengths, flags and origin share 32 bits. Measured in isolation, this saves 4
+//! bytes per key, out of an overhead of about 58. Fields that do not fit are stored separately, at a cost of about 40
+//! more bytes. That applies to keys from 1 KiB, values from 4 KiB, and origins after the 63rd.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,17 @@ use crate::id::{Hlc, Lsn};
 
 /// Slots of a chunk.
 const CHUNK: usize = if cfg!(test) { 16 } else { PAGE / size_of::<Stored>() };
-/// In the place of a shape that lies apart.
+/// The marker for a shape that is stored separately.
 const APART: u32 = u32::MAX;
 
 const _: () = assert!(size_of::<Stored>() == 24);
 
-/// An entry but for its bytes.
+/// The metadata of an entry, without its key and value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Slot {
     pub(super) hlc: Hlc,
     pub(super) lsn: Lsn,
-    /// Where its bytes lie among those of their length; of a packed row, in which run.
+    /// The index of the entry's cell within its size class. For a row in a snapshot chunk, the index of its run.
     pub(super) place: u32,
     pub(super) shape: Shape,
 }
@@ -110,7 +110,7 @@ impl Slots {
         self.chunks.last_mut().expect("there is one with room").push(new);
     }
 
-    /// Takes the last one out. Chunks go when they are empty.
+    /// Removes the last slot, and frees its chunk if that becomes empty.
     pub(super) fn pop(&mut self) -> Option<Slot> {
         let at = self.len().checked_sub(1)?;
         let slot = self.get(at);

@@ -1,7 +1,7 @@
-//! [`State`]: the present entries of a tree. Only applying groups, in log order, changes it.
+//! [`State`]: the current entries of a tree. It changes only by applying groups in log order.
 //!
-//! One lock covers it: a group appears at once, so a reader never sees a later write of an origin without the earlier
-//! ones, nor half of a batch, whatever partitions they are in.
+//! One lock protects the whole state, so a group becomes visible atomically, across all partitions. A reader never sees
+//! part of a batch, or a later write of an origin without the earlier ones.
 
 mod bookkeeping;
 pub(super) mod digest;
@@ -33,7 +33,7 @@ use crate::dead_letters::Parked;
 use crate::id::{Lsn, OriginTag};
 use crate::record::Interest;
 
-/// How much an interest keeps out of a state.
+/// The number of keys and records that were ignored because they are outside the interest.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct UnheldCounts {
     /// Keys of the snapshot that it was loaded from.
@@ -55,15 +55,15 @@ pub(crate) struct State {
     superseded: Superseded,
     /// The slots of reaped entries that are not free yet.
     leavings: ReapedSlots,
-    /// A digest in the making.
+    /// The digest that is being computed, if any.
     digesting: Mutex<Option<PartialDigest>>,
-    /// Which keys are held here: whatever the log holds of others has no effect.
+    /// The keys that this site holds. Log records for other keys have no effect.
     interest: Interest,
     /// Records without effect for that reason, since the tree was opened.
     unheld: UnheldCounts,
     /// Records that are left out when blocks are applied, and that no frontier may claim.
     parked: Parked,
-    /// There is, or was, a key of a stream.
+    /// Whether the state has ever held a key of a stream or a consumer.
     has_streams: bool,
     /// The end of the applied log.
     next_lsn: Lsn,
@@ -136,7 +136,7 @@ impl State {
         self.index.get_mut().push(slot);
     }
 
-    /// Puts an entry in its place, whatever is there.
+    /// Stores an entry, replacing any existing entry for its key.
     pub(crate) fn overwrite(&mut self, fresh: &NewEntry<'_>) {
         let tag = KeyTag::of(fresh.key);
         match self.slot(tag, fresh.key) {
@@ -145,7 +145,7 @@ impl State {
         }
     }
 
-    /// Puts an entry in its place, unless what is there is as new.
+    /// Stores an entry, unless the existing entry has the same or a higher version.
     #[cfg(test)]
     pub(crate) fn place(&mut self, fresh: &NewEntry<'_>) {
         let tag = KeyTag::of(fresh.key);
@@ -156,8 +156,9 @@ impl State {
         }
     }
 
-    /// Takes over rows in key order. Says whether they lie behind all that came this way before: if not, nothing is taken. Only
-    /// before any group is applied; nothing is found before [`index_sorted`](Self::index_sorted).
+    /// Adds snapshot rows in key order. Returns false and adds nothing unless they sort after all earlier rows. Must be
+    /// called before any group is applied. Lookups do not find the rows until [`index_sorted`](Self::index_sorted) is
+    /// called.
     pub(crate) fn append_sorted(&mut self, rows: PackedRows, places: &[PackedRow]) -> bool {
         let first = places.first().map(|row| &rows.keys()[row.key_at as usize..][..row.key_bytes.into()]);
         if self.entries.last().map(|last| last.key()).zip(first).is_some_and(|(last, first)| last >= first) {
@@ -173,18 +174,19 @@ impl State {
         true
     }
 
-    /// Gives memory of their own to some of the entries that came packed, from a place on. Answers where to go on.
+    /// Moves about `most` bytes of snapshot rows into cells, starting at slot `from`. Returns the slot at which to
+    /// resume.
     pub(crate) fn unpack_some(&mut self, from: usize, most: usize) -> Option<usize> {
         self.entries.unpack_some(from, most)
     }
 
-    /// How many entries are packed.
+    /// Returns the number of entries that are still in snapshot chunks.
     #[cfg(test)]
     pub(crate) fn packed(&self) -> usize {
         self.entries.packed()
     }
 
-    /// Makes what was taken over in key order known by its keys.
+    /// Indexes the rows that were added by [`append_sorted`](Self::append_sorted).
     pub(crate) fn index_sorted(&mut self, table: KeyTable) {
         self.table = table;
         let slots = u32::try_from(self.entries.len()).expect("fewer than 2^32 keys fit the memory of a tree");
@@ -238,7 +240,7 @@ impl State {
         value.map(|value| Value { value: value.to_vec().into(), version: entry.version, deadline_ms })
     }
 
-    /// Keys of a range, after one of them, whose entry is a tombstone of the record at `by`, at most `limit`.
+    /// Returns up to `limit` keys in `range`, after the key `after`, that were deleted by the record at `by`.
     pub(crate) fn removed(
         &self,
         range: Range<&[u8]>,
@@ -274,8 +276,8 @@ impl State {
         count
     }
 
-    /// Rows in key order that are live when the clock says `now`: with the prefix, after a key, at most `limit`, and no more
-    /// once they have `bytes`. Says whether the bytes ended it before others.
+    /// Returns up to `limit` rows with `prefix` that are live at `now`, in key order, starting after the key `after`.
+    /// Stops once the rows total `bytes`, and returns whether that limit cut off further rows.
     pub(crate) fn scan(
         &self,
         prefix: &[u8],
@@ -285,7 +287,7 @@ impl State {
     ) -> (Vec<Row>, bool) {
         let (mut rows, mut taken, mut more) = (Vec::new(), 0, false);
         let before = |key: &[u8]| key < prefix || after.is_some_and(|after| key <= after);
-        // Streams are shown to who asks for their keys. All others jump over them.
+        // Stream keys are skipped, unless the prefix itself is a stream key.
         let (jumps, met) = (!is_stream_key(prefix), Cell::new(false));
         let mut visit = |entry: Entry<'_>| {
             if !entry.key().starts_with(prefix) || rows.len() >= limit {
@@ -325,7 +327,7 @@ impl State {
         self.totals.stream_bytes()
     }
 
-    /// Bytes of keys and values, of what is deleted or expired too.
+    /// Returns the total size of keys and values, including deleted and expired entries.
     pub(crate) fn bytes(&self) -> u64 {
         self.totals.bytes()
     }

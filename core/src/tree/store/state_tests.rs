@@ -1,5 +1,5 @@
-//! The state against a model that knows every write and takes the greatest version: whatever the order of arrival,
-//! whatever was snapshotted in between.
+//! Compares the state with a model that knows every write and picks the highest version, for any arrival order and with
+//! snapshots at any point.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,8 @@
 //! [`Superseded`]: the positions of records that had lost to a newer write when they were applied.
 //!
-//! A log order is not a version order: of two concurrent writes the later in the log may be the older. A reader that
-//! wants effective writes leaves out the positions in this set. They are rare and come in log order, so a list of
-//! ranges is small and grows at one end only.
+//! Log order differs from version order: of two concurrent writes, the one later in the log may have the lower version.
+//! A reader that wants only effective writes skips the positions in this set. Such positions are rare and are added in
+//! log order, so the list of ranges is small and grows only at its end.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -37,7 +37,7 @@ impl Superseded {
         self.ranges.get(at).is_some_and(|range| range.start <= lsn)
     }
 
-    /// Its part between two positions.
+    /// Returns the subset within a range of positions.
     pub(crate) fn within(&self, part: Range<Lsn>) -> Self {
         let from = self.ranges.partition_point(|range| range.end <= part.start);
         let inside = self.ranges.range(from..).take_while(|range| range.start < part.end);
@@ -45,7 +45,7 @@ impl Superseded {
         Self { ranges: cut.collect(), settled: Lsn::ZERO }
     }
 
-    /// Forgets what lies below a position: the log does not retain it.
+    /// Drops the positions below `below`, which the log has trimmed.
     pub(crate) fn forget(&mut self, below: Lsn) {
         while self.ranges.front().is_some_and(|first| first.end <= below) {
             self.ranges.pop_front();
@@ -65,7 +65,7 @@ impl Superseded {
         Self { ranges: ranges.into_iter().collect(), settled }
     }
 
-    /// Up to where it was taken as stored.
+    /// Returns the position below which the set was loaded from a snapshot.
     pub(super) fn settled(&self) -> Lsn {
         self.settled
     }

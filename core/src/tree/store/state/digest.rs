@@ -1,8 +1,8 @@
-//! [`PartialDigest`]: sums the entries of a [`State`] by ranges of keys, a few entries under one lock. All sums together are the
-//! digest.
+//! [`PartialDigest`]: computes checksums of a [`State`] per key range, a few entries per lock. The digest is the total
+//! of these sums.
 //!
-//! When an entry changes that was already counted, its old part is subtracted and the new one added. So after the last
-//! step the sums are those of all present entries, and no writer waited longer than for one step.
+//! When an entry that was already counted changes, its old hash is subtracted and its new hash is added. After the last
+//! step, the sums therefore match the current entries, and no writer has waited longer than one step.
 
 use xxhash_rust::xxh3::Xxh3;
 
@@ -24,7 +24,7 @@ pub(super) struct PartialDigest {
 }
 
 impl PartialDigest {
-    /// An entry is about to change, or to go.
+    /// Subtracts an entry that is about to be changed or removed.
     pub(super) fn leaves(&mut self, slot: u32, entry: Entry<'_>) {
         if (slot as usize) < self.next
             && let Some((sum, digest)) = self.part_of(entry)
@@ -33,7 +33,7 @@ impl PartialDigest {
         }
     }
 
-    /// An entry is as it is from now on.
+    /// Adds an entry that was just written.
     pub(super) fn comes(&mut self, slot: u32, entry: Entry<'_>) {
         if (slot as usize) < self.next
             && let Some((sum, digest)) = self.part_of(entry)
@@ -42,7 +42,7 @@ impl PartialDigest {
         }
     }
 
-    /// What an entry adds to a sum, and to which one; None if it does not count.
+    /// Returns the sum that an entry belongs to and the entry's hash, or `None` if the entry is not counted.
     fn part_of(&mut self, entry: Entry<'_>) -> Option<(&mut RangeSum, u128)> {
         let SumTerms { ranges, at_ms, interest } = &self.terms;
         let digest = digest_of(entry, *at_ms).filter(|_| interest.contains(entry.key()))?;
@@ -65,24 +65,24 @@ fn digest_of(entry: Entry<'_>, now: u64) -> Option<u128> {
 }
 
 impl State {
-    /// Begins a digest of the keys that are live when the clock says `now`, with values, versions and deadlines, whatever
-    /// order they came in: the sum of one 128-bit xxh3 each. One at a time; one that was begun before is given up.
+    /// Starts a digest of the keys that are live at `now`, including their values, versions and deadlines. The digest
+    /// is the sum of one 128-bit xxh3 per key, so it is independent of write order. Abandons any digest in progress.
     pub(in crate::tree) fn begin_digest(&self, now: u64) {
         self.begin_sums(SumTerms { at_ms: now, ..SumTerms::default() });
     }
 
-    /// The same, with a sum for each range.
+    /// Starts a digest with a separate sum for each range.
     pub(in crate::tree) fn begin_sums(&self, terms: SumTerms) {
         let sums = vec![RangeSum::default(); terms.ranges.count()];
         *self.digesting.lock() = Some(PartialDigest { terms, next: 0, sums });
     }
 
-    /// Goes on with the digest, by no more than `most` entries. The digest of this moment, if those were the last.
+    /// Adds up to `most` entries to the digest. Returns the digest of the current state once all entries are counted.
     pub(in crate::tree) fn digest_some(&self, most: usize) -> Option<u128> {
         self.sum_some(most).map(|sums| RangeSum::digest(&sums))
     }
 
-    /// The same for the sums of all ranges.
+    /// Like [`digest_some`](Self::digest_some), but returns the sum of each range.
     pub(in crate::tree) fn sum_some(&self, most: usize) -> Option<Vec<RangeSum>> {
         let mut digesting = self.digesting.lock();
         let now = digesting.as_mut()?;
@@ -99,8 +99,8 @@ impl State {
         if done { digesting.take().map(|digesting| digesting.sums) } else { None }
     }
 
-    /// Lists the entries of some ranges, by no more than `most` entries from a slot on. Answers the next slot; None at the end.
-    /// An entry that moves meanwhile was forgotten before, so that it may be missed; hold a guard of
+    /// Passes up to `most` entries to `list`, starting at slot `from`. Returns the next slot, or `None` at the end. A
+    /// key that is reaped and written again can change its slot and be missed, so hold a guard from
     /// [`begin_reading`](Self::begin_reading).
     pub(in crate::tree) fn collect_some(
         &self,

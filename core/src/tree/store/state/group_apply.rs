@@ -16,7 +16,7 @@ const SOUGHT: usize = 32;
 pub(crate) struct GroupOutcome {
     /// Concurrent writes of one key, of which one lost.
     pub(in crate::tree) conflicts: u64,
-    /// Whether a record of it lost.
+    /// Whether any record of the group lost.
     pub(in crate::tree) lost: bool,
     /// Records of keys that are not held.
     pub(in crate::tree) unheld: u64,
@@ -26,7 +26,7 @@ pub(crate) struct GroupOutcome {
 struct RecordLookup<'b> {
     record: RecordView<'b>,
     tag: KeyTag,
-    /// Where its entry lies, if that is known.
+    /// The slot of the key's entry, if known.
     found: Option<u32>,
 }
 
@@ -44,7 +44,7 @@ impl State {
             let marks = self.progress.watermarks.origin_mut(origin, incarnation_of(origin), self.partitions);
             for run in framed.block.runs() {
                 let filtered = framed.block.is_filtered();
-                // What stands at the end may have been left out.
+                // In a filtered block, the last records of a run may have been omitted.
                 let last = if filtered { run.last } else { last[run.partition.index()] };
                 let moved = marks.advance(run.partition, run.end(), last);
                 if !readable || filtered && moved && last == Hlc::ZERO {
@@ -56,14 +56,14 @@ impl State {
         self.next_lsn = group.next_lsn();
         self.unheld.records += outcome.unheld;
         if group.next_lsn() <= self.superseded.settled() {
-            // The state was taken later than this group: it may lose against what it was stronger than, and its
-            // conflicts have been counted.
+            // The snapshot is newer than this group. The group's records may lose to later writes, and its conflicts
+            // were already counted.
             return GroupOutcome::default();
         }
         outcome
     }
 
-    /// Applies the records of a block; returns the HLC of the last one of each partition, and whether all could be read.
+    /// Applies the records of a block. Returns the last HLC of each partition, and whether all records could be read.
     fn apply_block(
         &mut self,
         framed: &FramedBlock,
@@ -99,8 +99,8 @@ impl State {
                 lsn = lsn.next();
             }
             if !readable && left_out.is_none() {
-                // Blocks are checked record by record before they are appended, and by checksum when they are read: what
-                // cannot be read is parked.
+                // Blocks are validated record by record before they are appended, and by checksum when they are read.
+                // Unreadable records become dead letters.
                 tracing::error!(%lsn, "a record of the log cannot be read");
             }
             if !readable || next.len() < SOUGHT {
@@ -109,8 +109,8 @@ impl State {
         }
     }
 
-    /// Takes the next records of a block, and looks where the entries of their keys lie: step by step for all of them,
-    /// so that the processor waits for memory once and not once for each. Says whether all could be read.
+    /// Takes the next records of a block and looks up their slots. Each lookup step runs for all records before the
+    /// next step, so that the memory reads overlap. Returns whether all records could be read.
     fn look_up<'b>(
         &self,
         records: &mut impl Iterator<Item = Result<RecordView<'b>, FormatError>>,
@@ -149,7 +149,7 @@ impl State {
         self.apply_sought(record, (KeyTag::of(record.key), None), (version, lsn), seen, outcome)
     }
 
-    /// The same, of a record whose entry may have been found already.
+    /// Like [`apply_record`](Self::apply_record), for a record whose slot may already be known.
     fn apply_sought(
         &mut self,
         record: &RecordView<'_>,
@@ -201,7 +201,7 @@ impl State {
         outcome: &mut GroupOutcome,
     ) -> bool {
         let Some(to) = record.end_key else {
-            // Refused at the door, and in blocks that come from elsewhere.
+            // Unreachable in practice: such records are rejected in local writes and in replicated blocks.
             tracing::error!(lsn = %cut.lsn, "a range delete without an end has no effect");
             return true;
         };

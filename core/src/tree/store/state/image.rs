@@ -1,10 +1,12 @@
 //! Images: the entries of a state in chunks, for snapshots and seeds.
 //!
-//! An export may be fuzzy: chunks are taken one after another while groups are applied in between. The reader of the
-//! export installs them, replays the log from the position noted before the first chunk, and gets exactly the state
-//! that a replay of the whole log gives, if the deleted ranges are those of that position, and the superseded positions
-//! those of a position after the last chunk: entries may be newer than the record that is replayed, ranges must not be,
-//! or a write would be passed over that its range delete has yet to remove.
+//! An export may be fuzzy, because groups are applied between its chunks. The importer installs the chunks and replays
+//! the log from the position noted before the first chunk. The result equals a replay of the whole log, under two
+//! conditions:
+//!
+//! - The deleted ranges are taken at that starting position. Entries may be newer than a replayed record, but ranges
+//!   must not be. Otherwise the replay would skip a write that its range delete has yet to remove.
+//! - The superseded positions are taken after the last chunk.
 
 use std::ops::Range;
 
@@ -19,14 +21,14 @@ use crate::tree::store::entry::NewEntry;
 use crate::tree::store::range_tombstones::{RangeDeletion, RangeTombstones};
 use crate::tree::store::superseded::Superseded;
 
-/// One key with what set or deleted it last. Snapshots read and make entries in place.
+/// A copy of one key and the write that last set or deleted it. Snapshots instead read and create entries in place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct EntryImage {
     pub(crate) key: Bytes,
     /// The value, expired or not; None for a tombstone.
     pub(crate) value: Option<Bytes>,
     pub(crate) version: Version,
-    /// Where in this log the write or delete lies.
+    /// The position of the write or delete in this site's log.
     pub(crate) lsn: Lsn,
     pub(crate) deadline_ms: Option<u64>,
 }
@@ -38,7 +40,7 @@ pub(crate) struct RangeImage {
     /// The key after its last one.
     pub(crate) to: Bytes,
     pub(crate) version: Version,
-    /// Where in this log the delete lies.
+    /// The position of the delete in this site's log.
     pub(crate) lsn: Lsn,
 }
 
@@ -49,7 +51,7 @@ impl RangeImage {
         Self { from, to, version: cut.version, lsn: cut.lsn }
     }
 
-    /// Adds it to others.
+    /// Adds this range to `ranges`.
     pub(crate) fn add_to(&self, ranges: &mut RangeTombstones) {
         ranges.insert(&self.from, &self.to, RangeDeletion { version: self.version, lsn: self.lsn });
     }
@@ -78,8 +80,9 @@ impl State {
         images
     }
 
-    /// Entries of some keys that lie within a stretch of the log, in key order: of `most` that are looked at, and about
-    /// `bytes` of keys and values. What came with a seed lies nowhere in the log, and counts as lying at its beginning.
+    /// Returns the entries in `keys` whose log position is in `within`, in key order. Examines at most `most` entries
+    /// and returns about `bytes` of keys and values. Entries from a seed are not in the log, and count as being at its
+    /// start.
     pub(crate) fn rows(&self, within: Range<Lsn>, keys: &KeyRange, (most, bytes): (usize, u64)) -> StateRows {
         let (mut found, mut looked, mut taken) = (StateRows::default(), 0, 0);
         let mut last = None;
@@ -108,8 +111,8 @@ impl State {
         found
     }
 
-    /// The stretches between the keys that lie behind one and up to another, or up to the end: each from its first key up to
-    /// the key behind its last. The state has nothing there.
+    /// Returns the half-open key ranges that contain no entries, between `after` and `until`. If `until` is `None`, the
+    /// last range extends to the end of the key space.
     pub(crate) fn gaps(&self, after: Option<&[u8]>, until: Option<&[u8]>) -> Vec<(Bytes, Bytes)> {
         let behind = |key: &[u8]| Bytes::from([key, &[0]].concat());
         let (mut gaps, mut from) = (Vec::new(), behind(after.unwrap_or_default()));
@@ -127,36 +130,39 @@ impl State {
             },
         );
         if until.is_none() {
-            // The last key that there can be, which nobody uses: one behind it is too long to be written elsewhere.
+            // End at the greatest possible key, which is never used. A key after it would be too long to write
+            // elsewhere.
             gaps.push((from, vec![u8::MAX; MAX_KEY_BYTES].into()));
         }
         gaps
     }
 
-    /// Puts an entry in its place, unless what is there is as new.
+    /// Stores an entry, unless the existing entry has the same or a higher version.
     #[cfg(test)]
     pub(crate) fn install(&mut self, image: &EntryImage) {
         let EntryImage { key, value, version, lsn, deadline_ms } = image;
         self.place(&NewEntry::new(key, value.as_deref(), *deadline_ms, *version, *lsn));
     }
 
-    /// The deleted ranges of this moment, in key order. To be taken in one look with `next_lsn`, before any entry.
+    /// Returns the deleted ranges in key order. Call this under the same lock as `next_lsn`, before exporting any
+    /// entry.
     pub(crate) fn ranges(&self) -> Vec<RangeImage> {
         self.ranges.iter().map(RangeImage::of).collect()
     }
 
-    /// Takes over a deleted range. Removes nothing: entries come as they were after it.
+    /// Installs a deleted range. Removes no entries, because the imported entries already reflect it.
     pub(crate) fn install_range(&mut self, image: &RangeImage) {
         image.add_to(&mut self.ranges);
     }
 
-    /// Positions whose records lost on arrival, of this moment. To be taken in one look with `next_lsn`, after every
-    /// entry.
+    /// Returns the positions of the records that lost on arrival. Call this under the same lock as `next_lsn`, after
+    /// exporting all entries.
     pub(crate) fn superseded(&self) -> Vec<Range<Lsn>> {
         self.superseded.ranges().collect()
     }
 
-    /// Takes over which records below `until` lost. Replaying them counts nothing and adds nothing to it.
+    /// Installs the positions below `until` whose records lost. Replaying those records counts no conflicts and adds no
+    /// positions.
     pub(crate) fn install_superseded(&mut self, ranges: Vec<Range<Lsn>>, until: Lsn) {
         self.superseded = Superseded::stored(ranges, until);
     }

@@ -1,6 +1,6 @@
-//! Removes tombstones, expired entries and deleted ranges from a [`State`], a few entries under one lock.
+//! Removes tombstones, expired entries and deleted ranges from a [`State`], a few entries per lock.
 //!
-//! The slot of a removed entry stays in the order of keys, invisible, until the next sweep; then it is used again.
+//! The slot of a removed entry stays in the key index, hidden, until the next sweep. It can then be reused.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,22 +12,22 @@ use crate::tree::store::entry::NewEntry;
 use crate::tree::store::key_table::KeyTag;
 use crate::tree::store::reap_guard::ReapGuard;
 
-/// A sweep is worth its while when one entry of so many is gone.
+/// A sweep starts once at least one in this many entries has been reaped.
 const SWEPT_SHARE: usize = 16;
 
 /// Slots of reaped entries that are not free yet, and the readers that reaping must not overtake.
 #[derive(Debug, Default)]
 pub(super) struct ReapedSlots {
-    /// Slots that the order of keys still knows.
+    /// Reaped slots that are still in the key index.
     gone: Vec<u32>,
-    /// Slots that nothing knows any more.
+    /// Slots that are free for reuse.
     vacant: BTreeSet<u32>,
-    /// How many of those that are gone, the first ones, a sweep passes over now.
+    /// The number of leading slots in `gone` that the current sweep covers.
     swept: usize,
-    /// Which part of the table gives memory back next, at the end of a sweep.
+    /// The next shard of the key table to shrink at the end of a sweep.
     shrinking: usize,
     readings: Arc<()>,
-    /// Behind every record of the log whose entry may have been taken out.
+    /// The log position after the last record whose entry may have been reaped.
     forgotten: Lsn,
 }
 
@@ -44,8 +44,8 @@ impl State {
         ReapGuard::new(&self.leavings.readings)
     }
 
-    /// Notes that any record below the end of the log may have lost its entry: what was reaped before the tree was opened is
-    /// not known.
+    /// Assumes that any record in the log may have lost its entry, because it is unknown which entries were reaped
+    /// before the tree was opened.
     pub(in crate::tree) fn begin_anew(&mut self) {
         self.leavings.forgotten = self.next_lsn;
     }
@@ -60,7 +60,7 @@ impl State {
         Arc::strong_count(&self.leavings.readings) > 1
     }
 
-    /// From now on tombstones up to an HLC may be removed, unless a reader walks through the entries.
+    /// Allows tombstones up to the HLC `to` to be reaped. Does nothing while a reader walks through the entries.
     pub(in crate::tree) fn raise_reaped(&mut self, to: Hlc) {
         if !self.is_read() {
             self.progress.reaped = self.progress.reaped.max(to);
@@ -76,13 +76,13 @@ impl State {
         }
     }
 
-    /// Whether an entry expires after one moment, and at another or before it.
+    /// Returns whether any entry expires later than `after` and no later than `until`.
     pub(in crate::tree) fn expires_between(&self, after: u64, until: u64) -> bool {
         self.totals.expires_between(after, until)
     }
 
-    /// Takes out what may go of `most` slots, from one on; `expired_by` is when a deadline has passed. Answers the slot
-    /// after, None at the end, and what went.
+    /// Reaps the eligible entries in up to `most` slots, starting at `from`. Deadlines up to `expired_by` count as
+    /// passed. Returns the next slot, or `None` at the end, and the counts of reaped entries.
     pub(in crate::tree) fn reap_slots(
         &mut self,
         from: usize,
@@ -106,9 +106,9 @@ impl State {
         ((end < self.entries.len()).then_some(end), graves)
     }
 
-    /// Removes the keys that are not held from `most` slots, from one on, even while a reader walks through the
-    /// entries: they do not exist for it either. Returns the next slot, None at the end, and how many keys were
-    /// removed.
+    /// Removes the keys outside the interest from up to `most` slots, starting at `from`. This is safe during a walk,
+    /// because readers do not see these keys either. Returns the next slot, or `None` at the end, and the number of
+    /// removed keys.
     pub(in crate::tree) fn drop_unheld(&mut self, from: usize, most: usize) -> (Option<usize>, u64) {
         let end = self.entries.len().min(from + most);
         let mut dropped = 0;
@@ -135,8 +135,8 @@ impl State {
         self.leavings.gone.push(known);
     }
 
-    /// Forgets the deleted ranges that may go, of `most` after a key. Answers after which key to go on, None at the end,
-    /// and what went.
+    /// Reaps the eligible deleted ranges among up to `most` after the key `after`. Returns the key after which to
+    /// resume, or `None` at the end, and the count of reaped ranges.
     pub(in crate::tree) fn reap_ranges(
         &mut self,
         after: Option<&[u8]>,
@@ -146,8 +146,8 @@ impl State {
         (next, Graves { ranges: ranges as u64, ..Graves::default() })
     }
 
-    /// Begins to give up the places of what was reaped in the order of keys, if it is worth while. Returns whether it
-    /// is. One sweep at a time; the caller that began it ends it.
+    /// Starts a sweep that removes reaped slots from the key index, if there are enough of them. Returns whether it
+    /// started. Only one sweep runs at a time, and the caller that starts it must end it.
     pub(in crate::tree) fn begin_sweep(&mut self) -> bool {
         let worth = self.leavings.swept == 0
             && !self.leavings.gone.is_empty()
@@ -159,20 +159,21 @@ impl State {
         worth
     }
 
-    /// Goes on with it. Says whether there may be more to do.
+    /// Advances the sweep by one step. Returns whether there may be more to do.
     pub(in crate::tree) fn sweep_some(&self) -> bool {
         self.index.lock().sweep_some(|slot| self.entries.get(slot as usize).is_gone())
     }
 
-    /// Ends a sweep, about `most` slots at a time: the slots of what was reaped are used again, and memory is given back.
-    /// Says whether there is more to do.
+    /// Finishes a sweep, about `most` slots per call, by freeing the reaped slots and releasing memory. Returns whether
+    /// there is more to do.
     pub(in crate::tree) fn end_sweep(&mut self, most: usize) -> bool {
         let Self { entries, table, leavings, .. } = self;
         let ReapedSlots { gone, vacant, swept, shrinking, .. } = leavings;
         if *swept > 0 {
             let from = swept.saturating_sub(most);
             for at in (from..*swept).rev() {
-                // What is gone since the sweep began moves up, and is no more among those that it has passed.
+                // `swap_remove` fills the gap with a slot that was reaped after the sweep began, and leaves it for the
+                // next sweep.
                 let slot = gone.swap_remove(at);
                 entries.vacate(slot as usize);
                 vacant.insert(slot);
@@ -207,7 +208,7 @@ impl State {
         self.index.lock().most_sorted
     }
 
-    /// Puts an entry into a slot that is free. Answers which.
+    /// Stores an entry in a free slot, and returns the slot.
     pub(super) fn put_somewhere(&mut self, fresh: &NewEntry<'_>) -> u32 {
         if let Some(slot) = self.leavings.vacant.pop_first() {
             self.entries.set(slot as usize, fresh);

@@ -9,7 +9,7 @@ use crate::tree::store::entry::Entry;
 pub(super) struct EntryTotals {
     live: u64,
     bytes: u64,
-    /// Of live entries of streams.
+    /// The size of the live entries of streams, in bytes.
     streams: u64,
     deadlines: Deadlines,
 }
@@ -53,13 +53,13 @@ impl EntryTotals {
         self.deadlines.passed(now)
     }
 
-    /// Whether one expires after one moment, and at another or before it.
+    /// Returns whether any entry expires later than `after` and no later than `until`.
     pub(super) fn expires_between(&self, after: u64, until: u64) -> bool {
         self.deadlines.any_between(after, until)
     }
 }
 
-/// What an entry keeps if it belongs to a stream.
+/// Returns the size of an entry if it is a live stream entry, and 0 otherwise.
 fn of_streams(entry: Entry<'_>) -> u64 {
     if is_stream_key(entry.key()) && entry.is_live() { entry.bytes() as u64 } else { 0 }
 }
