@@ -1,4 +1,4 @@
-//! Appends to a stream: decided in the round in which writes with conditions are.
+//! Appends to a stream. An append is decided in the same round as other conditional writes.
 
 use std::sync::Arc;
 
@@ -21,88 +21,89 @@ use crate::tree::handle::Tree;
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
 
-/// What is to be appended at once, all or nothing.
+/// An atomic append of items to a stream, for [`Stream::write`] and [`Stream::create`].
 #[derive(Clone, Debug, Default)]
 pub struct Append {
-    /// The items, one behind the other.
+    /// The items, in order.
     pub items: Vec<Bytes>,
-    /// Who sends them, so that a repetition is noticed.
+    /// The producer of the append. Setting it lets the stream detect duplicates.
     pub producer: Option<StreamProducer>,
-    /// Has to be greater, byte by byte, than what the last append with a sequence had; at most 256 bytes.
+    /// A writer-defined sequence of at most 256 bytes. It must be bytewise greater than the last sequence that the
+    /// stream accepted.
     pub sequence: Option<String>,
-    /// Nothing can be appended behind them.
+    /// Whether to close the stream after these items.
     pub closes: bool,
-    /// Only to a stream that was created with this content type.
+    /// If set, the append succeeds only if the stream was created with this content type.
     pub content_type: Option<String>,
 }
 
-/// A sender of appends.
+/// The identity of a producer and the number of its append, used to detect duplicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamProducer {
-    /// Its name, the same after a restart; 1 to 512 bytes.
+    /// The name of the producer, 1 to 512 bytes. It must stay the same across restarts.
     pub id: String,
-    /// One more with each of its starts: older ones are shut out.
+    /// A number that the producer increases on every start. Appends with an older epoch are rejected.
     pub epoch: u64,
-    /// The number of this append: 0, 1, 2 in each epoch.
+    /// The number of this append within the epoch, counting from 0.
     pub sequence: u64,
 }
 
-/// What became of an append.
+/// The result of an append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Appended {
-    /// It is done. The last item of the stream now.
+    /// The append succeeded. Contains the position of the stream's last item.
     Done(StreamPosition),
-    /// Its producer had sent it before, and nothing is written again.
+    /// The producer has already sent this append, so nothing was written.
     Repeated {
-        /// The last item of the stream now.
+        /// The position of the stream's last item.
         last: StreamPosition,
-        /// The greatest number that was taken of the producer's epoch.
+        /// The highest sequence number that was accepted in the producer's epoch.
         sequence: u64,
         /// Whether the stream is closed.
         is_closed: bool,
     },
-    /// The stream is closed, behind this item.
+    /// The stream is closed. Contains the position of its last item.
     Closed(StreamPosition),
-    /// A later start of the producer has sent something: its epoch.
+    /// A newer instance of the producer has appended to the stream. Contains the epoch of that instance.
     Fenced(u64),
-    /// Appends of the producer are missing before it.
+    /// Earlier appends of the producer are missing.
     Gap {
-        /// The number that comes next.
+        /// The sequence number that the stream expects next.
         expected: u64,
-        /// It is the first of a later epoch.
+        /// Whether the append is the first of a newer producer epoch.
         begins: bool,
     },
-    /// A greater sequence was appended before.
+    /// [`Append::sequence`] is not greater than the last sequence that the stream accepted.
     Behind,
-    /// The stream has another content type.
+    /// The stream has a different content type.
     OtherType,
-    /// There is no such stream.
+    /// The stream does not exist.
     Missing,
-    /// The stream was there before.
+    /// The stream already exists.
     Exists,
 }
 
 impl Appended {
-    /// Why an item was not appended.
+    /// Converts a rejected append into an error.
     pub(in crate::tree) fn refusal(&self, path: &str) -> Error {
         let why = match self {
             Self::Closed(_) => "is closed",
-            Self::Missing => "is not there",
-            _ => "does not take it",
+            Self::Missing => "does not exist",
+            _ => "rejected the append",
         };
         Error::new(ErrorKind::Conflict, format!("the stream {path:?} {why}"))
     }
 }
 
-/// When an append may begin a stream.
+/// Whether an append may create the stream.
 pub(super) enum Creates {
     Never,
     IfMissing,
     Only(StreamOptions),
 }
 
-/// An append with what it was checked for.
+/// A validated append.
 pub(in crate::tree) struct Wanted {
     pub(super) append: Append,
     pub(super) creates: Creates,
@@ -110,41 +111,42 @@ pub(in crate::tree) struct Wanted {
 
 /// The next step of an append.
 pub(in crate::tree) enum Prepared {
-    /// Nothing: this is the answer.
+    /// No write is needed, and this is the result.
     Said(Appended),
-    /// It has to begin an epoch, under the lock for that.
+    /// A new epoch must be started, under the stream's `beginning` lock.
     Begins,
-    /// Another cluster takes it: this one.
+    /// The append must be forwarded to this site, which is the stream's home.
     Elsewhere(String),
-    /// It waits for its round.
+    /// The append is ready for a round of conditional writes.
     Decides(Arc<Decision>),
 }
 
 impl Tree {
-    /// Checks before the first of these keys that every peer knows them.
+    /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
     pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
         if self.scan(&STREAMS, None, 1).is_empty() { self.0.streams.check_peers() } else { Ok(()) }
     }
 }
 
 impl Stream {
-    /// Adds an item at the end. Returns its position once it is durable and visible.
+    /// Appends an item, creating the stream if necessary. Returns the item's position once it is durable and visible.
     ///
-    /// **Cancellation.** If the future is dropped, the item is appended or it is not; which of both shows by reading.
+    /// **Cancellation.** If the future is dropped, the item may or may not be appended. Read the stream to find out.
     ///
     /// # Errors
-    /// As [`Tree::put`](crate::tree::Tree::put); `Conflict` if the stream is closed. On a cluster that is not the stream's home
-    /// `Unavailable` when that, which the message names, is not reached, and with the detail
-    /// [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown) when its answer is lost. `Conflict` for the first stream of a tree while a
-    /// peer does not know streams.
+    /// Fails like [`Tree::put`](crate::tree::Tree::put), and also returns:
+    /// - `Conflict` if the stream is closed, or if it would be the tree's first stream and a peer has not confirmed
+    ///   that it supports streams.
+    /// - `Unavailable` if the stream's home is another site and is unreachable. The message names that site. If the
+    ///   home's response was lost, the error has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown).
     pub async fn append(&self, item: impl Into<Bytes>) -> Result<StreamPosition, Error> {
         self.append_all(vec![item.into()]).await
     }
 
-    /// Adds items at the end, one behind the other, all or none. Returns the position of the last.
+    /// Appends several items atomically, in order. Returns the position of the last one.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `Invalid` without items.
+    /// Fails like [`append`](Self::append), and returns `Invalid` if `items` is empty.
     pub async fn append_all(&self, items: Vec<Bytes>) -> Result<StreamPosition, Error> {
         match self.run(Append { items, ..Append::default() }, Creates::IfMissing).await? {
             Appended::Done(last) => Ok(last),
@@ -152,18 +154,21 @@ impl Stream {
         }
     }
 
-    /// Appends to a stream that is there, and says what became of it.
+    /// Appends to an existing stream. Rejections, such as a closed or missing stream, are returned as [`Appended`]
+    /// variants.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `Invalid` for one that asks for nothing.
+    /// Fails like [`append`](Self::append), and returns `Invalid` if the append has no items and does not close the
+    /// stream.
     pub async fn write(&self, append: Append) -> Result<Appended, Error> {
         self.run(append, Creates::Never).await
     }
 
-    /// The same, unless another cluster is the home of the stream: an append is passed on once at most.
+    /// Like [`write`](Self::write), but fails if another site is the stream's home. This ensures that an append is
+    /// forwarded at most once.
     ///
     /// # Errors
-    /// As [`append`](Self::append).
+    /// Fails like [`append`](Self::append).
     #[doc(hidden)]
     pub async fn write_here(&self, append: Append) -> Result<Appended, Error> {
         if let Some(now) = self.chain()?.stretches.last() {
@@ -172,13 +177,14 @@ impl Stream {
         self.write(append).await
     }
 
-    /// Creates a stream with its first items, if there are any; answers [`Appended::Exists`] if it was there.
+    /// Creates the stream, with the items of `append` as its first items. Returns [`Appended::Exists`] if the stream
+    /// already exists.
     ///
     /// # Errors
-    /// As [`append`](Self::append).
+    /// Fails like [`append`](Self::append).
     pub async fn create(&self, options: StreamOptions, append: Append) -> Result<Appended, Error> {
         if options.content_type.len() > MAX_CONTENT_TYPE_BYTES {
-            let said = format!("a content type has at most {MAX_CONTENT_TYPE_BYTES} bytes");
+            let said = format!("a content type can have at most {MAX_CONTENT_TYPE_BYTES} bytes");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
         self.run(append, Creates::Only(options)).await
@@ -197,7 +203,7 @@ impl Stream {
             return Ok(done);
         }
         let stream = self.clone();
-        // It goes on without its caller: another epoch must not begin before this one can be seen.
+        // Run to completion even if the caller is dropped: the next epoch must not start before this one is visible.
         let begins = async move {
             let _one = stream.begins().await;
             stream.attempt(&wanted, true).await
@@ -206,7 +212,7 @@ impl Stream {
         done.ok_or_else(Error::shutting_down)
     }
 
-    /// Appends, unless an epoch has to begin for that and may not; then the answer is None.
+    /// Performs the append. Returns `None` if it needs a new epoch and `may_begin` is false.
     async fn attempt(&self, wanted: &Arc<Wanted>, may_begin: bool) -> Result<Option<Appended>, Error> {
         loop {
             let decision = match self.prepare(wanted, may_begin).await? {
@@ -216,7 +222,7 @@ impl Stream {
                 Prepared::Decides(decision) => decision,
             };
             match self.tree.append_if(&decision.conditional()).await {
-                // What it says to somebody whose append it does not write rests on what is durable.
+                // A failed condition carries a verdict, which is based on durable data. Return all other errors.
                 Err(error) if error.detail() != Some(ErrorDetail::ConditionFailed) => return Err(error),
                 _ => {}
             }
@@ -226,12 +232,12 @@ impl Stream {
         }
     }
 
-    /// Held while an epoch is begun, until it is there.
+    /// Takes the lock that must be held from the start of a new epoch until the epoch is visible.
     pub(in crate::tree) async fn begins(&self) -> MutexGuard<'_, ()> {
         self.slot.beginning.lock().await
     }
 
-    /// Looks at the stream as it is, and finds out where an append would go.
+    /// Inspects the current state of the stream and determines the next step of an append.
     pub(in crate::tree) async fn prepare(
         &self,
         wanted: &Arc<Wanted>,
@@ -282,26 +288,26 @@ impl Stream {
         }
     }
 
-    /// Items of a batch, which create the stream if it is not there.
+    /// Validates the items of a batch. They create the stream if it does not exist.
     pub(in crate::tree) fn wanted(&self, items: Vec<Bytes>) -> Result<Arc<Wanted>, Error> {
         let creates = Creates::IfMissing;
         let append = self.checked(Append { items, ..Append::default() }, &creates)?;
         Ok(Arc::new(Wanted { append, creates }))
     }
 
-    /// Checks what can be said of an append before it waits. Its items are then values of keys.
+    /// Validates an append before it is queued, and encodes its items as stored values.
     fn checked(&self, mut append: Append, creates: &Creates) -> Result<Append, Error> {
         let invalid = |said: String| Err(Error::new(ErrorKind::Invalid, said));
         self.check_path()?;
         if append.producer.as_ref().is_some_and(|by| by.id.is_empty() || by.id.len() > MAX_PRODUCER_BYTES) {
-            return invalid(format!("the name of a producer has 1 to {MAX_PRODUCER_BYTES} bytes"));
+            return invalid(format!("a producer name must have 1 to {MAX_PRODUCER_BYTES} bytes"));
         }
         if append.sequence.as_ref().is_some_and(|sequence| sequence.len() > MAX_SEQUENCE_BYTES) {
-            return invalid(format!("a sequence has at most {MAX_SEQUENCE_BYTES} bytes"));
+            return invalid(format!("a sequence can have at most {MAX_SEQUENCE_BYTES} bytes"));
         }
         let asks = append.closes || matches!(creates, Creates::Only(_)) || !append.items.is_empty();
         if !asks || append.items.len() > MAX_BATCH_OPERATIONS - RECORDS {
-            return invalid(format!("1 to {} items are appended at once", MAX_BATCH_OPERATIONS - RECORDS));
+            return invalid(format!("an append must have 1 to {} items", MAX_BATCH_OPERATIONS - RECORDS));
         }
         append.items.iter_mut().for_each(|item| *item = write_item(item));
         let key = keys::of_item(self.path(), StreamEpoch { begun: Hlc::ZERO, site: 0 }, 0);

@@ -1,4 +1,4 @@
-//! [`Streams`]: what a tree keeps in memory of the streams in use. Of those that nobody uses it keeps the last few thousand.
+//! [`Streams`]: the in-memory state of the streams that are in use, and of the last few thousand unused ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,20 +24,20 @@ use crate::tree::handle::Tree;
 use crate::tree::lifecycle::open::TreeConfig;
 use crate::tree::store::State;
 
-/// Slots that stay when nobody uses them, at about a KiB each: an append over HTTP uses its stream for a moment only, and to find
-/// out which epochs it consists of takes longer than the append.
+/// The number of slots that stay cached while unused, at about 1 KiB each. An HTTP append uses its stream only briefly,
+/// and looking up the stream's epochs takes longer than the append itself.
 const KEPT: usize = 4_096;
 
-/// How often something of a stream was applied.
+/// Counters of the writes that were applied to a stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Moved {
-    /// Anything.
+    /// All writes.
     pub(super) writes: u64,
-    /// What changes the epochs that it consists of.
+    /// Writes that changed the stream's chain of epochs.
     pub(super) epochs: u64,
 }
 
-/// When the epochs of a stream were looked at.
+/// The epoch counter and seed number for which a cached chain is valid.
 pub(super) type Seen = (u64, SeedNumber);
 
 /// A stream in use.
@@ -45,7 +45,7 @@ pub(super) type Seen = (u64, SeedNumber);
 pub(super) struct Slot {
     pub(super) path: Arc<str>,
     pub(super) moved: Latest<Moved>,
-    /// An epoch is being begun. Held until it is there.
+    /// Held from the start of a new epoch until the epoch is visible.
     pub(super) beginning: tokio::sync::Mutex<()>,
     pub(super) chain: Mutex<Option<(Seen, Arc<Chain>)>>,
 }
@@ -54,33 +54,35 @@ pub(super) struct Slot {
 #[derive(Debug, Default)]
 struct Slots {
     by_path: HashMap<Arc<str>, Weak<Slot>, RandomState>,
-    /// The last ones that were made, also if nobody uses them now.
+    /// The most recently created slots, which stay cached even while unused.
     kept: VecDeque<Arc<Slot>>,
 }
 
-/// The streams of a tree that are in use, and the peers that get them.
+/// The streams of a tree that are in use, and the peers that they are replicated to.
 #[derive(Debug)]
 pub(in crate::tree) struct Streams {
     slots: Mutex<Slots>,
-    /// A tree whose streams nobody uses looks at no record.
+    /// Whether any stream was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
-    /// Somebody looks after [`expiring`](Self::expiring).
+    /// Whether the task that handles [`expiring`](Self::expiring) has been started.
     is_watched: AtomicBool,
     /// Streams that can expire.
     pub(super) expiring: Mutex<BTreeSet<Arc<str>>>,
     rules: Vec<StreamRule>,
     /// Streams with a rule that have changed.
     pub(super) touched: Mutex<BTreeSet<Arc<str>>>,
-    /// Streams of which a fork needs nothing any more. Its home may be another one, and leaves it to theirs to remove the items.
+    /// Streams that a fork has released. The fork may have a different home, so each stream's own home removes the
+    /// items.
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
     opened: Hlc,
-    /// How epochs name this cluster.
+    /// The ID of this site in epochs.
     own: u32,
     receivers: Mutex<BTreeSet<ClusterId>>,
-    /// The peers that have said what they hold since then: no more of this cluster than is here. And whether they know streams.
+    /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
+    /// here, and whether each supports streams.
     met: Mutex<BTreeMap<ClusterId, bool>>,
 }
 
@@ -103,7 +105,7 @@ impl Streams {
         }
     }
 
-    /// The slot of a path, which is there at least as long as somebody uses it.
+    /// Returns the slot of a path. The slot exists at least as long as it is in use.
     pub(super) fn slot(&self, path: String) -> Arc<Slot> {
         let mut slots = self.slots.lock();
         self.is_used.store(true, Ordering::Release);
@@ -128,12 +130,12 @@ impl Streams {
         slot
     }
 
-    /// Whether nobody has used a stream of the tree before.
+    /// Returns true for the first use of any stream in the tree.
     pub(super) fn is_first_use(&self) -> bool {
         !self.is_watched.load(Ordering::Acquire) && !self.is_watched.swap(true, Ordering::AcqRel)
     }
 
-    /// Wakes those who use the streams that a group has changed; `bytes` is what all of them keep now.
+    /// Wakes the users of the streams that a group changed. `bytes` is the new total size of all streams.
     pub(in crate::tree) fn show(&self, group: &Group, bytes: u64) {
         self.gauges.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
         if !self.is_used.load(Ordering::Acquire) {
@@ -144,7 +146,7 @@ impl Streams {
             else {
                 continue;
             };
-            // A deleted stream is there for its forks, or not any more.
+            // A fork key changes the chain too, because it determines whether a deleted stream is kept.
             let begins = match rest.split_first() {
                 Some((part, [])) if *part == Part::State as u8 => false,
                 Some((part, [])) if *part == Part::Record as u8 => true,
@@ -172,27 +174,28 @@ impl Streams {
         }
     }
 
-    /// Whether this cluster can go on in an epoch of its own. Behind a restart it may be an older copy, whose next numbers were
-    /// given to other items: that shows when the peers say what they hold.
+    /// Returns whether this site can continue one of its own epochs. After a restart, the site may be running on an
+    /// older copy whose next item numbers were already used. Only the peers can rule that out.
     pub(super) fn goes_on(&self, epoch: StreamEpoch) -> bool {
         epoch.begun > self.opened && epoch.site == self.own || self.has_met_all()
     }
 
-    /// Whether the peers have confirmed that this is the newest copy; without peers nobody can.
+    /// Returns whether all peers have confirmed that this is the newest copy. Always false without peers.
     pub(super) fn has_met_all(&self) -> bool {
         let (met, receivers) = (self.met.lock(), self.receivers.lock());
         !receivers.is_empty() && receivers.iter().all(|peer| met.contains_key(peer))
     }
 
-    /// Checks that every peer keeps apart what belongs to streams.
+    /// Checks that every peer supports streams, and therefore hides their internal keys.
     pub(super) fn check_peers(&self) -> Result<(), Error> {
         let met = self.met.lock();
         for peer in &*self.receivers.lock() {
             let said = match met.get(peer) {
                 Some(true) => continue,
-                Some(false) => format!("{peer} does not know streams; upgrade it first"),
+                Some(false) => format!("{peer} does not support streams; upgrade it first"),
                 None => format!(
-                    "{peer} has yet to say that it knows streams; the first stream of a tree needs every peer once"
+                    "{peer} has not confirmed that it supports streams; every peer must connect once \
+                     before the first stream of a tree can be created"
                 ),
             };
             return Err(Error::new(ErrorKind::Conflict, said));
@@ -202,13 +205,13 @@ impl Streams {
 }
 
 impl Tree {
-    /// Declares the peers that this tree is sent to.
+    /// Sets the peers that this tree is replicated to.
     #[doc(hidden)]
     pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
         *self.0.streams.receivers.lock() = receivers;
     }
 
-    /// Takes note that a peer holds no more of what was written here than is here, and whether it knows streams.
+    /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
     pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
         self.0.streams.met.lock().insert(peer.clone(), knows_streams);
     }

@@ -1,8 +1,9 @@
-//! [`Chain`]: which epochs make up a stream. Every cluster that has the same records comes to the same answer.
+//! [`Chain`]: the epochs that make up a stream. All sites with the same records compute the same chain.
 //!
-//! A cluster begins a stream anew only if it knows of none, so of its own beginnings the newest counts. Of two clusters that
-//! began a stream apart, the older beginning keeps the path, unless that stream was deleted. Of two epochs that continue the same
-//! one the newer counts: the other was begun before a copy was put back. What a fork shares its first epoch says, and nothing else.
+//! - A site creates a stream only if it knows of none at the path, so only its newest first epoch is valid.
+//! - If two sites created a stream independently, the older stream keeps the path, unless it was deleted.
+//! - If two epochs continue the same epoch, the newer one wins, because the other was started before a restore.
+//! - The first epoch of a fork alone determines which items the fork shares.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,10 +26,10 @@ pub(super) struct Epoch {
     pub(super) deleted: bool,
 }
 
-/// The part of a stream that lies in one epoch: the numbers behind `after`, up to `last` if it has ended.
+/// The part of a stream in one epoch: the numbers greater than `after`, up to `last` if the epoch has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Stretch {
-    /// The stream whose epoch it is, if a fork shares it.
+    /// The stream that owns the epoch, if this stretch is shared by a fork.
     pub(super) path: Option<Arc<str>>,
     pub(super) epoch: StreamEpoch,
     pub(super) home: String,
@@ -48,19 +49,19 @@ impl Stretch {
     }
 }
 
-/// A stream; without stretches there is none.
+/// The epochs of a stream. If `stretches` is empty, the stream does not exist.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Chain {
     pub(super) stretches: Vec<Stretch>,
-    /// Every epoch of the path, also those that do not count.
+    /// All epochs of the path, including those that are not part of the stream.
     pub(super) known: Vec<StreamEpoch>,
-    /// Those of them that belonged to deleted streams.
+    /// The known epochs that belonged to deleted streams.
     pub(super) gone: Vec<StreamEpoch>,
-    /// The clusters that remove these: their last homes.
+    /// The site that removes each deleted epoch, which is the last home of its stream.
     pub(super) removers: BTreeMap<StreamEpoch, String>,
-    /// What it continues, if it is a fork.
+    /// The source of the stream, if it is a fork.
     pub(super) fork: Option<ForkRecord>,
-    /// There is no stream, because it was deleted; forks need it still.
+    /// Whether the stream was deleted but is kept because forks still need it.
     pub(super) is_kept: bool,
 }
 
@@ -88,7 +89,7 @@ impl Chain {
         let mut roots: Vec<&Epoch> = roots.into_values().collect();
         roots.sort_unstable_by_key(|root| root.id);
         let (mut chain, mut deleted) = (Self::default(), BTreeMap::new());
-        // One that was deleted may hide behind a newer one, if a crash came before its items had gone.
+        // A newer stream can hide a deleted one, if a crash interrupted the removal of its items.
         for root in epochs.iter().filter(|epoch| epoch.continues.is_none()) {
             if let Err(home) = follow(root, &next) {
                 deleted.insert(root.id, home);
@@ -105,7 +106,7 @@ impl Chain {
         chain.known = epochs.iter().map(|epoch| epoch.id).collect();
         let remover = |id: &StreamEpoch| {
             let root = begun_by.get(id)?;
-            // What the newest beginning of a cluster hides goes with it.
+            // Epochs hidden by a site's newest first epoch are removed together with it.
             let home = deleted.get(root).or_else(|| deleted.get(newest.get(&root.site)?))?;
             Some((*id, home.clone()))
         };
@@ -114,12 +115,12 @@ impl Chain {
         chain
     }
 
-    /// Where an item of this number lies, or will.
+    /// Returns the stretch that contains, or will contain, the item with this number.
     pub(super) fn stretch_of(&self, number: u64) -> Option<&Stretch> {
         self.stretches.iter().find(|stretch| stretch.holds(number))
     }
 
-    /// Whether the stream goes on behind a position: that of an item, or of an epoch's beginning.
+    /// Returns whether a position is in the stream, either as an item or as the start of an epoch.
     pub(super) fn holds(&self, position: StreamPosition) -> bool {
         let StreamPosition { epoch, number } = position;
         let mut stretches = self.stretches.iter();
@@ -127,7 +128,7 @@ impl Chain {
     }
 }
 
-/// The stretches from a first epoch on; the last home of a stream that was deleted.
+/// Collects the stretches that start at `root`. If the stream was deleted, returns its last home as the error.
 fn follow(root: &Epoch, next: &BTreeMap<StreamEpoch, &Epoch>) -> Result<Vec<Stretch>, String> {
     let (mut stretches, mut now) = (shared(root), root);
     let mut after = root.fork.as_ref().map_or(0, |fork| fork.last);
@@ -144,7 +145,7 @@ fn follow(root: &Epoch, next: &BTreeMap<StreamEpoch, &Epoch>) -> Result<Vec<Stre
     }
 }
 
-/// What a fork has of other streams.
+/// Returns the stretches that a fork shares with other streams.
 fn shared(root: &Epoch) -> Vec<Stretch> {
     let parts = root.fork.iter().flat_map(|fork| &fork.shared);
     let parts = parts.filter_map(|part| {

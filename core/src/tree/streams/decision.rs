@@ -1,4 +1,4 @@
-//! [`Decision`]: an append on its way into the log. It is decided in the round in which writes with conditions are.
+//! [`Decision`]: a prepared append, which is decided in the same round as other conditional writes.
 
 use std::sync::Arc;
 
@@ -15,21 +15,22 @@ use crate::error::Error;
 use crate::record::Mutation;
 use crate::wal::{Conditional, Lookup};
 
-/// How long it is known what a producer sent last, if it sends nothing more.
+/// How long a producer's last sequence number is kept after its last append.
 const PRODUCER_MILLIS: u64 = 7 * 24 * 3_600 * 1_000;
-/// Records beside the items: of the epoch, of the one before it, of the stream and of the producer.
+/// The maximum number of records in addition to the items: the epoch's record, the previous epoch's state, the stream's
+/// state and the producer's state.
 pub(super) const RECORDS: usize = 4;
-/// The most bytes of a record beside its key, its item, and the texts of its writer.
+/// The maximum size of a record, excluding its key, its item and the strings supplied by the writer.
 const AROUND_A_RECORD: usize = 128;
-/// The most bytes of what an epoch's record says.
+/// The maximum size of the contents of an epoch's record.
 const MAX_OPTIONS_BYTES: usize = 512;
 
 /// The epoch that an append adds to.
 #[derive(Clone, Copy)]
 pub(super) enum Place {
-    /// One that is there.
+    /// An existing epoch.
     In(StreamEpoch),
-    /// One that begins with it, and continues another if there is one.
+    /// A new epoch, and the epoch that it continues, if any.
     Begins(StreamEpoch, Option<StreamEpoch>),
 }
 
@@ -43,16 +44,16 @@ impl Place {
     }
 }
 
-/// What came of a decision.
+/// The result of a decision.
 #[derive(Clone, Debug)]
 pub(in crate::tree) enum Verdict {
-    /// The stream is not as it was looked at: it has to be looked at again.
+    /// The stream changed after the append was prepared, so the append must be prepared again.
     MovedOn,
-    /// The answer.
+    /// The final result of the append.
     Said(Appended),
 }
 
-/// An append that was checked against the stream as it was.
+/// An append that was prepared against a specific state of the stream.
 pub(in crate::tree) struct Decision {
     wanted: Arc<Wanted>,
     place: Place,
@@ -62,7 +63,8 @@ pub(in crate::tree) struct Decision {
     /// The keys of the stream's state, in the epoch that is written and in the one that it continues.
     state: Bytes,
     old_state: Option<Bytes>,
-    /// Where it may stand what the producer sent last, from the newest epoch on, and the last number that counts there.
+    /// The keys that may hold the producer's state, newest epoch first, each with the last valid item number of its
+    /// epoch.
     producer: Vec<(Bytes, u64)>,
     seen: u64,
     wall: u64,
@@ -102,7 +104,7 @@ impl Decision {
         }
     }
 
-    /// How the stream was created, or is.
+    /// Returns the options of the existing stream, or those with which it is being created.
     fn options(&self) -> Option<&StreamOptions> {
         match (self.chain.stretches.last(), &self.wanted.creates) {
             (Some(now), _) => Some(&now.options),
@@ -131,19 +133,19 @@ impl Decision {
         Conditional { keys, bytes, held: bytes, records, decide }
     }
 
-    /// What came of it; None: it was not decided.
+    /// Takes the verdict. Returns `None` if the append was not decided.
     pub(in crate::tree) fn verdict(&self) -> Option<Verdict> {
         self.said.lock().take()
     }
 
-    /// Answers instead of writing.
+    /// Sets the result of the append without writing anything.
     fn say(&self, said: Appended) -> Result<Vec<Mutation>, Error> {
         self.refuse(Verdict::Said(said))
     }
 
     fn refuse(&self, verdict: Verdict) -> Result<Vec<Mutation>, Error> {
         *self.said.lock() = Some(verdict);
-        Err(Error::condition_failed("the stream does not take it"))
+        Err(Error::condition_failed("the stream rejected the append"))
     }
 
     fn decide(&self, look: Lookup<'_>) -> Result<Vec<Mutation>, Error> {
@@ -154,12 +156,12 @@ impl Decision {
             return self.refuse(Verdict::MovedOn);
         }
         let (epoch, old) = self.place.epochs();
-        // Until an epoch has an item, the one before it names the last.
+        // Until a new epoch has an item, the last position is in the previous epoch.
         let last = StreamPosition { epoch: old.unwrap_or(epoch), number: now.last };
         let Append { items, producer, sequence, closes, .. } = &self.wanted.append;
         if let Some(by) = producer {
             let known = match self.last_sent(look)? {
-                // What it sent last was left out of the stream: it is not known what else was.
+                // The producer's last append was rolled back, and it is unknown which earlier ones were too.
                 Some((known, false)) if by.epoch <= known.epoch => {
                     return self.say(Appended::Fenced(known.epoch));
                 }
@@ -199,7 +201,7 @@ impl Decision {
             mutations.push(Mutation::set(keys::of_part(path, epoch, Part::Record), write(&record)));
         }
         if let Some(old_state) = &self.old_state {
-            // Another append to it, in the same round for instance, sees that.
+            // Mark the old epoch as ended, so that other appends to it notice, even in the same round.
             let ended = StreamState { ended: true, ..now.clone() };
             mutations.push(Mutation::set(old_state.clone(), write(&ended)));
         }
@@ -219,7 +221,7 @@ impl Decision {
         Ok(mutations)
     }
 
-    /// What the producer sent last, and whether that counts.
+    /// Returns the producer's latest state, and whether its last append is still part of the stream.
     fn last_sent(&self, look: Lookup<'_>) -> Result<Option<(ProducerState, bool)>, Error> {
         for (key, last) in &self.producer {
             let Some(found) = look(key) else { continue };

@@ -1,4 +1,4 @@
-//! Appends on a cluster that is not the stream's home: they go there over the link, and are answered when their items have come back.
+//! Forwards appends to the stream's home over the replication link, and waits until the items are replicated back.
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use super::append::{Append, Appended};
 use super::handle::Stream;
 use crate::error::{Error, ErrorDetail};
 
-/// How long an answer waits for its items to be here. They are durable at home all the same.
+/// How long a forwarded append waits for its items to arrive. They are already durable at the home.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 impl Stream {
-    /// Has the home of the stream append. `append` was checked: its items are values of keys.
+    /// Forwards an append to the stream's home. `append` must be validated, with its items encoded as stored values.
     pub(super) async fn send_home(&self, home: &str, append: &Append) -> Result<Appended, Error> {
         let Ok(replica) = self.tree.replica(home) else { return Err(self.not_home(home)) };
         let items = append.items.iter().map(|item| item.slice(1..)).collect();

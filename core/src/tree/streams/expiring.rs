@@ -1,4 +1,4 @@
-//! Deletes the streams whose time is over, so that their items leave memory though nobody asks for them any more.
+//! Deletes expired streams in the background, so that their memory is freed even if they are never accessed again.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -7,18 +7,18 @@ use super::handle::{Stream, StreamOptions};
 use crate::error::Error;
 use crate::tree::handle::{Tree, TreeInner};
 
-/// Between two looks.
+/// The interval between two checks.
 const PAUSE: Duration = Duration::from_secs(60);
 
 impl Tree {
-    /// Looks after those that were there before the tree was opened.
+    /// Starts the expiry task if the tree already had streams when it was opened.
     pub(in crate::tree) fn watch_expiry_again(&self) {
         if self.0.applied.read().has_streams() && self.0.streams.is_first_use() {
             self.watch_expiry();
         }
     }
 
-    /// Looks after them from now on.
+    /// Starts the tasks that delete expired streams and apply the retention rules.
     pub(super) fn watch_expiry(&self) {
         self.keep_rules();
         let (tree, stop) = (Arc::downgrade(&self.0), self.0.tasks.stop_token());
@@ -47,11 +47,14 @@ async fn watch(tree: Weak<TreeInner>) {
         let released = std::mem::take(&mut *tree.0.streams.released.lock());
         for path in released {
             if let Err(error) = tree.stream(&*path).clear().await {
-                tracing::warn!(tree = %tree.0.identity.tree, %error, "a deleted stream is not cleared yet");
+                tracing::warn!(
+                    tree = %tree.0.identity.tree, %error,
+                    "could not remove the items of a deleted stream; will retry"
+                );
                 tree.0.streams.released.lock().insert(path);
             }
         }
-        // Whatever can still expire comes back: one that is created meanwhile is not overlooked.
+        // Take the set and reinsert the streams that can still expire, so that streams created meanwhile are not lost.
         let expiring = std::mem::take(&mut *tree.0.streams.expiring.lock());
         for path in expiring {
             let stream = tree.stream(&*path);
@@ -59,7 +62,10 @@ async fn watch(tree: Weak<TreeInner>) {
                 Ok(false) => continue,
                 Ok(true) => {}
                 Err(error) => {
-                    tracing::warn!(tree = %tree.0.identity.tree, %error, "a stream whose time is over is not deleted yet");
+                    tracing::warn!(
+                        tree = %tree.0.identity.tree, %error,
+                        "could not delete an expired stream; will retry"
+                    );
                 }
             }
             tree.0.streams.expiring.lock().insert(path);
@@ -73,7 +79,7 @@ async fn look_around(tree: &Tree) {
     while let Some(path) = tree.next_path("", after.as_deref()) {
         let stream = tree.stream(&path);
         if let Err(error) = stream.clear().await {
-            tracing::warn!(tree = %tree.0.identity.tree, %error, "a deleted stream is not cleared yet");
+            tracing::warn!(tree = %tree.0.identity.tree, %error, "could not remove the items of a deleted stream");
         }
         if stream
             .chain()
@@ -91,7 +97,7 @@ pub(super) fn can_expire(options: &StreamOptions) -> bool {
 }
 
 impl Stream {
-    /// Deletes it if its time is over. Answers whether it can still expire.
+    /// Deletes the stream if it has expired. Returns whether it can still expire.
     async fn expire(&self) -> Result<bool, Error> {
         self.delete_expired().await?;
         Ok(self.chain()?.stretches.last().is_some_and(|now| can_expire(&now.options)))

@@ -1,7 +1,7 @@
-//! Forks: streams that continue another one from a place on.
+//! Forks: streams that continue another stream from a given point.
 //!
-//! A fork's first epoch names the epochs whose items it shares, so nothing else decides what it consists of, and nothing is copied.
-//! The same batch writes a key to each of these epochs, which holds their items until the fork is deleted.
+//! A fork's first epoch lists the epochs whose items it shares. That list alone defines the shared part, and no item is
+//! copied. The same batch writes a key to each listed epoch, which retains the epoch's items until the fork is deleted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,18 +23,19 @@ use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::wal::Conditional;
 
-/// How a fork is made.
+/// The options of [`Stream::fork`]. By default, the fork starts after the last item of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fork {
-    /// Behind which item of the other stream it goes on.
+    /// The fork point. The fork shares the source's items up to this point.
     pub from: StreamStart,
-    /// What it has, too, of the append behind that place.
+    /// How much of the source's next append after the fork point is also included.
     pub part: ForkPart,
-    /// The content type has to be that of the other stream; empty: it is. Without an end of its own it gets that of the other one.
+    /// The options of the fork. The content type must match the source's, and is inherited if empty. If neither a time
+    /// to live nor an expiry time is set, both are inherited from the source.
     pub options: StreamOptions,
-    /// Its own first items.
+    /// The first items to append to the fork.
     pub items: Vec<Bytes>,
-    /// Nothing can be appended behind them.
+    /// Whether to close the fork after these items.
     pub closes: bool,
 }
 
@@ -45,48 +46,51 @@ impl Default for Fork {
     }
 }
 
-/// A part of one append.
+/// The leading part of an append that a fork includes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ForkPart {
-    /// Its first items.
+    /// This number of items.
     Items(u64),
-    /// Its first bytes; if they end within an item, the fork has the beginning of that as an item of its own.
+    /// This number of bytes. If they end inside an item, the fork gets the start of that item as an item of its own.
     Bytes(u64),
 }
 
-/// What a stream was forked from.
+/// The source and fork point of a forked stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ForkedFrom {
-    /// The other stream.
+    /// The path of the source stream.
     pub path: String,
-    /// The number behind which that was asked for; zero: at the beginning.
+    /// The item number after which the fork was requested, or zero for the beginning.
     pub behind: u64,
-    /// How many items or bytes of the append behind it were asked for.
+    /// The number of items or bytes that were requested from the next append.
     pub part: u64,
 }
 
-/// The place where a fork leaves the other stream.
+/// The point at which a fork diverges from its source.
 struct Leaving {
     behind: u64,
     part: u64,
     /// The last item that both have.
     last: u64,
-    /// The beginning of the item behind that.
+    /// The leading bytes of the next item, if the fork point is inside it.
     rest: Option<Bytes>,
 }
 
 impl Stream {
-    /// Creates a stream that continues this one from a place on, in the same tree, and has its items up to there under the same
-    /// numbers. They stay as long as the fork, though they are trimmed or deleted here. Only at this stream's home, which becomes
-    /// that of the fork. Goes on if the future is dropped.
+    /// Creates a stream at `path`, in the same tree, that continues this stream from a given point.
     ///
-    /// Answers as [`create`](Self::create) does, and [`Appended::Missing`] without this stream.
+    /// The fork shares the items up to that point, under the same numbers. They are retained for the fork even if this
+    /// stream is trimmed or deleted. This method must be called on this stream's home, which also becomes the fork's
+    /// home. It runs to completion even if the future is dropped.
+    ///
+    /// Returns the same results as [`create`](Self::create), or [`Appended::Missing`] if this stream does not exist.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `Invalid` for a place that this stream does not have. `Conflict` with the detail
-    /// [`FellOff`](crate::error::ErrorDetail::FellOff) for one that was trimmed, and for a stream that was deleted while forks need
-    /// it.
+    /// Fails like [`append`](Self::append), and also returns:
+    /// - `Invalid` if this stream does not contain the fork point.
+    /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the fork point was trimmed, or
+    ///   if either stream was deleted and still has forks.
     pub async fn fork(&self, path: impl Into<String>, fork: Fork) -> Result<Appended, Error> {
         let (source, target) = (self.clone(), self.tree.stream(path));
         target.check_path()?;
@@ -102,7 +106,7 @@ impl Stream {
         .await
     }
 
-    /// None: one of both has moved on.
+    /// Tries to create the fork. Returns `None` if either stream changed concurrently.
     async fn try_fork(&self, target: &Self, fork: &Fork) -> Result<Option<Appended>, Error> {
         let tree = &self.tree.0;
         let seen = target.slot.moved.get().epochs;
@@ -153,7 +157,7 @@ impl Stream {
         Ok(Some(Appended::Done(StreamPosition { epoch, number: last })))
     }
 
-    /// Where a fork leaves this stream.
+    /// Resolves the fork point in this stream.
     fn leaving(&self, chain: &Chain, state: &StreamState, fork: &Fork) -> Result<Leaving, Error> {
         let nothing =
             |said: &str| Error::new(ErrorKind::Invalid, format!("the stream {:?} {said}", self.path()));
@@ -164,15 +168,15 @@ impl Stream {
             StreamStart::After(number) => (number, number),
             StreamStart::Behind(position) if chain.holds(position) => (position.number, position.number),
             StreamStart::Behind(_) => {
-                return Err(nothing("does not have the place where the fork is to leave it"));
+                return Err(nothing("does not contain the fork point"));
             }
         };
         if last > state.last {
-            return Err(nothing("ends before the place where the fork is to leave it"));
+            return Err(nothing("ends before the fork point"));
         }
         if last < start {
             let said = format!(
-                "the items where the fork is to leave {:?} were trimmed; the first is number {} now",
+                "the fork point in stream {:?} was trimmed; the first remaining item is number {}",
                 self.path(),
                 start + 1
             );
@@ -186,8 +190,8 @@ impl Stream {
             let found =
                 chain.stretch_of(number).and_then(|stretch| self.tree.get(stretch.item(self.path(), number)));
             let found = found.filter(|found| version.is_none_or(|version| version == found.version));
-            let found =
-                found.ok_or_else(|| nothing("has less in the append of which the fork is to have a part"))?;
+            let found = found
+                .ok_or_else(|| nothing("has less data than requested in the append after the fork point"))?;
             version = Some(found.version);
             let item = read_item(self.path(), &found.value)?;
             let size = if matches!(fork.part, ForkPart::Items(_)) { 1 } else { item.len() as u64 };
@@ -200,7 +204,8 @@ impl Stream {
         Ok(leaving)
     }
 
-    /// The epochs that have the items from `first` to `last`, and this stream's own, so that it knows of the fork.
+    /// Returns the epochs that contain the items from `first` to `last`. Always includes this stream's current epoch,
+    /// so that the stream knows about the fork.
     fn shared(&self, chain: &Chain, first: u64, last: u64) -> Vec<SharedRecord> {
         let own = chain.stretches.last().map(|now| now.epoch);
         let parts = chain.stretches.iter().filter_map(|stretch| {
@@ -216,7 +221,7 @@ impl Stream {
         parts.collect()
     }
 
-    /// What makes a fork, and the number of its last item.
+    /// Returns the mutations that create a fork, and the number of the fork's last item.
     fn fork_mutations(
         &self,
         target: &Self,
@@ -226,12 +231,13 @@ impl Stream {
         let Begun { epoch, options, first, leaving, shared } = begun;
         let items: Vec<&[u8]> = leaving.rest.iter().chain(&fork.items).map(|item| &item[..]).collect();
         if items.len() + shared.len() + 2 > MAX_BATCH_OPERATIONS {
-            let said = format!("a fork has at most {} first items", MAX_BATCH_OPERATIONS - shared.len() - 3);
+            let said =
+                format!("a fork can have at most {} initial items", MAX_BATCH_OPERATIONS - shared.len() - 3);
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         let (path, mut last, mut mutations) = (target.path(), leaving.last, Vec::new());
         for part in &shared {
-            let held = part.epoch().expect("it was written from one");
+            let held = part.epoch().expect("the bytes were encoded from an epoch");
             let hold = HoldRecord { path: path.to_owned(), last: part.last };
             mutations.push(Mutation::set(keys::of_fork(&part.path, held, epoch), write(&hold)));
         }
@@ -250,7 +256,8 @@ impl Stream {
         Ok((mutations, last))
     }
 
-    /// Writes a fork, unless this stream was deleted or trimmed, or the other one begun, since both were looked at.
+    /// Writes a fork. Returns false if this stream was deleted or trimmed, or the target was created, since they were
+    /// read.
     async fn write_fork(
         &self,
         target: &Self,
@@ -274,7 +281,7 @@ impl Stream {
                 let has_moved = is_other || slot.moved.get().epochs != seen;
                 says_moved.store(has_moved, Ordering::Release);
                 if has_moved {
-                    return Err(Error::condition_failed("the streams are not as they were"));
+                    return Err(Error::condition_failed("the streams were changed concurrently"));
                 }
                 Ok(mutations.clone())
             }),
@@ -286,7 +293,7 @@ impl Stream {
         }
     }
 
-    /// The numbers of an epoch that forks need, first and last.
+    /// Returns the inclusive ranges of item numbers in an epoch that forks still need.
     pub(super) fn held(&self, epoch: StreamEpoch) -> Result<Vec<(u64, u64)>, Error> {
         let prefix = keys::of_part(self.path(), epoch, Part::Fork);
         let (mut held, mut after): (_, Option<Bytes>) = (Vec::new(), None);
@@ -314,7 +321,7 @@ impl Stream {
     }
 }
 
-/// A fork that begins.
+/// The parameters of a fork that is being created.
 struct Begun {
     epoch: StreamEpoch,
     options: StreamOptions,

@@ -1,4 +1,4 @@
-//! Claims about forks: what they share, how long that stays, and what a crash leaves of it.
+//! Tests of forks: which items they share, how long those are retained, and recovery after a crash.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

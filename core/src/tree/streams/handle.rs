@@ -1,4 +1,4 @@
-//! [`Stream`]: finds a stream, and says how far it is.
+//! [`Stream`]: the handle of a stream, and queries of its state.
 
 use std::sync::Arc;
 
@@ -12,10 +12,33 @@ use super::records::{EpochRecord, StreamState, read};
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 
-/// An ordered list of items under a path. Cheap to clone.
+/// A handle to a stream: an append-only sequence of numbered items under a path. Cheap to clone.
 ///
-/// The first append creates it; the cluster where that happens is its home, and takes all further appends. Every cluster that has
-/// the tree reads it. Items stay until they are [trimmed](Self::trim).
+/// The first append creates the stream. The site where that happens becomes the stream's *home*, which handles all
+/// later appends. Every site that has the tree can read the stream. Items are kept until they are
+/// [trimmed](Self::trim).
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::StreamStart;
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// let mail = tree.stream("mail/eu");
+/// let first = mail.append("order 17 was paid").await?;
+/// let second = mail.append("order 18 was paid").await?;
+/// assert_eq!((first.number, second.number), (1, 2));
+///
+/// let mut reader = mail.read(StreamStart::Beginning)?;
+/// assert_eq!(reader.next().await?.value, "order 17 was paid");
+///
+/// // A stored position lets another reader resume after that item.
+/// let mut resumed = mail.read(StreamStart::Behind(first))?;
+/// assert_eq!(resumed.next().await?.position, second);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Stream {
     pub(super) tree: Tree,
@@ -29,41 +52,41 @@ impl std::fmt::Debug for Stream {
     }
 }
 
-/// How far a stream is.
+/// The current state of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StreamInfo {
-    /// Its path.
+    /// The path of the stream.
     pub path: String,
-    /// The cluster that takes appends.
+    /// The site that handles appends.
     pub home: String,
-    /// The number of the first item that is kept; one more than the last if none is.
+    /// The number of the first retained item. If no item is retained, this is the last number plus one.
     pub first: u64,
-    /// The place before that item.
+    /// The position just before the first retained item.
     pub start: StreamPosition,
-    /// The last item; its number is zero if there never was one.
+    /// The position of the last item. Its number is zero if nothing was ever appended.
     pub last: StreamPosition,
-    /// Nothing more can be appended.
+    /// Whether the stream is closed to further appends.
     pub is_closed: bool,
-    /// How it was created.
+    /// The options with which the stream was created.
     pub options: StreamOptions,
-    /// What it was forked from.
+    /// The source of the stream, if it is a fork.
     pub forked_from: Option<ForkedFrom>,
 }
 
-/// How a stream is created. Fixed as long as it is there.
+/// The options of a stream, which are fixed when it is created.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamOptions {
-    /// The media type of its items, at most 256 bytes; empty: not said.
+    /// The media type of the items, at most 256 bytes. Empty if unspecified.
     pub content_type: String,
-    /// Seconds without an append, or a [visit](Stream::visit) of a reader, after which it is deleted.
+    /// The stream is deleted after this many seconds without an append or a reader's [visit](Stream::visit).
     pub ttl_seconds: Option<u64>,
-    /// When it is deleted, in milliseconds since 1970.
+    /// The time at which the stream is deleted, in milliseconds since 1970.
     pub expires_at_ms: Option<u64>,
 }
 
 impl Tree {
-    /// The stream of a path, such as `mail/eu`. Reads and writes nothing yet.
+    /// Returns a handle to the stream at `path`, such as `mail/eu`. Does not read or write anything.
     pub fn stream(&self, path: impl Into<String>) -> Stream {
         let slot = self.0.streams.slot(path.into());
         if self.0.streams.is_first_use() {
@@ -72,10 +95,11 @@ impl Tree {
         Stream { path: slot.path.clone(), slot, tree: self.clone() }
     }
 
-    /// The streams whose paths begin so, in their order: those after a path, at most `limit`.
+    /// Lists up to `limit` streams whose paths start with `prefix`, in path order. If `after` is set, the list starts
+    /// after that path.
     ///
     /// # Errors
-    /// `Conflict` for one that a newer version has written.
+    /// Returns `Conflict` if a stream was written by a newer version of Tidewire.
     pub fn streams(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<StreamInfo>, Error> {
         let (mut after, mut found) = (after.map(str::to_owned), Vec::new());
         while found.len() < limit {
@@ -86,15 +110,15 @@ impl Tree {
         Ok(found)
     }
 
-    /// The first path behind another one that has, or had, a stream.
+    /// Returns the first path with `prefix` that sorts after `after` and has, or had, a stream.
     pub(in crate::tree) fn next_path(&self, prefix: &str, after: Option<&str>) -> Option<String> {
-        // Behind everything that the other stream has.
+        // Skip all keys of the stream `after`.
         let after = after.map(|after| [&keys::of_prefix(after)[..], &[1]].concat());
         let row = self.scan(&keys::of_prefix(prefix), after.as_deref(), 1).pop()?;
         keys::parse(&row.key).map(|(path, ..)| path.to_owned())
     }
 
-    /// The epochs of a path, as they are now.
+    /// Reads the current epochs of a path.
     fn chain_of(&self, path: &str) -> Result<Chain, Error> {
         let (prefix, mut after, mut epochs) = (keys::of_path(path), None, Vec::new());
         self.0.applied.settle();
@@ -130,15 +154,15 @@ impl Tree {
 }
 
 impl Stream {
-    /// Its path.
+    /// Returns the path of the stream.
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// How far it is; None: there is no such stream.
+    /// Returns the current state of the stream, or `None` if it does not exist.
     ///
     /// # Errors
-    /// `Conflict` if a newer version has written it.
+    /// Returns `Conflict` if the stream was written by a newer version of Tidewire.
     pub fn info(&self) -> Result<Option<StreamInfo>, Error> {
         let chain = self.chain()?;
         let Some(now) = chain.stretches.last() else { return Ok(None) };
@@ -162,11 +186,13 @@ impl Stream {
         }))
     }
 
-    /// As [`info`](Self::info), for a stream that has to be there.
+    /// Returns the current state of a stream that must exist.
     ///
     /// # Errors
-    /// `NotFound` if it is not; `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if it was deleted while
-    /// forks need it, and as [`info`](Self::info).
+    /// Fails like [`info`](Self::info), and also returns:
+    /// - `NotFound` if the stream does not exist.
+    /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the stream was deleted and still
+    ///   has forks.
     pub fn existing(&self) -> Result<StreamInfo, Error> {
         let path = self.path();
         match self.info()? {
@@ -176,10 +202,10 @@ impl Stream {
         }
     }
 
-    /// The media type that it was created with; empty: none was said.
+    /// Returns the media type with which the stream was created, or an empty string if none was given.
     ///
     /// # Errors
-    /// As [`existing`](Self::existing).
+    /// Fails like [`existing`](Self::existing).
     pub fn content_type(&self) -> Result<String, Error> {
         let chain = self.chain()?;
         match chain.stretches.last() {
@@ -188,24 +214,25 @@ impl Stream {
         }
     }
 
-    /// Whether its time is over, by the state that it has now.
+    /// Reads the current state and returns whether the stream has expired.
     pub(super) fn is_over(&self, now: &Stretch) -> Result<bool, Error> {
         Ok(can_expire(&now.options) && self.has_expired(now, &self.state(now)?))
     }
 
-    /// Whether its time is over. Only its home says so, because it alone knows of all visits; the others follow.
+    /// Returns whether the stream has expired. Only the home decides this, because only it knows about all visits.
+    /// Other sites wait for the deletion to be replicated.
     pub(super) fn has_expired(&self, now: &Stretch, state: &StreamState) -> bool {
         let StreamOptions { ttl_seconds, expires_at_ms, .. } = now.options;
         if !can_expire(&now.options) || self.check_home(now).is_err() {
             return false;
         }
         let wall = self.tree.0.clock.shown_millis();
-        // Visits are noted every tenth of the time: it lives a little longer, never shorter.
+        // Visits are recorded once per tenth of the TTL. Add that tenth, so that the stream never expires early.
         let idle = ttl_seconds.map(|ttl| state.touched_ms.saturating_add(ttl.saturating_mul(1_100)));
         expires_at_ms.into_iter().chain(idle).any(|end| end <= wall)
     }
 
-    /// The epochs that it consists of.
+    /// Returns the epochs that make up the stream.
     pub(super) fn chain(&self) -> Result<Arc<Chain>, Error> {
         let seen = (self.slot.moved.get().epochs, self.tree.0.seeds.joined());
         if let Some((known, chain)) = &*self.slot.chain.lock()
@@ -218,17 +245,17 @@ impl Stream {
         Ok(chain)
     }
 
-    /// How far the last of its epochs is.
+    /// Reads the state of the stream's current epoch.
     pub(super) fn state(&self, now: &Stretch) -> Result<StreamState, Error> {
         let found = self.tree.get(keys::of_part(&self.path, now.epoch, Part::State));
         found.map_or_else(|| Ok(StreamState::default()), |found| read(&self.path, &found.value))
     }
 
-    /// The error of a caller that wants something of a deleted stream that forks need.
+    /// Returns the error for accessing a deleted stream that still has forks.
     pub(super) fn kept(&self) -> Error {
         let path = self.path();
         Error::fell_off(format!(
-            "the stream {path:?} was deleted; its path is free when its forks are deleted, too"
+            "the stream {path:?} was deleted; its path can be reused once all of its forks are deleted"
         ))
     }
 
@@ -236,7 +263,7 @@ impl Stream {
     pub(super) fn check_path(&self) -> Result<(), Error> {
         let path = self.path();
         if path.is_empty() || path.len() > MAX_PATH_BYTES || path.contains('\0') {
-            let said = format!("the path of a stream has 1 to {MAX_PATH_BYTES} bytes, none of them zero");
+            let said = format!("a stream path must have 1 to {MAX_PATH_BYTES} bytes and no NUL byte");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
         Ok(())
@@ -249,9 +276,9 @@ impl Stream {
         Err(self.not_home(&now.home))
     }
 
-    /// Says which cluster takes what this one does not.
+    /// Returns the error for a write that must be made on the stream's home.
     pub(in crate::tree) fn not_home(&self, home: &str) -> Error {
-        let said = format!("{home} takes what is written to the stream {:?}; write it there", self.path);
+        let said = format!("site {home} is the home of stream {:?}; send the write there", self.path);
         Error::new(ErrorKind::Unavailable, said)
     }
 }

@@ -1,16 +1,16 @@
-//! The keys of streams, which sort as their items do.
+//! The internal keys of streams. Item keys sort in item order.
 
 use bytes::Bytes;
 
 use super::position::StreamEpoch;
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 
-/// The longest path: every key of a stream fits the limit on keys.
+/// The maximum length of a path, chosen so that every key of a stream is within the key size limit.
 pub(in crate::tree) const MAX_PATH_BYTES: usize = 3_072;
 /// The longest name of a producer.
 pub(super) const MAX_PRODUCER_BYTES: usize = 512;
 
-/// The path of the stream whose state a key holds, if it does.
+/// Returns the stream's path if `key` is the state key of a stream.
 #[inline]
 pub(in crate::tree) fn path_of_state(key: &[u8]) -> Option<&str> {
     let may_be = |key: &&[u8]| key.last() == Some(&(Part::State as u8)) && is_stream_key(key);
@@ -18,32 +18,32 @@ pub(in crate::tree) fn path_of_state(key: &[u8]) -> Option<&str> {
     (rest == [Part::State as u8]).then_some(path)
 }
 
-/// What a key of an epoch holds.
+/// The kind of data that a key of an epoch holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Part {
-    /// Who began the epoch, and what it continues. Written once.
+    /// The epoch's home and predecessor. Written once.
     Record = b'a' as isize,
-    /// How far it is. Written with every item.
+    /// The epoch's state. Written with every append.
     State = b'b' as isize,
-    /// A fork that shares items of the epoch; the epoch that it begins with follows.
+    /// A fork that shares items of the epoch. Followed by the fork's first epoch.
     Fork = b'f' as isize,
-    /// What a producer sent last; its name follows.
+    /// The state of a producer. Followed by the producer's name.
     Producer = b'p' as isize,
     /// An item; its number follows. Written once.
     Item = b'i' as isize,
 }
 
-/// What the keys of all streams begin with whose paths begin so.
+/// Returns the key prefix of all streams whose paths start with `prefix`.
 pub(super) fn of_prefix(prefix: &str) -> Vec<u8> {
     [&STREAMS, &b"s"[..], prefix.as_bytes()].concat()
 }
 
-/// What the keys of a stream begin with.
+/// Returns the key prefix of one stream.
 pub(super) fn of_path(path: &str) -> Vec<u8> {
     with_room(path, 0)
 }
 
-/// The same, with room for so many bytes more: a key is made in one allocation.
+/// Returns the key prefix of one stream with spare capacity for `bytes`, so that a key needs only one allocation.
 fn with_room(path: &str, bytes: usize) -> Vec<u8> {
     let mut key = Vec::with_capacity(STREAMS.len() + 1 + path.len() + 1 + bytes);
     key.extend(STREAMS);
@@ -53,7 +53,7 @@ fn with_room(path: &str, bytes: usize) -> Vec<u8> {
     key
 }
 
-/// What the keys of a part of an epoch begin with, and the rest of a key.
+/// Returns the key prefix of a part of an epoch, followed by `rest`.
 fn of_rest(path: &str, epoch: StreamEpoch, part: Part, rest: &[u8]) -> Vec<u8> {
     let epoch = epoch.to_bytes();
     let mut key = with_room(path, epoch.len() + 1 + rest.len());
@@ -63,7 +63,7 @@ fn of_rest(path: &str, epoch: StreamEpoch, part: Part, rest: &[u8]) -> Vec<u8> {
     key
 }
 
-/// What the keys of a part of an epoch begin with; without a number, the key.
+/// Returns the key prefix of a part of an epoch. For a part without a suffix, this is the whole key.
 pub(super) fn of_part(path: &str, epoch: StreamEpoch, part: Part) -> Vec<u8> {
     of_rest(path, epoch, part, &[])
 }
@@ -73,7 +73,7 @@ pub(super) fn of_item(path: &str, epoch: StreamEpoch, number: u64) -> Bytes {
     of_rest(path, epoch, Part::Item, &number.to_be_bytes()).into()
 }
 
-/// The key of what a producer sent last.
+/// The key of a producer's state.
 pub(super) fn of_producer(path: &str, epoch: StreamEpoch, producer: &str) -> Bytes {
     of_rest(path, epoch, Part::Producer, producer.as_bytes()).into()
 }

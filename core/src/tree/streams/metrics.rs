@@ -1,4 +1,4 @@
-//! [`StreamMetrics`]: what is counted of streams, never by path.
+//! [`StreamMetrics`]: the metrics of streams, labelled by tree and never by path.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 
-/// The families of all trees of a cluster.
+/// The metric families that all trees of a site share.
 #[derive(Clone, Debug)]
 pub(in crate::tree) struct StreamMetrics {
     appended: Family<Labels, Counter>,
@@ -18,13 +18,13 @@ pub(in crate::tree) struct StreamMetrics {
     followers: Family<Labels, Gauge>,
 }
 
-/// Those of one tree.
+/// The stream metrics of one tree.
 #[derive(Debug)]
 pub(in crate::tree) struct StreamGauges {
     tree: String,
     pub(super) appended: Counter,
     refused: Family<Labels, Counter>,
-    /// Bytes of everything that streams keep.
+    /// The total size of all streams, in bytes.
     pub(super) bytes: Gauge,
     pub(super) followers: Gauge,
 }
@@ -33,7 +33,7 @@ impl StreamMetrics {
     pub(in crate::tree) fn new(metrics: &Metrics) -> Self {
         Self {
             appended: metrics
-                .counters("tidewire_stream_appended_items", "Items that were appended to streams here"),
+                .counters("tidewire_stream_appended_items", "Items appended to streams on this site"),
             refused: metrics
                 .counters("tidewire_stream_refused_appends", "Appends to streams that were refused"),
             bytes: metrics
@@ -46,7 +46,7 @@ impl StreamMetrics {
         [&self.bytes, &self.followers]
     }
 
-    /// Those of a tree whose streams keep so many bytes.
+    /// Returns the metrics of a tree whose streams currently use `kept` bytes.
     pub(in crate::tree) fn of(&self, tree: &TreeName, kept: u64) -> StreamGauges {
         let labels = vec![("tree", tree.to_string())];
         self.bytes.get_or_create(&labels).set(i64::try_from(kept).unwrap_or(i64::MAX));

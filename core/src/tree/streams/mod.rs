@@ -1,11 +1,12 @@
-//! Streams: ordered items under a path.
+//! Streams: append-only sequences of numbered items under a path.
 //!
-//! A stream is ordinary keys of its tree, below a prefix of their own, and nothing about it lives anywhere else: the log, the
-//! links, relays, seeds, snapshots and the collector carry it as they carry everything. One cluster, its home, gives the
-//! numbers, in the round in which it decides about conditions; all others read.
+//! A stream is stored entirely in ordinary keys of its tree, under a reserved prefix. The log, links, relays, seeds,
+//! snapshots and garbage collection treat these keys like any others. One site, the stream's home, assigns the item
+//! numbers in the same round in which it checks conditional writes. The other sites only read.
 //!
-//! An *epoch* is a stretch of a stream in which one cluster gave the numbers without a doubt about what it gave before. Its keys
-//! have one writer. A position names its epoch, so it means one item everywhere and for ever.
+//! An *epoch* is a section of a stream in which one site assigned the numbers and was certain which numbers it had
+//! already used. The keys of an epoch have a single writer. A position includes its epoch, so it identifies the same
+//! item on every site and is never reused.
 
 mod append;
 mod board;

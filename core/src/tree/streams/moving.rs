@@ -1,4 +1,5 @@
-//! Gives a stream another home: from the old one, in a round, so nothing is lost; or without it, when it is gone for good.
+//! Changes the home of a stream. The old home can hand it over in a conditional write, which loses no items. If the old
+//! home is permanently lost, another site can take over without it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,14 +14,15 @@ use crate::id::ClusterId;
 use crate::record::Mutation;
 use crate::wal::Conditional;
 
-/// What an epoch's record and its state have at most, beside their keys.
+/// The maximum size of an epoch's record or state, excluding the key.
 const BYTES: usize = 2_048;
 
 impl Stream {
-    /// Gives the stream to another cluster, which takes appends as soon as it has heard of that. Only at its home.
+    /// Makes another site the stream's home. That site accepts appends as soon as the change reaches it. Must be called
+    /// on the current home.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `NotFound` without a stream.
+    /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn move_to(&self, cluster: &ClusterId) -> Result<(), Error> {
         let (stream, cluster) = (self.clone(), cluster.clone());
         self.apart("moving", async move {
@@ -30,12 +32,14 @@ impl Stream {
         .await
     }
 
-    /// Makes this cluster the home of a stream whose home is gone for good, behind the items that are here without a gap. Those that
-    /// only the old home had are [left out](Self::left_out) if it ever returns. The caller sees to it that the old home takes nothing
-    /// any more: seal it first.
+    /// Makes this site the home of a stream whose home is permanently lost.
+    ///
+    /// The stream continues after the last item that this site has received without a gap. If the old home ever
+    /// returns, the items that only it had are [rolled back](Self::left_out). The caller must ensure that the old home
+    /// accepts no more appends, so seal it first.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `NotFound` without a stream.
+    /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn take_over(&self) -> Result<(), Error> {
         let stream = self.clone();
         self.apart("taking over", async move {
@@ -56,7 +60,7 @@ impl Stream {
         Error::new(ErrorKind::NotFound, format!("there is no stream {:?}", self.path()))
     }
 
-    /// The last item of a stretch that is here with everything before it.
+    /// Returns the number of the last item of a stretch that this site has received without a gap.
     fn last_without_a_gap(&self, now: &Stretch) -> Result<u64, Error> {
         let state = self.state(now)?;
         let mut last = now.after.max(state.first.saturating_sub(1));
@@ -66,7 +70,8 @@ impl Stream {
         Ok(last)
     }
 
-    /// Begins an epoch that another cluster, or this one, goes on with. `last`: behind this item, without a word to the old home.
+    /// Starts a new epoch with the given home. If `last` is set, this is a takeover: the epoch starts after that item,
+    /// without involving the old home.
     async fn give(&self, home: &str, last: Option<u64>) -> Result<(), Error> {
         loop {
             let chain = self.chain()?;
@@ -97,7 +102,7 @@ impl Stream {
                     let state = found.transpose()?.unwrap_or_default();
                     says.store(state.ended || state.deleted, Ordering::Release);
                     if state.ended || state.deleted {
-                        return Err(Error::condition_failed("the stream is not as it was"));
+                        return Err(Error::condition_failed("the stream was changed concurrently"));
                     }
                     let number = last.unwrap_or(state.last);
                     let record = EpochRecord::new(
@@ -148,7 +153,7 @@ mod tests {
         let moved = stream.info().expect("readable").expect("there");
         assert_eq!((moved.home.as_str(), moved.first, moved.last.number), ("b", before.first, 5));
         let refused = stream.append("x").await.expect_err("b takes it").to_string();
-        assert!(refused.contains("b takes"), "{refused}");
+        assert!(refused.contains("b is the home"), "{refused}");
         stream.take_over().await.expect("taken over");
         let last = stream.append("5").await.expect("appended");
         assert_eq!(last.number, 6);

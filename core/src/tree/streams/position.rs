@@ -1,4 +1,4 @@
-//! [`StreamPosition`]: the name of an item.
+//! [`StreamPosition`]: the identifier of a stream item.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag};
 
-/// A stretch of a stream in which one cluster gave the numbers: named by when it began and by that cluster.
+/// A section of a stream in which one site assigned the item numbers. It is identified by its start time and that site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamEpoch {
     pub(super) begun: Hlc,
@@ -33,19 +33,20 @@ impl StreamEpoch {
     }
 }
 
-/// The name of an item: the same on every cluster, and never that of another item. Its text sorts as the positions do.
+/// The position of an item in a stream. It identifies the same item on every site and is never reused. The text forms
+/// of positions sort in the same order as the positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamPosition {
-    /// In which stretch of the stream it lies.
+    /// The epoch that contains the item.
     pub epoch: StreamEpoch,
-    /// The number of the item: 1, 2, 3 over all epochs. Zero: before the first.
+    /// The number of the item, counting from 1 across all epochs. Zero is the position before the first item.
     pub number: u64,
 }
 
 impl fmt::Display for StreamPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { epoch: StreamEpoch { begun, site }, number } = *self;
-        // By hand: an append over HTTP spent 2 % of its time on the machinery of format strings.
+        // Formatted manually, because format strings took 2% of the time of an HTTP append.
         let mut text = [b'_'; 41];
         write_digits(&mut text[..16], begun.get(), 16);
         write_digits(&mut text[16..24], site.into(), 16);
@@ -56,7 +57,7 @@ impl fmt::Display for StreamPosition {
     }
 }
 
-/// Fills a place with the last digits of a number; answers what is left of it.
+/// Fills `place` with the lowest digits of `number`, and returns the part that did not fit.
 fn write_digits(place: &mut [u8], mut number: u64, base: u64) -> u64 {
     for digit in place.iter_mut().rev() {
         *digit = b"0123456789abcdef"[(number % base) as usize];
@@ -78,6 +79,7 @@ impl FromStr for StreamPosition {
             let epoch = StreamEpoch { begun: Hlc::new(hex(begun)?), site: u32::try_from(hex(site)?).ok()? };
             Some(Self { epoch, number: number.parse().ok()? })
         };
-        parse().ok_or_else(|| Error::new(ErrorKind::Invalid, format!("{text:?} is no position of a stream")))
+        parse()
+            .ok_or_else(|| Error::new(ErrorKind::Invalid, format!("{text:?} is not a valid stream position")))
     }
 }

@@ -1,4 +1,4 @@
-//! [`StreamReader`]: the items of a stream in their order.
+//! [`StreamReader`]: reads the items of a stream in order.
 
 use std::time::Duration;
 
@@ -14,19 +14,19 @@ use crate::error::Error;
 use crate::id::Version;
 use crate::latest::Follower;
 
-/// Items out of a seed or of the dead letters wake no reader: one that waits looks again so often.
+/// The polling interval of a waiting reader. Items from a seed or a replayed dead letter do not wake readers.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// Where a reading begins.
+/// The point at which a [`StreamReader`] starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamStart {
-    /// With the first item that is kept.
+    /// At the first retained item.
     Beginning,
-    /// With the next item.
+    /// At the next item that is appended.
     Now,
-    /// Behind the item of this number.
+    /// After the item with this number.
     After(u64),
-    /// Behind an item that was read before.
+    /// After the item at this position.
     Behind(StreamPosition),
 }
 
@@ -34,21 +34,21 @@ pub enum StreamStart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StreamItem {
-    /// Its name.
+    /// The position of the item.
     pub position: StreamPosition,
-    /// What was appended.
+    /// The appended data.
     pub value: Bytes,
     /// The version of the write that appended it.
     pub version: Version,
 }
 
-/// Reads a stream. Each reading is its own, and costs nothing while it waits.
+/// A reader that follows a stream. Readers are independent of each other, and a waiting reader costs nothing.
 #[derive(Debug)]
 pub struct StreamReader {
     stream: Stream,
     follower: Follower<Moved>,
     from: StreamStart,
-    /// The place was here: if it is not, it is gone.
+    /// Whether this site had the reader's position at some point. If so, a missing position was removed.
     was_here: bool,
     _open: Open,
 }
@@ -71,10 +71,10 @@ impl Drop for Open {
 }
 
 impl Stream {
-    /// Reads from a start on, and follows. The stream need not be there yet.
+    /// Returns a reader that starts at `from` and then follows new items. The stream does not have to exist yet.
     ///
     /// # Errors
-    /// `Conflict` if a newer version has written it.
+    /// Returns `Conflict` if the stream was written by a newer version of Tidewire.
     pub fn read(&self, from: StreamStart) -> Result<StreamReader, Error> {
         let from = match (from, self.info()?) {
             (StreamStart::Now, Some(info)) if info.last.number > 0 => StreamStart::Behind(info.last),
@@ -88,12 +88,14 @@ impl Stream {
 }
 
 impl StreamReader {
-    /// The next item; waits while there is none. No item is passed over: one that has not arrived here yet is waited for.
-    /// Cancel-safe.
+    /// Returns the next item, waiting until there is one. Cancel-safe.
+    ///
+    /// Items are never skipped. If the next item has not been replicated to this site yet, the call waits for it.
     ///
     /// # Errors
-    /// `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the place does not exist any more: it was
-    /// trimmed, or the stream was deleted or put back to an older copy. Start anew.
+    /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
+    /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
+    /// new reader.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             if let Some(item) = self.take()? {
@@ -103,17 +105,18 @@ impl StreamReader {
         }
     }
 
-    /// Waits until there may be more than [`take`](Self::take) has seen: another item, or the end of the stream. Cancel-safe.
+    /// Waits until the stream may have changed since the last call to [`take`](Self::take), either by a new item or by
+    /// ending. Cancel-safe.
     pub async fn changed(&self) {
         if tokio::time::timeout(LOOK_AGAIN, self.follower.changed()).await.is_err() {
             *self.stream.slot.chain.lock() = None;
         }
     }
 
-    /// The next item, if it is there.
+    /// Returns the next item if it is available, without waiting.
     ///
     /// # Errors
-    /// As [`next`](Self::next).
+    /// Fails like [`next`](Self::next).
     pub fn take(&mut self) -> Result<Option<StreamItem>, Error> {
         loop {
             self.follower.get();
@@ -157,10 +160,10 @@ impl StreamReader {
         }
     }
 
-    /// Whether a place that the stream does not have was here, or would be by now.
+    /// Returns whether a position that is missing from the stream was removed, as opposed to not having arrived yet.
     fn is_gone(&self, chain: &Chain, StreamPosition { epoch, .. }: StreamPosition) -> bool {
         let own = chain.stretches.last().is_some_and(|now| self.stream.check_home(now).is_ok());
-        // What a cluster wrote earlier arrives earlier.
+        // The writes of one site arrive in order.
         let is_older = chain
             .stretches
             .iter()
@@ -172,13 +175,10 @@ impl StreamReader {
 
     fn fell_off(&self, first: Option<u64>) -> Error {
         let first = first.map_or_else(
-            || "the stream was deleted, or continues elsewhere".to_owned(),
-            |first| format!("it was trimmed, and the first item is number {first} now"),
+            || "the stream was deleted or rolled back".to_owned(),
+            |first| format!("it was trimmed, and the first remaining item is number {first}"),
         );
-        Error::fell_off(format!(
-            "the stream {:?} does not have this place any more: {first}",
-            self.stream.path()
-        ))
+        Error::fell_off(format!("the position no longer exists in stream {:?}: {first}", self.stream.path()))
     }
 }
 
@@ -189,7 +189,7 @@ impl Stream {
         Ok(chain.stretch_of(number).map(|stretch| StreamPosition { epoch: stretch.epoch, number }))
     }
 
-    /// Whether a position lies behind an item that the stream has, or had.
+    /// Returns whether a position refers to an item that the stream has or had.
     pub(in crate::tree) fn has_position(&self, position: StreamPosition) -> Result<bool, Error> {
         let last = self.info()?.map_or(0, |info| info.last.number);
         Ok(position.number <= last && self.chain()?.holds(position))

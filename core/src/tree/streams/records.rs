@@ -1,4 +1,4 @@
-//! The values of a stream's keys: a byte for the version, then the rest.
+//! The values of a stream's keys. Each consists of a format version byte and a payload.
 
 use bytes::Bytes;
 use prost::Message;
@@ -10,16 +10,16 @@ use crate::error::{Error, ErrorKind};
 /// The version of all values.
 const VERSION: u8 = 1;
 
-/// Who began an epoch, and where.
+/// The home, predecessor and options of an epoch.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct EpochRecord {
-    /// The cluster that gives its numbers.
+    /// The site that assigns the epoch's item numbers.
     #[prost(string, tag = "1")]
     pub(super) home: String,
-    /// The epoch that it continues; empty: none.
+    /// The epoch that this one continues, or empty if there is none.
     #[prost(bytes = "vec", tag = "2")]
     continues: Vec<u8>,
-    /// The last number of that one that counts.
+    /// The last valid item number of the continued epoch.
     #[prost(uint64, tag = "3")]
     after: u64,
     #[prost(string, tag = "4")]
@@ -28,32 +28,32 @@ pub(super) struct EpochRecord {
     ttl_seconds: Option<u64>,
     #[prost(uint64, optional, tag = "6")]
     expires_at_ms: Option<u64>,
-    /// Of a fork that begins with this epoch.
+    /// Set if this is the first epoch of a fork.
     #[prost(message, optional, tag = "7")]
     pub(super) fork: Option<ForkRecord>,
 }
 
-/// What a fork continues.
+/// The source of a fork.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub(super) struct ForkRecord {
-    /// The path of that stream.
+    /// The path of the source stream.
     #[prost(string, tag = "1")]
     pub(super) source: String,
-    /// The number that it was asked for behind; zero: at the beginning.
+    /// The item number after which the fork was requested, or zero for the beginning.
     #[prost(uint64, tag = "2")]
     pub(super) behind: u64,
-    /// How much more of the append behind that was asked for.
+    /// The number of items or bytes that were requested from the next append.
     #[prost(uint64, tag = "3")]
     pub(super) part: u64,
     /// The last number that it shares.
     #[prost(uint64, tag = "4")]
     pub(super) last: u64,
-    /// Where the shared items are, in their order.
+    /// The epochs that contain the shared items, in order.
     #[prost(message, repeated, tag = "5")]
     pub(super) shared: Vec<SharedRecord>,
 }
 
-/// Items that a fork shares with an epoch of another stream: those behind `after`, up to `last`.
+/// The items that a fork shares with an epoch of another stream: the numbers greater than `after`, up to `last`.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub(super) struct SharedRecord {
     #[prost(string, tag = "1")]
@@ -72,7 +72,7 @@ impl SharedRecord {
     }
 }
 
-/// What holds the items of an epoch for a fork.
+/// A record that retains the items of an epoch for a fork.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub(super) struct HoldRecord {
     /// The path of the fork.
@@ -97,20 +97,20 @@ impl EpochRecord {
         }
     }
 
-    /// The last item before it.
+    /// Returns the position of the last item before this epoch.
     pub(super) fn continues(&self) -> Option<StreamPosition> {
         let epoch = StreamEpoch::from_bytes(&self.continues)?;
         Some(StreamPosition { epoch, number: self.after })
     }
 
-    /// How the stream was created.
+    /// Returns the options of the stream.
     pub(super) fn options(&self) -> StreamOptions {
         let Self { content_type, ttl_seconds, expires_at_ms, .. } = self.clone();
         StreamOptions { content_type, ttl_seconds, expires_at_ms }
     }
 }
 
-/// How far an epoch is.
+/// The mutable state of an epoch.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct StreamState {
     /// The number of its last item.
@@ -131,21 +131,21 @@ pub(super) struct StreamState {
     /// The last sequence that a writer gave.
     #[prost(string, tag = "6")]
     pub(super) sequence: String,
-    /// Of a stream with a time to live: when it was used last.
+    /// The time when the stream was last used, if it has a time to live.
     #[prost(uint64, tag = "7")]
     pub(super) touched_ms: u64,
 }
 
-/// What a producer sent last.
+/// The state of a producer after its last append.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ProducerState {
     /// Its epoch.
     #[prost(uint64, tag = "1")]
     pub(super) epoch: u64,
-    /// The number that it gave.
+    /// The sequence number of the append.
     #[prost(uint64, tag = "2")]
     pub(super) sequence: u64,
-    /// The last item of the stream after that.
+    /// The number of the stream's last item after the append.
     #[prost(uint64, tag = "3")]
     pub(super) last: u64,
 }
@@ -154,7 +154,7 @@ pub(super) struct ProducerState {
 pub(in crate::tree) fn write(message: &impl Message) -> Bytes {
     let mut value = Vec::with_capacity(1 + message.encoded_len());
     value.push(VERSION);
-    message.encode(&mut value).expect("a vector takes what is written to it");
+    message.encode(&mut value).expect("encoding into a vector cannot fail");
     value.into()
 }
 
@@ -175,6 +175,6 @@ pub(super) fn read_item(path: &str, value: &Bytes) -> Result<Bytes, Error> {
 }
 
 fn unreadable(path: &str) -> Error {
-    let said = format!("the stream {path:?} was written by a newer version; upgrade this cluster");
+    let said = format!("the stream {path:?} was written by a newer version; upgrade this site");
     Error::new(ErrorKind::Conflict, said)
 }

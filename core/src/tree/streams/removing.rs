@@ -1,4 +1,4 @@
-//! Takes items out of a stream: its state says so first, so a crash in between leaves nothing that is half there.
+//! Removes items from a stream. The stream's state is updated first, so a crash never exposes a partial removal.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,15 +15,17 @@ use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::wal::Conditional;
 
-/// Items that go at once: the tree stands still meanwhile.
+/// The maximum number of items removed by one write, which blocks the tree while it is applied.
 const REMOVED_AT_ONCE: u64 = 10_000;
 
 impl Stream {
-    /// Removes the items before a number, on every cluster. A reader that is there gets the error `fell_off`. Only at its home.
-    /// Returns once they are gone, and goes on if the future is dropped.
+    /// Removes the items with numbers less than `before`, on every site. Must be called on the stream's home.
+    ///
+    /// A reader that still needs a removed item gets a `fell_off` error. The call returns once the items are removed,
+    /// and runs to completion even if the future is dropped.
     ///
     /// # Errors
-    /// As [`append`](Self::append); `NotFound` without a stream.
+    /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn trim(&self, before: u64) -> Result<(), Error> {
         let stream = self.clone();
         self.apart("trimming", async move {
@@ -38,17 +40,17 @@ impl Stream {
         .await
     }
 
-    /// Deletes the stream with all its items, on every cluster. The next append begins another one, with number 1. Only at its
-    /// home.
+    /// Deletes the stream and all its items, on every site. Must be called on the stream's home. The next append
+    /// creates a new stream, starting at number 1.
     ///
     /// # Errors
-    /// As [`trim`](Self::trim).
+    /// Fails like [`trim`](Self::trim).
     pub async fn delete(&self) -> Result<(), Error> {
         let stream = self.clone();
         self.apart("deletion", async move { stream.delete_if(None, |_| true).await }).await
     }
 
-    /// Deletes the stream if its time is over. Does nothing if it was used meanwhile, or is another one.
+    /// Deletes the stream if it has expired. Does nothing if it was used or replaced in the meantime.
     pub(super) async fn delete_expired(&self) -> Result<(), Error> {
         let chain = self.chain()?;
         let Some(now) = chain.stretches.last().cloned() else { return Ok(()) };
@@ -72,11 +74,11 @@ impl Stream {
         Ok(())
     }
 
-    /// Takes note that somebody reads a stream with a time to live, if that was not noted lately. Elsewhere than at its home it
-    /// does nothing.
+    /// Renews the stream's time to live on behalf of a reader. Does nothing if the stream has no time to live, if it
+    /// was renewed recently, or if this site is not its home.
     ///
     /// # Errors
-    /// As [`append`](Self::append).
+    /// Fails like [`append`](Self::append).
     pub async fn visit(&self) -> Result<(), Error> {
         let chain = self.chain()?;
         let Some((now, ttl)) = chain.stretches.last().and_then(|now| Some((now, now.options.ttl_seconds?)))
@@ -96,7 +98,7 @@ impl Stream {
         Ok(())
     }
 
-    /// Does work to its end, though its caller may be gone.
+    /// Runs `work` to completion, even if the caller is dropped.
     pub(super) async fn apart<T: Send + 'static>(
         &self,
         what: &str,
@@ -106,7 +108,8 @@ impl Stream {
         self.tree.0.tasks.finish(name, work).await
     }
 
-    /// Changes the state of the stream, or of this epoch alone. Answers whether `change` wanted it.
+    /// Updates the state of the stream, but only in the epoch `only` if that is set. Returns whether `change` accepted
+    /// the update.
     async fn change(
         &self,
         only: Option<StreamEpoch>,
@@ -144,7 +147,7 @@ impl Stream {
                     says_moved.store(has_moved, Ordering::Release);
                     says_unwanted.store(!has_moved && !change(&mut state), Ordering::Release);
                     if has_moved || says_unwanted.load(Ordering::Acquire) {
-                        return Err(Error::condition_failed("the stream is not as it was"));
+                        return Err(Error::condition_failed("the stream was changed concurrently"));
                     }
                     Ok(vec![Mutation::set(key.clone(), write(&state))])
                 }),
@@ -158,7 +161,8 @@ impl Stream {
         }
     }
 
-    /// Removes what was trimmed or deleted here, and what only deleted forks have held in other streams.
+    /// Removes the trimmed and deleted items of this stream, and items of other streams that only deleted forks
+    /// retained.
     pub(super) async fn clear(&self) -> Result<(), Error> {
         let mut next = vec![self.clone()];
         while let Some(stream) = next.pop() {
@@ -168,7 +172,8 @@ impl Stream {
         Ok(())
     }
 
-    /// Removes the items that the state says to be trimmed. Answers whose items a fork may have let go of with that.
+    /// Removes the items that the state marks as trimmed. Returns the source streams whose items this fork may have
+    /// released.
     async fn remove_trimmed(&self) -> Result<Vec<Self>, Error> {
         let (chain, mut shares) = (self.chain()?, Vec::new());
         let Some(now) = chain.stretches.last().filter(|now| self.check_home(now).is_ok()) else {
@@ -176,7 +181,7 @@ impl Stream {
         };
         let first = self.state(now)?.first;
         for stretch in &chain.stretches {
-            // Items behind the last one that counts are left out, not trimmed.
+            // Items after the end of a stretch were rolled back, and must not be trimmed.
             let end = stretch.last.map_or(first, |last| first.min(last.saturating_add(1)));
             match &stretch.path {
                 None => self.remove(stretch.epoch, end).await?,
@@ -191,7 +196,8 @@ impl Stream {
         Ok(shares)
     }
 
-    /// Removes deleted streams of this path whose home is here, as far as no fork needs them. Answers what they were forks of.
+    /// Removes the deleted streams at this path whose home is this site, except for the items that forks need. Returns
+    /// the streams that they were forked from.
     async fn remove_deleted(&self) -> Result<Vec<Self>, Error> {
         let (chain, own, mut shares) = (self.chain()?, &self.tree.identity().cluster, Vec::new());
         let epochs = chain.removers.iter().filter(|(_, home)| **home == *own.as_str());
@@ -206,7 +212,7 @@ impl Stream {
         if epochs.iter().any(has_forks) {
             return Ok(shares);
         }
-        // The rest at once: without the newest epoch an older one would seem to be there.
+        // Remove the rest at once. Without the newest epoch, an older one would appear to be a live stream.
         for some in epochs.chunks(MAX_BATCH_OPERATIONS) {
             let whole = |epoch: &StreamEpoch| {
                 let start = [&keys::of_path(self.path())[..], &epoch.to_bytes()].concat();
@@ -217,7 +223,7 @@ impl Stream {
         Ok(shares)
     }
 
-    /// Lets go of the items that a deleted fork has held since this epoch. Answers whose they are.
+    /// Releases the items that a deleted fork with this first epoch retained. Returns the streams that own them.
     async fn let_go(&self, epoch: StreamEpoch) -> Result<Vec<Self>, Error> {
         let Some(found) = self.tree.get(keys::of_part(self.path(), epoch, Part::Record)) else {
             return Ok(Vec::new());
@@ -234,14 +240,14 @@ impl Stream {
         Ok(holds.into_iter().map(|(part, _)| self.tree.stream(&*part.path)).collect())
     }
 
-    /// Removes what an epoch holds before a number, except what forks need.
+    /// Removes the items of an epoch before the number `end`, except for those that forks need.
     async fn remove(&self, epoch: StreamEpoch, end: u64) -> Result<(), Error> {
         let mut from = 0;
         for (first, last) in self.held(epoch)?.into_iter().chain([(end, u64::MAX)]) {
             let until = first.min(end);
             while let Some(there) = self.first_item(epoch, from).filter(|there| *there < until) {
                 let until = until.min(there.saturating_add(REMOVED_AT_ONCE));
-                // Each range takes in those before it, so that one is remembered.
+                // Each range covers the previous ones, so the tree keeps only one range tombstone.
                 let [start, end] = [from, until].map(|number| keys::of_item(self.path(), epoch, number));
                 self.tree.append(&[Mutation::delete_range(start, end)]).await?;
             }
@@ -250,7 +256,7 @@ impl Stream {
         Ok(())
     }
 
-    /// The first item of an epoch that is there, from a number on.
+    /// Returns the number of the first stored item of an epoch at or after `from`.
     pub(super) fn first_item(&self, epoch: StreamEpoch, from: u64) -> Option<u64> {
         let items = keys::of_part(self.path(), epoch, Part::Item);
         let after = from.checked_sub(1).map(|before| keys::of_item(self.path(), epoch, before));
@@ -258,11 +264,14 @@ impl Stream {
         row.key[items.len()..].try_into().ok().map(u64::from_be_bytes)
     }
 
-    /// Items that are here and do not count, at most `limit`: of two streams that were created apart, those of the younger; of one
-    /// whose home was put back to an older copy, what was appended after that. They can be appended again.
+    /// Returns up to `limit` rolled-back items, which are stored on this site but are not part of the stream. You can
+    /// append them again.
+    ///
+    /// If two sites created the stream independently, these are the items of the newer stream. If the home was restored
+    /// from an older copy, they are the items that were appended after the copy was made.
     ///
     /// # Errors
-    /// `Conflict` if a newer version has written them.
+    /// Returns `Conflict` if the items were written by a newer version of Tidewire.
     pub fn left_out(&self, limit: usize) -> Result<Vec<StreamItem>, Error> {
         let (chain, mut left_out) = (self.chain()?, Vec::new());
         for epoch in chain.known.iter().filter(|epoch| !chain.gone.contains(epoch)) {

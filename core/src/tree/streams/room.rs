@@ -1,4 +1,5 @@
-//! How much the streams of a tree may keep. Items stay in memory until they are trimmed: a stream that nobody trims would fill it.
+//! Limits the total size of a tree's streams. Items stay in memory until they are trimmed, so without a limit a stream
+//! could exhaust it.
 
 use std::time::Duration;
 
@@ -13,14 +14,14 @@ use crate::tree::handle::Tree;
 
 /// Entries that are counted under one lock.
 const COUNTED_AT_ONCE: usize = 4_096;
-/// It is not looked more often which stream keeps most.
+/// The minimum interval between two searches for the largest stream.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 
-/// Which stream kept most when that was looked at, and how many bytes.
+/// The cached result of the last search: its time, the largest stream, and that stream's size in bytes.
 pub(super) type Largest = Option<(Instant, String, u64)>;
 
 impl Stream {
-    /// Refuses items while the streams of the tree keep all that they may.
+    /// Rejects new items while the tree's streams are at their size limit.
     pub(super) async fn check_room(&self, append: &Append) -> Result<(), Error> {
         let (inner, most) = (&self.tree.0, self.tree.0.limits.stream_bytes);
         let kept = u64::try_from(inner.streams.gauges.bytes.get()).unwrap_or_default();
@@ -29,7 +30,8 @@ impl Stream {
         }
         let (path, bytes) = self.tree.largest_stream().await;
         let said = format!(
-            "the streams of tree {} keep {kept} bytes, and streams.max_bytes is {most}: trim or delete some; {path:?} keeps most, {bytes} bytes",
+            "the streams of tree {} use {kept} bytes, and streams.max_bytes is {most}: \
+             trim or delete some; {path:?} is the largest, with {bytes} bytes",
             inner.identity.tree
         );
         Err(Error::new(ErrorKind::Busy, said))
@@ -42,7 +44,7 @@ impl Tree {
         self.0.streams.gauges.appended.inc_by(items as u64);
     }
 
-    /// The stream that keeps most, and its bytes. Everybody who is refused waits for one look.
+    /// Returns the largest stream and its size in bytes. Concurrent callers share one search.
     async fn largest_stream(&self) -> (String, u64) {
         let mut known = self.0.streams.largest.lock().await;
         if let Some((at, path, bytes)) = &*known
@@ -68,7 +70,7 @@ impl Tree {
         largest
     }
 
-    /// Counts the next entries of streams behind a key. Answers the last of them.
+    /// Counts the next stream entries after a key. Returns the last key that was counted.
     fn count_some(&self, after: &[u8], count: &mut dyn FnMut(&str, u64)) -> Option<Vec<u8>> {
         self.0.applied.settle();
         let state = self.0.applied.read();

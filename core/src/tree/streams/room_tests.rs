@@ -1,4 +1,4 @@
-//! Claims about what streams keep: by rules, and all of them together.
+//! Tests of stream retention rules and of the size limit for all streams of a tree.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -83,7 +83,10 @@ async fn a_tree_whose_streams_keep_too_much_takes_no_items_until_some_are_trimme
     append(&tree, "large", 20, 1_000).await;
     let (small, large) = (tree.stream("small"), tree.stream("large"));
     let full = small.append("x").await.expect_err("the streams are full");
-    assert!(full.kind() == ErrorKind::Busy && full.to_string().contains("\"large\" keeps most"), "{full}");
+    assert!(
+        full.kind() == ErrorKind::Busy && full.to_string().contains("\"large\" is the largest"),
+        "{full}"
+    );
     tree.put("plain", "v").await.expect("other keys are taken");
     let closes = Append { closes: true, ..Append::default() };
     assert!(matches!(small.write(closes).await.expect("it takes no room"), Appended::Done(_)));

@@ -1,4 +1,5 @@
-//! Trims streams as the rules say: what is too old, or too much. Only at their home; the others follow.
+//! Trims streams by age and size, according to the stream rules. Only a stream's home trims it, and the other sites
+//! replicate the result.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Weak};
@@ -11,12 +12,12 @@ use crate::error::Error;
 use crate::limits::StreamRule;
 use crate::tree::handle::{Tree, TreeInner};
 
-/// Between two looks at the streams that have changed, or have items that are too old now.
+/// The interval between two checks of the streams that have changed or have items past their maximum age.
 const PAUSE: Duration = Duration::from_secs(5);
 /// Items that are looked at under one lock, and trimmed at once.
 const AT_ONCE: usize = 10_000;
 
-/// The rule for a path: that of the longest prefix.
+/// Returns the rule with the longest prefix that matches `path`.
 pub(super) fn rule_for<'r>(rules: &'r [StreamRule], path: &str) -> Option<&'r StreamRule> {
     rules.iter().filter(|rule| path.starts_with(&rule.prefix)).max_by_key(|rule| rule.prefix.len())
 }
@@ -24,7 +25,7 @@ pub(super) fn rule_for<'r>(rules: &'r [StreamRule], path: &str) -> Option<&'r St
 /// How large a stream is, as far as its items were counted.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Size {
-    /// Of which stream: another one may have the path later.
+    /// The first epoch of the measured stream. A different stream may have the same path later.
     begun: Option<StreamEpoch>,
     first: u64,
     /// The first number that is not counted.
@@ -36,11 +37,11 @@ struct Size {
 struct Weighed {
     number: u64,
     written_ms: u64,
-    /// What it takes here; nothing if it belongs to another stream, whose fork this is.
+    /// The size of the item, or zero if this stream is a fork and shares the item with its source.
     bytes: u64,
 }
 
-/// What is known of the streams that have rules.
+/// The cached deadlines and sizes of the streams that have rules.
 #[derive(Default)]
 struct Keeper {
     /// When the oldest item of a stream is too old.
@@ -49,7 +50,7 @@ struct Keeper {
 }
 
 impl Tree {
-    /// Looks after the streams that have rules from now on.
+    /// Starts the task that applies the stream rules, if there are any.
     pub(super) fn keep_rules(&self) {
         if self.0.limits.stream_rules.is_empty() {
             return;
@@ -64,7 +65,7 @@ impl Tree {
         });
     }
 
-    /// Finds the streams that were there before.
+    /// Marks all existing streams that match a rule for checking.
     async fn find_ruled(&self) {
         for rule in &self.0.limits.stream_rules {
             let mut after = None;
@@ -108,7 +109,10 @@ impl Keeper {
             match tree.stream(&*path).keep(rule, &mut size).await {
                 Ok(due) => self.due.extend(due.map(|due| (due, path.clone()))),
                 Err(error) => {
-                    tracing::warn!(tree = %tree.0.identity.tree, %error, "a stream is not trimmed as its rule says yet");
+                    tracing::warn!(
+                        tree = %tree.0.identity.tree, %error,
+                        "could not trim a stream according to its rule; will retry"
+                    );
                     // The others would fail, too: they are tried again.
                     paths.insert(path);
                     tree.0.streams.touched.lock().append(&mut paths);
@@ -124,7 +128,8 @@ impl Keeper {
 }
 
 impl Stream {
-    /// Trims what is too old or too much. Answers when the next item is too old, in milliseconds since 1970.
+    /// Trims the items that exceed the rule's age or size limit. Returns the time when the next item will exceed the
+    /// age limit, in milliseconds since 1970.
     async fn keep(&self, rule: &StreamRule, size: &mut Size) -> Result<Option<u64>, Error> {
         let age = rule.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         loop {
@@ -181,7 +186,7 @@ impl Stream {
         }
     }
 
-    /// Visits some items in their order, from a number on, until `visit` says stop.
+    /// Visits a limited number of items in order, starting at `from`, until `visit` returns false.
     fn weigh(&self, chain: &Chain, from: u64, visit: &mut dyn FnMut(Weighed) -> bool) {
         self.tree.0.applied.settle();
         let (state, mut left) = (self.tree.0.applied.read(), AT_ONCE);

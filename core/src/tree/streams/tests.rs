@@ -1,4 +1,4 @@
-//! Claims about the streams of one cluster. Those about several are in the simulation.
+//! Tests of streams on a single site. The simulation covers multiple sites.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -201,12 +201,15 @@ async fn what_cannot_be_an_item_is_refused_before_it_is_written() {
     assert_eq!(kind(stream.append(vec![0; site.limits.max_record_bytes]).await), ErrorKind::TooLarge);
     tree.declare_receivers(["b", "c"].map(|name| ClusterId::new(name).expect("a name")).into());
     let append = tree.stream("s").append("x").await.expect_err("b was not heard");
-    assert!(append.kind() == ErrorKind::Conflict && append.to_string().contains("b has yet"), "{append}");
+    assert!(
+        append.kind() == ErrorKind::Conflict && append.to_string().contains("b has not confirmed"),
+        "{append}"
+    );
     for name in ["b", "c"] {
         tree.meet(&ClusterId::new(name).expect("a name"), name == "b");
     }
     let append = tree.stream("s").append("x").await.expect_err("c is older");
-    assert!(append.to_string().contains("c does not know streams"), "{append}");
+    assert!(append.to_string().contains("c does not support streams"), "{append}");
     site.interest = Interest::new(["eu/"]).expect("fine");
     let tree = site.open(Arc::new(disk)).await.expect("opens");
     assert_eq!(kind(tree.stream("s").append("x").await), ErrorKind::Invalid, "only some keys are held here");
