@@ -1,4 +1,4 @@
-//! Claims: a holder gets the lease of a consumer, and with it the next item.
+//! Claims: a worker acquires the lease of a consumer and receives the next item.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,65 +18,70 @@ use crate::record::Mutation;
 use crate::tree::streams::{StreamItem, write};
 use crate::wal::Conditional;
 
-/// After so many failures of an item its consumer pauses.
+/// The number of failures of one item after which the consumer pauses.
 pub(super) const MAX_FAILURES: u32 = 5;
-/// While somebody else holds the lease.
+/// The polling interval while another worker holds the lease.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
-/// After so many holders that vanished with an item. Crashes are rarely the item's fault.
+/// The number of workers that may disappear with one item before the consumer pauses. It is high because a crash is
+/// rarely the item's fault.
 pub(super) const MAX_ATTEMPTS: u32 = 20;
-/// Prefix of the names of holders that are handlers in this process; their leases end with it.
+/// The name prefix of workers that are handlers in this process. Their leases end with the process.
 pub(super) const TASK: &str = "task ";
 
-/// An item for the holder of a lease.
+/// An item that is delivered to a worker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Delivery {
-    /// The path of its stream.
+    /// The path of the item's stream.
     pub stream: String,
     /// The item.
     pub item: StreamItem,
-    /// How often it was handed out, with this time. Handing it back unharmed does not count.
+    /// The number of times that the item has been delivered, including this time. A delivery that ended with
+    /// [`Outcome::Release`](super::Outcome::Release) is not counted.
     pub attempt: u32,
 }
 
-/// The right to deal with the items of a consumer.
+/// A worker's exclusive right to process the items of a consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Lease {
-    /// Its number: greater than that of every lease before it.
+    /// The number of the lease, which is greater than that of every earlier lease.
     pub epoch: u64,
-    /// The first item.
+    /// The first item to process.
     pub next: Delivery,
 }
 
-/// What became of a claim.
+/// The result of [`Consumer::claim`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Claimed {
-    /// The caller holds the lease.
+    /// The caller acquired the lease.
     Leased(Lease),
-    /// Somebody else does.
+    /// Another worker holds the lease.
     Held {
-        /// Who.
+        /// The name of that worker.
         holder: String,
         /// The epoch of that lease.
         epoch: u64,
     },
-    /// There is nothing to do.
+    /// There is no item to process.
     Nothing,
-    /// The next item has failed, and is tried again at this moment, in milliseconds since 1970.
+    /// The next item has failed and can be retried at this time, in milliseconds since 1970.
     Later(u64),
-    /// An operator has to say how it goes on: why.
+    /// The consumer is paused for this reason, until an operator intervenes.
     Paused(String),
 }
 
 impl Consumer {
-    /// Claims the next item, and all behind it, for a holder: a name for people, at most 256 bytes. The lease ends with
-    /// [`settle`](Self::settle), or some time after the last sign of life.
+    /// Acquires the lease, which covers the next item and all later ones.
+    ///
+    /// `holder` is a human-readable name for the worker, of 1 to 256 bytes. It must not start with `"task "`, which is
+    /// reserved for handlers in this process. The lease ends when [`settle`](Self::settle) releases it, or when the
+    /// worker has been inactive for [`lease_millis`](super::ConsumerOptions::lease_millis).
     ///
     /// # Errors
-    /// `NotFound` without such a consumer; `Unavailable` on a cluster that is not its home. Else as
-    /// [`Tree::put`](crate::tree::Tree::put).
+    /// Returns `NotFound` if the consumer does not exist, and `Unavailable` if this site is not its home. Otherwise
+    /// fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn claim(&self, holder: &str) -> Result<Claimed, Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
@@ -90,7 +95,7 @@ impl Consumer {
             let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
                 Next::Item(found) => found,
                 Next::Nothing if record.is_woken => {
-                    // What was announced is gone: the next item is announced again.
+                    // The announced item is gone. Clear the flag, so that the next item is announced.
                     record.is_woken = false;
                     self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))])
                         .await?;
@@ -112,7 +117,7 @@ impl Consumer {
                 continue;
             }
             let has_vanished = !record.holder.is_empty();
-            // The attempt is written down before the item is handed out: one that takes its holder along counts, too.
+            // Store the attempt before delivering the item, so that it counts even if the item crashes the worker.
             checkpoint.attempts += 1;
             record.lease(holder, self.least_epoch());
             let (key, seen) = (keys::of_checkpoint(&self.name, &path), self.checkpoint(&path)?.1);
@@ -125,7 +130,7 @@ impl Consumer {
                 self.served(&path);
                 self.tree.0.consumers.gauges.takeovers.inc_by(u64::from(has_vanished));
                 if !record.options().wake_stream.is_empty() {
-                    // The next lease is announced when this holder vanishes.
+                    // Wake the announcer, which must announce the next lease if this worker disappears.
                     self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
                 }
                 let next = Delivery { stream: path.to_string(), item, attempt: checkpoint.attempts };
@@ -134,10 +139,12 @@ impl Consumer {
         }
     }
 
-    /// The same, and waits so long for something to claim. Cancel-safe: a lease that nobody heard of ends after its time.
+    /// Like [`claim`](Self::claim), but waits up to `wait` for an item to become available.
+    ///
+    /// Cancel-safe: if a lease is granted but never returned to the caller, it expires.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim).
+    /// Fails like [`claim`](Self::claim).
     pub async fn claim_within(&self, holder: &str, wait: Duration) -> Result<Claimed, Error> {
         let (end, mut moved) = (Instant::now() + wait, self.slot.moved.follow());
         loop {
@@ -164,31 +171,34 @@ impl Consumer {
         }
     }
 
-    /// A sign of life of a holder: its lease begins anew.
+    /// Renews a lease for its full duration.
     ///
     /// # Errors
-    /// `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if its lease is over.
+    /// Returns `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease has ended.
     pub fn renew(&self, epoch: u64) -> Result<(), Error> {
         let (record, _) = self.held(epoch)?;
         self.lives(&record);
         Ok(())
     }
 
-    /// The record, if the lease of this epoch holds.
+    /// Returns the consumer's record if the lease with this epoch is still held.
     pub(super) fn held(&self, epoch: u64) -> Result<(ConsumerRecord, Bytes), Error> {
         let (record, bytes) = self.own_record()?;
         if record.holder.is_empty() || record.epoch != epoch {
             return Err(Error::fenced(format!(
-                "the lease {epoch} of the consumer {:?} is over; claim it again",
+                "lease {epoch} of consumer {:?} has ended; claim the consumer again",
                 self.name
             )));
         }
         Ok((record, bytes))
     }
 
-    /// What the epoch of the next lease is at least, to be above those of a removed consumer of this name: the HLC, which rises with
-    /// the write of every lease and never steps back, squeezed below 2^53 for JSON. A counter above 1,000 reaches into the next
-    /// milliseconds, so removed epochs are remembered as well.
+    /// Returns the minimum epoch of the next lease, which must exceed all epochs of a removed consumer with the same
+    /// name.
+    ///
+    /// The value is derived from the HLC, which increases with every lease write and never goes back. It is scaled to
+    /// stay below 2^53 for JSON. An HLC counter above 1,000 overflows into the next milliseconds, so the epochs of
+    /// removed consumers are tracked as well.
     pub(super) fn least_epoch(&self) -> u64 {
         let last = self.tree.0.clock.last();
         let counter = last.get() - Hlc::from_millis(last.millis()).get();
@@ -202,8 +212,8 @@ impl Consumer {
         *self.slot.life.lock() = Some(Life { epoch: record.epoch, until });
     }
 
-    /// Whether the holder has given a sign of life lately. What was before a start of this cluster nobody knows: the lease lasts
-    /// its whole time from now on.
+    /// Returns whether the worker was active recently. Activity before a restart of this node is unknown, so such a
+    /// lease gets its full duration again.
     pub(super) fn is_alive(&self, record: &ConsumerRecord) -> bool {
         let life = *self.slot.life.lock();
         match life.filter(|life| life.epoch == record.epoch) {
@@ -227,12 +237,15 @@ impl Consumer {
         at.clone_into(&mut paused.stopped_at);
         (paused.paused, paused.holder) = (why.to_owned(), String::new());
         if self.write_if(vec![(self.key(), Some(bytes.clone()))], vec![(self.key(), write(&paused))]).await? {
-            tracing::warn!(tree = %self.tree.identity().tree, consumer = %self.name, why, "a consumer pauses until an operator says how it goes on");
+            tracing::warn!(
+                tree = %self.tree.identity().tree, consumer = %self.name, why,
+                "a consumer is paused until an operator intervenes; see `tidewire consumers list`"
+            );
         }
         Ok(())
     }
 
-    /// Writes keys of the consumer if others still have these values. Answers whether they had.
+    /// Writes `values` if the keys in `seen` are unchanged. Returns whether the write was applied.
     pub(super) async fn write_if(
         &self,
         seen: Vec<(Bytes, Option<Bytes>)>,
@@ -250,7 +263,7 @@ impl Consumer {
     }
 }
 
-/// A write that happens if keys still have the values that were seen, and whether they had others.
+/// Builds a write that is applied only if the keys in `seen` are unchanged, and a flag that is set if they changed.
 pub(super) fn unless_changed(
     seen: Vec<(Bytes, Option<Bytes>)>,
     mutations: Vec<Mutation>,
@@ -269,7 +282,7 @@ pub(super) fn unless_changed(
             if is_same {
                 Ok(mutations.clone())
             } else {
-                Err(Error::condition_failed("the consumer has moved on"))
+                Err(Error::condition_failed("the consumer was changed concurrently"))
             }
         }),
     };

@@ -1,4 +1,4 @@
-//! [`Outcome`] and [`Effects`]: what a holder says of an item, and what it writes with that.
+//! [`Outcome`] and [`Effects`]: the result that a worker reports for an item, and the writes committed with it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,34 +8,35 @@ use parking_lot::Mutex;
 
 use crate::tree::write::batch::Batch;
 
-/// What became of an item.
+/// The result of processing an item.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It is done, and never comes again.
+    /// The item is done and is never delivered again.
     Ack,
-    /// It was not touched, and comes again. That does not count as an attempt.
+    /// The item was not processed and is delivered again. This does not count as an attempt.
     Release,
-    /// It failed, and comes again after a while; without one after 1 s, then 2 s, and so on up to a minute. After five failures the
-    /// consumer pauses.
+    /// The attempt failed, and the item is delivered again after a delay. After five failures, the consumer pauses.
     Retry {
-        /// Why, for people.
+        /// A human-readable reason for the failure.
         error: String,
-        /// After how long.
+        /// The delay before the next attempt. With `None`, it is 1 s, then 2 s, and doubles up to one minute.
         after: Option<Duration>,
     },
-    /// It can never be done. It is passed over and listed, with this reason, and stays in its stream.
+    /// The item can never be processed. The consumer skips it and lists it with this reason. It stays in its stream.
     DeadLetter(String),
 }
 
 impl Outcome {
-    /// It failed.
+    /// Returns [`Outcome::Retry`] with the default delay.
     pub fn failed(error: impl Into<String>) -> Self {
         Self::Retry { error: error.into(), after: None }
     }
 }
 
-/// What a handler writes together with the end of its item: all of it or nothing. Cheap to clone.
+/// The writes that a handler commits atomically with the acknowledgement of its item. Cheap to clone.
+///
+/// The writes are discarded unless the handler returns [`Outcome::Ack`].
 #[derive(Clone, Debug, Default)]
 pub struct Effects(Arc<Mutex<Batch>>);
 
@@ -55,12 +56,12 @@ impl Effects {
         self.0.lock().append(path, item);
     }
 
-    /// Everything else that a batch can do.
+    /// Gives access to the underlying [`Batch`], for example to add conditions.
     pub fn with(&self, change: impl FnOnce(&mut Batch)) {
         change(&mut self.0.lock());
     }
 
-    /// What was asked for.
+    /// Takes the collected writes.
     pub(super) fn take(&self) -> Batch {
         std::mem::take(&mut self.0.lock())
     }

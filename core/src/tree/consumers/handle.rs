@@ -1,4 +1,4 @@
-//! [`Consumer`]: creates a consumer, and says how far it is.
+//! [`Consumer`]: the handle that creates a consumer and reports its state.
 
 use std::sync::Arc;
 
@@ -13,12 +13,36 @@ use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
 use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, read, write};
 
-/// Streams that a consumer can name.
+/// The maximum number of streams that a consumer can list by path.
 const MAX_STREAMS: usize = 1_000;
-/// Bounds of the time without a sign of life, in milliseconds.
+/// The allowed range of lease durations, in milliseconds.
 const LEASE_MILLIS: std::ops::RangeInclusive<u64> = 1_000..=600_000;
 
-/// A named consumer of streams. Cheap to clone.
+/// A handle to a named consumer of streams. Cheap to clone.
+///
+/// Use this type to claim and settle items yourself. To run a handler for each item, use [`Tree::consume`].
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::{Batch, Claimed, ConsumerOptions, Outcome, Source};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// tree.stream("mail/eu").append("order 17 was paid").await?;
+/// let billing = tree.consumer("billing");
+/// billing.create(ConsumerOptions::new(Source::stream("mail/eu"))).await?;
+///
+/// let Claimed::Leased(lease) = billing.claim("worker-1").await? else { panic!("expected a lease") };
+/// assert_eq!(lease.next.item.value, "order 17 was paid");
+///
+/// // Acknowledge the item and release the lease.
+/// let item = (lease.next.stream.as_str(), lease.next.item.position);
+/// billing.settle(lease.epoch, item, &Outcome::Ack, Batch::new(), false).await?;
+/// assert_eq!(billing.claim("worker-1").await?, Claimed::Nothing);
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Consumer {
     pub(super) tree: Tree,
@@ -32,97 +56,99 @@ impl std::fmt::Debug for Consumer {
     }
 }
 
-/// How a consumer is created. Fixed as long as it is there.
+/// The options of a consumer, which are fixed when it is created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerOptions {
-    /// What it reads.
+    /// The streams that the consumer reads.
     pub source: Source,
-    /// How long a holder keeps the lease without a sign of life, in milliseconds: 1,000 to 600,000. Tasks of the cluster's own
-    /// process give one by being there.
+    /// How long an inactive worker keeps the lease, from 1,000 to 600,000 milliseconds. A handler in the node's own
+    /// process keeps its lease for as long as it runs.
     pub lease_millis: u64,
-    /// A stream, which has to be there, that gets an item of JSON when there is something for a holder to claim; empty: none.
+    /// The path of a stream that receives a JSON item whenever there is work to claim. The stream must exist. An empty
+    /// path disables these notifications.
     pub wake_stream: String,
-    /// For people.
+    /// A human-readable description.
     pub description: String,
 }
 
 impl ConsumerOptions {
-    /// Those of a source, with a lease of 30 s.
+    /// Returns options for `source`, with a lease of 30 s.
     pub fn new(source: Source) -> Self {
         Self { source, lease_millis: 30_000, wake_stream: String::new(), description: String::new() }
     }
 }
 
-/// What a consumer does.
+/// The current activity of a consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConsumerState {
-    /// There is nothing for it.
+    /// There are no items to process.
     Idle,
-    /// There is something, and nobody has claimed it.
+    /// Items are pending, but no worker has claimed them.
     Waking,
-    /// This holder deals with it.
+    /// The worker with this name holds the lease.
     Leased(String),
-    /// An item failed, and is tried again.
+    /// An item failed and is waiting to be retried.
     BackingOff {
         /// The stream of the item.
         stream: String,
-        /// How often it failed.
+        /// The number of times that the item has failed.
         failures: u32,
-        /// When it is tried again, in milliseconds since 1970.
+        /// The time of the next attempt, in milliseconds since 1970.
         until_ms: u64,
-        /// Why it failed last.
+        /// The reason for the latest failure.
         error: String,
     },
-    /// It goes no further until an operator says so: why.
+    /// The consumer is paused for this reason, until an operator intervenes.
     Paused(String),
 }
 
-/// A consumer as it is now.
+/// The options and current state of a consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConsumerInfo {
-    /// Its name.
+    /// The name of the consumer.
     pub name: String,
-    /// The cluster that gives its leases.
+    /// The site that grants the consumer's leases.
     pub home: String,
-    /// How it was created.
+    /// The options of the consumer.
     pub options: ConsumerOptions,
-    /// When, in milliseconds since 1970.
+    /// The creation time, in milliseconds since 1970.
     pub created_ms: u64,
-    /// The epoch of its last lease.
+    /// The epoch of the latest lease.
     pub epoch: u64,
-    /// What it does.
+    /// The current activity.
     pub state: ConsumerState,
 }
 
-/// How far a consumer is in one stream.
+/// The progress of a consumer in one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConsumerStream {
-    /// The path.
+    /// The path of the stream.
     pub path: String,
-    /// Its source names the stream, rather than being like it.
+    /// Whether the source lists the stream by path, as opposed to matching it only by pattern.
     pub is_named: bool,
-    /// The last item that it is done with; None: it begins with the first.
+    /// The last acknowledged item, or `None` if the consumer starts with the first item.
     pub acknowledged: Option<StreamPosition>,
-    /// The last item of the stream; None: there is no stream.
+    /// The last item of the stream, or `None` if the stream does not exist.
     pub last: Option<StreamPosition>,
-    /// Whether there is something for it.
+    /// Whether the stream has items that the consumer has not processed.
     pub is_pending: bool,
 }
 
 impl Tree {
-    /// The consumer of a name. Reads and writes nothing yet.
+    /// Returns a handle to the consumer with this name. Does not read or write anything.
     pub fn consumer(&self, name: impl Into<String>) -> Consumer {
         let name: Arc<str> = name.into().into();
         Consumer { slot: self.0.consumers.slot(&name), tree: self.clone(), name }
     }
 
-    /// The consumers whose names begin so, in their order: those after a name, at most `limit`.
+    /// Lists up to `limit` consumers whose names start with `prefix`, in name order. If `after` is set, the list starts
+    /// after that name.
     ///
     /// # Errors
-    /// `Conflict` for one that a newer version has written.
+    /// Returns `Conflict` if a consumer was written by a newer version of Tidewire.
     pub fn consumers(
         &self,
         prefix: &str,
@@ -138,14 +164,14 @@ impl Tree {
         Ok(found)
     }
 
-    /// The names of all consumers, in their order.
+    /// Returns the names of all consumers, in order.
     pub(super) fn consumer_names(&self) -> impl Iterator<Item = String> {
         std::iter::successors(self.next_consumer("", None), |name| self.next_consumer("", Some(name)))
     }
 
-    /// The first name behind another one.
+    /// Returns the first consumer name with `prefix` that sorts after `after`.
     pub(super) fn next_consumer(&self, prefix: &str, after: Option<&str>) -> Option<String> {
-        // Behind everything that the other one has.
+        // Skip all keys of the consumer `after`.
         let after = after.map(|after| [&keys::of_prefix(after)[..], &[1]].concat());
         let row = self.scan(&keys::of_prefix(prefix), after.as_deref(), 1).pop()?;
         keys::parse(&row.key).map(|(name, _)| name.to_owned())
@@ -153,7 +179,7 @@ impl Tree {
 }
 
 impl Tree {
-    /// The consumers that go no further until an operator says so, with the reason; of the first 100.
+    /// Returns the name and pause reason of each paused consumer. Checks only the first 100 consumers.
     pub fn paused_consumers(&self) -> Vec<(String, String)> {
         let mut paused = Vec::new();
         if !self.0.applied.read().has_streams() {
@@ -171,21 +197,22 @@ impl Tree {
 }
 
 impl Consumer {
-    /// Its name.
+    /// Returns the name of the consumer.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The name of its tree.
+    /// Returns the name of the consumer's tree.
     pub fn tree(&self) -> &str {
         self.tree.identity().tree.as_str()
     }
 
-    /// Creates it. This cluster becomes its home, and gives its leases. Answers whether it was not there.
+    /// Creates the consumer. This site becomes its home and grants its leases. Returns false if the consumer already
+    /// exists with the same options.
     ///
     /// # Errors
-    /// `Invalid` for options out of their bounds; `Conflict` if it is there with others. Else as
-    /// [`Stream::append`](crate::tree::Stream::append).
+    /// Returns `Invalid` if an option is out of range, and `Conflict` if the consumer exists with different options.
+    /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
     pub async fn create(&self, options: ConsumerOptions) -> Result<bool, Error> {
         check(&self.name, &options)?;
         loop {
@@ -193,8 +220,10 @@ impl Consumer {
                 if there.options() == options {
                     return Ok(false);
                 }
-                let said =
-                    format!("the consumer {:?} is there with other options; remove it first", self.name);
+                let said = format!(
+                    "consumer {:?} already exists with different options; remove it first",
+                    self.name
+                );
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
             self.tree.check_first_stream()?;
@@ -206,7 +235,7 @@ impl Consumer {
             let home = self.tree.identity().cluster.as_str();
             let record = ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
             if self.write_if(vec![(self.key(), None)], vec![(self.key(), write(&record))]).await? {
-                // Another one of this name may have been removed.
+                // Reset the slot, which may be left over from a removed consumer with the same name.
                 self.slot.begin(record.options().source);
                 self.tree.0.consumers.register(&self.name, &self.slot);
                 if !record.options().wake_stream.is_empty() {
@@ -218,10 +247,10 @@ impl Consumer {
         }
     }
 
-    /// What it is now; None: there is none.
+    /// Returns the options and state of the consumer, or `None` if it does not exist.
     ///
     /// # Errors
-    /// `Conflict` if a newer version has written it.
+    /// Returns `Conflict` if the consumer was written by a newer version of Tidewire.
     pub fn info(&self) -> Result<Option<ConsumerInfo>, Error> {
         let Some((record, _)) = self.record()? else { return Ok(None) };
         Ok(Some(ConsumerInfo {
@@ -238,7 +267,7 @@ impl Consumer {
         keys::of_consumer(&self.name)
     }
 
-    /// Who holds it, as it is stored, and as bytes.
+    /// Returns the consumer's stored record, both decoded and as bytes.
     pub(super) fn record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
         let Some(found) = self.tree.get(self.key()) else { return Ok(None) };
         let record: ConsumerRecord = read(&self.name, &found.value)?;
@@ -249,25 +278,28 @@ impl Consumer {
         Ok(Some((record, found.value)))
     }
 
-    /// The same, if this cluster gives its leases.
+    /// Like [`record`](Self::record), but fails unless the consumer exists and this site is its home.
     pub(super) fn own_record(&self) -> Result<(ConsumerRecord, Bytes), Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {:?}", self.name));
         let (record, bytes) = self.record()?.ok_or_else(missing)?;
         if record.home != self.tree.identity().cluster.as_str() {
-            let said = format!("{} gives the leases of the consumer {:?}; ask there", record.home, self.name);
+            let said = format!(
+                "site {} is the home of consumer {:?}; send the request there",
+                record.home, self.name
+            );
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         Ok((record, bytes))
     }
 
-    /// How far it is in a stream, as it is stored, and as bytes.
+    /// Returns the consumer's checkpoint in a stream, both decoded and as bytes.
     pub(super) fn checkpoint(&self, path: &str) -> Result<(Checkpoint, Option<Bytes>), Error> {
         let found = self.tree.get(keys::of_checkpoint(&self.name, path)).map(|found| found.value);
         let checkpoint = found.as_ref().map(|found| read(&self.name, found)).transpose()?;
         Ok((checkpoint.unwrap_or_default(), found))
     }
 
-    /// The streams that have a checkpoint, behind a path, at most `limit`.
+    /// Lists up to `limit` streams that have a checkpoint, starting after the path `after`.
     pub(super) fn checkpointed(&self, after: Option<&str>, limit: usize) -> Vec<String> {
         let prefix = keys::of_checkpoint(&self.name, "");
         let (mut after, mut found) = (after.map(|after| self.behind(after)), Vec::new());
@@ -282,7 +314,7 @@ impl Consumer {
         found
     }
 
-    /// Behind everything that is kept for a path.
+    /// Returns a key that sorts after all of the consumer's keys for `path`.
     fn behind(&self, path: &str) -> Vec<u8> {
         [&keys::of_checkpoint(&self.name, path)[..], &[1]].concat()
     }
@@ -296,20 +328,20 @@ pub(super) fn check(name: &str, options: &ConsumerOptions) -> Result<(), Error> 
         || name.len() > MAX_NAME_BYTES
         || name.contains(|letter: char| letter == '/' || letter.is_control())
     {
-        format!("the name of a consumer has 1 to {MAX_NAME_BYTES} bytes, no slash and no control characters")
+        format!("a consumer name must have 1 to {MAX_NAME_BYTES} bytes and no slash or control characters")
     } else if source.streams.is_empty() && source.pattern.is_empty() {
-        "a consumer reads at least one stream, or those like a pattern".to_owned()
+        "a consumer needs at least one stream or a pattern".to_owned()
     } else if source.streams.len() > MAX_STREAMS {
-        format!("a consumer names at most {MAX_STREAMS} streams; use a pattern")
+        format!("a consumer can list at most {MAX_STREAMS} streams; use a pattern")
     } else if !source.streams.iter().all(|path| is_path(path))
         || !(source.pattern.is_empty() || is_path(&source.pattern))
         || !(wake_stream.is_empty() || is_path(wake_stream))
     {
-        format!("the path of a stream has 1 to {MAX_PATH_BYTES} bytes, none of them zero")
+        format!("a stream path must have 1 to {MAX_PATH_BYTES} bytes and no NUL byte")
     } else if !LEASE_MILLIS.contains(lease_millis) {
-        "a lease lasts 1,000 to 600,000 milliseconds".to_owned()
+        "a lease must last 1,000 to 600,000 milliseconds".to_owned()
     } else if description.len() > 1_024 {
-        "a description has at most 1,024 bytes".to_owned()
+        "a description can have at most 1,024 bytes".to_owned()
     } else {
         return Ok(());
     };

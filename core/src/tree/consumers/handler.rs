@@ -1,4 +1,4 @@
-//! [`Handling`]: a task of this process that deals with the items of a consumer.
+//! [`Handling`]: an in-process task that runs a handler for each item of a consumer.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -18,15 +18,15 @@ use crate::latest::Latest;
 use crate::tree::handle::Tree;
 use crate::tree::write::batch::Batch;
 
-/// Items out of a seed, or of the dead letters, wake no consumer: one that waits looks again so often.
+/// The polling interval of an idle handler. Items from a seed or a replayed dead letter do not wake consumers.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
-/// After an error of the log, or while somebody else holds the lease.
+/// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
 
 /// Numbers the tasks of this process.
 static TASKS: AtomicU64 = AtomicU64::new(1);
 
-/// A running handler. Dropping it does not stop the handler; the end of the cluster does.
+/// A handle to a running handler. Dropping the handle does not stop the handler, but shutting down the node does.
 #[derive(Clone, Debug)]
 pub struct Handling {
     stop: CancellationToken,
@@ -34,7 +34,7 @@ pub struct Handling {
 }
 
 impl Handling {
-    /// Stops it after the item that it has, and waits for that.
+    /// Stops the handler after its current item, and waits until it has stopped.
     pub async fn stop(&self) {
         self.stop.cancel();
         let mut over = self.is_over.follow();
@@ -44,7 +44,7 @@ impl Handling {
     }
 }
 
-/// Says at the end that the task is over, also after a panic or when it is dropped.
+/// A guard that signals the end of the task, even if the task panics or is dropped.
 struct Ends {
     consumer: Consumer,
     /// The epoch of its last lease.
@@ -60,15 +60,40 @@ impl Drop for Ends {
 }
 
 impl Tree {
-    /// Gives each item of some streams to a handler, one after the other, under a name that remembers how far it is. Creates the
-    /// consumer if it is not there. Of several handlers of one name one works, and another goes on when it has gone.
+    /// Starts a task that calls `handler` for each item of `source`, one item at a time.
     ///
-    /// An item that fails, or whose handler panics, comes again; nothing behind it in any stream comes before. What the handler
-    /// asks of [`Effects`] is written together with the end of the item: once, whatever crashes. What it does elsewhere can happen
-    /// again after a crash; the item's position tells.
+    /// Progress is stored under `name`, and the consumer is created if it does not exist. If several handlers have the
+    /// same name, only one runs at a time, and another takes over when it stops.
+    ///
+    /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
+    /// consumer's streams. Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
+    /// happen exactly once, even across crashes. Other side effects can be repeated after a crash. Use the item's
+    /// position to detect repeats.
     ///
     /// # Errors
-    /// As [`Consumer::create`].
+    /// Fails like [`Consumer::create`].
+    ///
+    /// # Examples
+    /// ```
+    /// use tidewire_core::tree::{Outcome, Source, StreamStart};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+    /// let billing = tree
+    ///     .consume("billing", Source::stream("paid"), |delivery, effects| async move {
+    ///         effects.append("invoices", delivery.item.value);
+    ///         Outcome::Ack
+    ///     })
+    ///     .await?;
+    ///
+    /// tree.stream("paid").append("order 17").await?;
+    /// let mut invoices = tree.stream("invoices").read(StreamStart::Beginning)?;
+    /// assert_eq!(invoices.next().await?.value, "order 17");
+    /// billing.stop().await;
+    /// # Ok(())
+    /// # }
+    /// ```
     pub async fn consume<F, W>(
         &self,
         name: impl Into<String>,
@@ -121,8 +146,11 @@ async fn run<F, W>(
                 }) else {
                     continue;
                 };
-                tracing::warn!(consumer = %consumer.name, %error, "a consumer could not end its item, which comes again");
-                // This task deals with it no more. Nothing that moves helps before a while.
+                tracing::warn!(
+                    consumer = %consumer.name, %error,
+                    "a consumer could not store the outcome of an item; the item will be delivered again"
+                );
+                // Give up the lease and wait for the full delay, because new items do not fix the error.
                 consumer.given_back(epoch);
                 tokio::select! {
                     biased;
@@ -138,8 +166,8 @@ async fn run<F, W>(
             }
             Err(error) if error.kind() == ErrorKind::NotFound => return,
             Err(error) => {
-                tracing::warn!(consumer = %consumer.name, %error, "a consumer does not get its lease; tried again");
-                // New items do not help here: it waits the whole time.
+                tracing::warn!(consumer = %consumer.name, %error, "a consumer could not acquire its lease; retrying");
+                // Wait for the full delay, because new items do not fix the error.
                 tokio::select! {
                     biased;
                     () = stop.cancelled() => return,
@@ -157,7 +185,7 @@ async fn run<F, W>(
     }
 }
 
-/// Deals with items until there are no more, or one fails.
+/// Processes items until none are left or one fails.
 async fn work<F, W>(
     consumer: &Consumer,
     lease: Lease,
@@ -176,13 +204,13 @@ where
         let place = (item.stream.as_str(), item.item.position);
         let settled = consumer.settle(epoch, place, &outcome, effects.take(), !stop.is_cancelled()).await;
         next = match settled {
-            // What the handler asked for cannot be written: that is its failure.
+            // The handler's writes were rejected, which counts as a failure of the handler.
             Err(error) if is_handlers(&error) => {
                 let failed = Outcome::failed(error.to_string());
                 consumer.settle(epoch, place, &failed, Batch::new(), false).await?
             }
             Err(error) if error.detail() != Some(ErrorDetail::Fenced) => {
-                // A full disk, or another cluster that is not reached: not the item's fault.
+                // A full disk or an unreachable site is not the item's fault.
                 consumer.settle(epoch, place, &Outcome::Release, Batch::new(), false).await?;
                 return Err(error);
             }

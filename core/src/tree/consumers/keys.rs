@@ -1,4 +1,4 @@
-//! The keys of consumers, beside those of streams.
+//! The internal keys of consumers, which share a reserved prefix with the keys of streams.
 
 use bytes::Bytes;
 
@@ -8,35 +8,35 @@ use crate::tree::streams::{StreamEpoch, StreamPosition};
 /// The longest name of a consumer.
 pub(super) const MAX_NAME_BYTES: usize = 512;
 
-/// What the keys of all consumers begin with whose names begin so.
+/// Returns the key prefix of all consumers whose names start with `prefix`.
 pub(super) fn of_prefix(prefix: &str) -> Vec<u8> {
     [&STREAMS, &b"c"[..], prefix.as_bytes()].concat()
 }
 
-/// The key of who holds it.
+/// Returns the key of a consumer's record.
 pub(super) fn of_consumer(name: &str) -> Bytes {
     of_prefix(name).into()
 }
 
-/// The key of how far it is in a stream. With an empty path, what all of them begin with.
+/// Returns the key of a consumer's checkpoint in a stream. An empty path gives the prefix of all its checkpoints.
 pub(super) fn of_checkpoint(name: &str, path: &str) -> Bytes {
     [&of_prefix(name)[..], &[0], path.as_bytes()].concat().into()
 }
 
-/// The key of an item that was passed over.
+/// Returns the key that records a skipped item.
 pub(super) fn of_skipped(name: &str, path: &str, position: StreamPosition) -> Bytes {
     let number = position.number.to_be_bytes();
     [&of_checkpoint(name, path)[..], &[0], &position.epoch.to_bytes(), &number].concat().into()
 }
 
-/// What follows the name in a key of a consumer.
+/// The part of a consumer's key that follows the name.
 pub(super) enum Part<'a> {
     Consumer,
     Checkpoint(&'a str),
     Skipped(&'a str, StreamPosition),
 }
 
-/// The name that a key belongs to, and what it holds.
+/// Splits a key into the consumer name and the remaining part.
 pub(super) fn parse(key: &[u8]) -> Option<(&str, Part<'_>)> {
     let rest = key.strip_prefix(&STREAMS)?.strip_prefix(b"c")?;
     let Some(end) = memchr::memchr(0, rest) else {

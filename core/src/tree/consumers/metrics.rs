@@ -1,4 +1,4 @@
-//! [`ConsumerMetrics`]: what is counted of consumers, by tree and never by name.
+//! [`ConsumerMetrics`]: the metrics of consumers, labelled by tree and never by consumer name.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -10,10 +10,10 @@ use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 use crate::tree::handle::Tree;
 
-/// Consumers that are looked at for the gauges of a tree.
+/// The maximum number of consumers that are included in a tree's gauges.
 const SHOWN: usize = 1_000;
 
-/// The families of all trees of a cluster.
+/// The metric families that all trees of a site share.
 #[derive(Clone, Debug)]
 pub(in crate::tree) struct ConsumerMetrics {
     acknowledged: Family<Labels, Counter>,
@@ -24,14 +24,14 @@ pub(in crate::tree) struct ConsumerMetrics {
     paused: Family<Labels, Gauge>,
 }
 
-/// Those of one tree.
+/// The consumer metrics of one tree.
 #[derive(Debug)]
 pub(super) struct ConsumerGauges {
-    /// Items that consumers are done with.
+    /// Acknowledged items.
     pub(super) acknowledged: Counter,
     /// Attempts that failed.
     pub(super) failed: Counter,
-    /// Leases that were taken over from a holder that had vanished.
+    /// Leases that were taken over from a worker that disappeared.
     pub(super) takeovers: Counter,
     pub(super) pending: Gauge,
     pub(super) lag: Gauge,
@@ -42,22 +42,22 @@ impl ConsumerMetrics {
     pub(in crate::tree) fn new(metrics: &Metrics) -> Self {
         Self {
             acknowledged: metrics
-                .counters("tidewire_consumer_acked_items", "Items that consumers are done with"),
-            failed: metrics.counters("tidewire_consumer_failed_items", "Attempts at items that failed"),
+                .counters("tidewire_consumer_acked_items", "Items acknowledged by consumers"),
+            failed: metrics.counters("tidewire_consumer_failed_items", "Failed attempts to process an item"),
             takeovers: metrics.counters(
                 "tidewire_consumer_takeovers",
-                "Leases of consumers that were taken over from a holder that had vanished",
+                "Consumer leases taken over from a worker that disappeared",
             ),
             pending: metrics.gauges(
                 "tidewire_consumer_pending_streams",
-                "Streams that have something for a consumer, once for each such consumer",
+                "Streams with unprocessed items, counted once per consumer",
             ),
             lag: metrics.gauges(
                 "tidewire_consumer_lag_seconds",
-                "Age of the oldest item that is next for a consumer",
+                "Age of the next item of the consumer that is furthest behind",
             ),
             paused: metrics
-                .gauges("tidewire_consumer_paused", "Consumers that go no further until an operator says so"),
+                .gauges("tidewire_consumer_paused", "Consumers paused until an operator intervenes"),
         }
     }
 
@@ -79,7 +79,7 @@ impl ConsumerMetrics {
 }
 
 impl Tree {
-    /// Brings the gauges of the consumers that have their home here up to date, of the first 1,000 of them.
+    /// Updates the gauges of the consumers whose home is this site. Checks only the first 1,000 consumers.
     #[doc(hidden)]
     pub fn show_consumers(&self) {
         if !self.0.applied.read().has_streams() {
@@ -111,7 +111,7 @@ impl super::Consumer {
         i64::try_from(pending.count()).unwrap_or(i64::MAX)
     }
 
-    /// How old the next item is; 0 without one.
+    /// Returns the age of the next item, or 0 if there is none.
     fn lag_seconds(&self, record: &ConsumerRecord) -> i64 {
         let Ok(Next::Item(Found { item, .. })) = self.next(record, None) else { return 0 };
         let age = self.tree.0.clock.shown_millis().saturating_sub(item.version.hlc.millis());

@@ -1,10 +1,11 @@
-//! Consumers: each gives the items of some streams to one holder at a time, in order, from where it stopped.
+//! Consumers, which deliver stream items in order to one worker at a time and store their progress.
 //!
-//! A consumer is ordinary keys of its tree, as streams are: who holds it, and how far it is in each stream. What a holder does in
-//! the same tree is written together with how far it is, all or nothing. So an item's effects are there once, whatever crashes.
+//! Like a stream, a consumer is stored in ordinary keys of its tree. They hold the current worker and a checkpoint for
+//! each stream. A worker's writes to the same tree are committed atomically with the checkpoint, so they happen exactly
+//! once, even across crashes.
 //!
-//! One cluster, its home, gives the lease. Each lease has an epoch of its own, and a former holder's writes are refused by it. A
-//! consumer with nothing to do is keys and no task.
+//! One site, the consumer's home, grants the leases. Each lease has a new epoch, which is used to reject the writes of
+//! earlier workers. An idle consumer costs only its keys and has no task.
 
 mod claims;
 mod effects;

@@ -1,4 +1,4 @@
-//! What an operator does with a consumer.
+//! Operator commands for consumers: pause, resume, skip, restart and remove.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,41 +14,41 @@ use crate::record::Mutation;
 use crate::tree::streams::{StreamPosition, read, write};
 use crate::tree::write::batch::Batch;
 
-/// An item that a consumer was made to pass over.
+/// An item that a consumer skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SkippedItem {
-    /// The path of its stream, where it still is unless that was trimmed.
+    /// The path of the item's stream. The item stays there until it is trimmed.
     pub stream: String,
-    /// Its position.
+    /// The position of the item.
     pub position: StreamPosition,
-    /// Why.
+    /// The reason why the item was skipped.
     pub reason: String,
-    /// When, in milliseconds since 1970.
+    /// The time when the item was skipped, in milliseconds since 1970.
     pub at_ms: u64,
 }
 
 impl Consumer {
-    /// Lets it go no further. A holder ends the item that it has.
+    /// Pauses the consumer. A worker can still finish its current item.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim).
+    /// Fails like [`claim`](Self::claim).
     pub async fn pause(&self, why: &str) -> Result<(), Error> {
         let why = if why.is_empty() { "by an operator" } else { why };
         self.change(|record| why.clone_into(&mut record.paused)).await
     }
 
-    /// Lets it go on, with the item at which it stopped: attempts and failures are forgotten.
+    /// Resumes the consumer at the item where it stopped, and resets that item's attempt and failure counts.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim).
+    /// Fails like [`claim`](Self::claim).
     pub async fn resume(&self) -> Result<(), Error> {
         let (record, _) = self.own_record()?;
         if let Next::Item(Found { path, mut checkpoint, .. }) = self.next(&record, None)? {
             let seen = self.checkpoint(&path)?.1;
             (checkpoint.attempts, checkpoint.failures, checkpoint.retry_ms) = (0, 0, 0);
             let key = keys::of_checkpoint(&self.name, &path);
-            // If a holder has ended the item meanwhile, there is nothing to forget.
+            // If a worker has settled the item in the meantime, there is nothing to reset.
             self.write_if(vec![(key.clone(), seen)], vec![(key, write(&checkpoint))]).await?;
         }
         self.change(|record| {
@@ -58,22 +58,27 @@ impl Consumer {
         .await
     }
 
-    /// Passes over the next item, which is listed with the reason and stays in its stream, and lets the consumer go on. A holder
-    /// that has the item loses its lease.
+    /// Skips the next item, resumes the consumer, and returns the item's position.
+    ///
+    /// The item stays in its stream, and [`skipped`](Self::skipped) lists it with `reason`. A worker that is processing
+    /// the item loses its lease.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim); `NotFound` if there is no next item.
+    /// Fails like [`claim`](Self::claim), and returns `NotFound` if there is no next item.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
         let Next::Item(Found { path, item, .. }) = self.next(&record, None)? else {
-            return Err(Error::new(ErrorKind::NotFound, "there is no item to pass over"));
+            return Err(Error::new(ErrorKind::NotFound, "there is no item to skip"));
         };
         record.paused.clear();
         record.lease("an operator", self.least_epoch());
         let epoch = record.epoch;
         if !self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await? {
-            return Err(Error::new(ErrorKind::Conflict, "the consumer has moved on; look at it again"));
+            return Err(Error::new(
+                ErrorKind::Conflict,
+                "the consumer was changed concurrently; check its state before you retry",
+            ));
         }
         let position = item.position;
         let reason = if reason.is_empty() { "by an operator" } else { reason };
@@ -82,18 +87,19 @@ impl Consumer {
         Ok(position)
     }
 
-    /// Goes on behind this item of a stream, or with the first one that is kept. What was done before may be done again. A holder
-    /// loses its lease.
+    /// Restarts the consumer in the stream `path` after the position `behind`, or at the first retained item if
+    /// `behind` is `None`. Items that were already processed may be delivered again. The current worker loses its
+    /// lease.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim); `Invalid` for a position that the stream does not have.
+    /// Fails like [`claim`](Self::claim), and returns `Invalid` if the stream has no such position.
     pub async fn restart(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
         let stream = self.tree.stream(path);
         let info = stream.info()?;
         if let Some(position) = behind.filter(|_| info.is_some())
             && !stream.has_position(position)?
         {
-            let said = format!("{position} is no position of the stream {path:?}");
+            let said = format!("stream {path:?} has no position {position}");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
         let behind = behind.or_else(|| info.map(|info| info.start));
@@ -118,10 +124,11 @@ impl Consumer {
         Ok(())
     }
 
-    /// Lets it read other streams by name, too: those that are there from their end on. Or some no longer.
+    /// Adds and removes streams that the consumer lists by path. In an added stream that already exists, the consumer
+    /// starts after the last item.
     ///
     /// # Errors
-    /// As [`create`](Self::create).
+    /// Fails like [`create`](Self::create).
     pub async fn change_streams(&self, add: &[String], remove: &[String]) -> Result<(), Error> {
         let (record, _) = self.own_record()?;
         let mut options = record.options();
@@ -142,10 +149,10 @@ impl Consumer {
         Ok(())
     }
 
-    /// Removes it with how far it was, on every cluster. Its streams stay.
+    /// Deletes the consumer and its progress on every site. Its streams are not affected.
     ///
     /// # Errors
-    /// As [`claim`](Self::claim).
+    /// Fails like [`claim`](Self::claim).
     pub async fn remove(&self) -> Result<(), Error> {
         let (record, bytes) = self.own_record()?;
         let from = keys::of_checkpoint(&self.name, "");
@@ -162,10 +169,10 @@ impl Consumer {
         Ok(())
     }
 
-    /// Items that it was made to pass over, at most `limit`.
+    /// Lists up to `limit` items that the consumer skipped.
     ///
     /// # Errors
-    /// `Conflict` if a newer version has written them.
+    /// Returns `Conflict` if the list was written by a newer version of Tidewire.
     pub fn skipped(&self, limit: usize) -> Result<Vec<SkippedItem>, Error> {
         let mut found = Vec::new();
         for path in self.checkpointed(None, usize::MAX) {

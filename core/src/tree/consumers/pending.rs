@@ -1,4 +1,4 @@
-//! Finds what there is for a consumer.
+//! Finds the pending items of a consumer.
 
 use std::sync::Arc;
 
@@ -9,28 +9,28 @@ use crate::error::{Error, ErrorDetail};
 use crate::tree::read::token::Token;
 use crate::tree::streams::{Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
 
-/// Items of one stream in a row while others have some, too.
+/// The maximum number of consecutive items from one stream while other streams have pending items.
 const IN_A_ROW: u32 = 100;
 
-/// The next item, with how far the consumer is in its stream.
+/// The next item, with the consumer's checkpoint in its stream.
 pub(super) struct Found {
     pub(super) path: Arc<str>,
     pub(super) item: StreamItem,
     pub(super) checkpoint: Checkpoint,
 }
 
-/// What there is for a consumer.
+/// The result of looking for a consumer's next item.
 pub(super) enum Next {
     Item(Found),
-    /// Nothing, or an item that has not arrived here.
+    /// There is no next item, or it has not reached this site yet.
     Nothing,
-    /// Its place in a stream is gone.
+    /// The consumer's position in a stream no longer exists.
     FellOff(String),
 }
 
 impl Consumer {
-    /// Looks through all streams that are like the pattern, if that was not done since the tree was opened, or since a seed, whose
-    /// items wake nobody.
+    /// Scans all streams that match the pattern for pending items. The scan runs once after the tree is opened, and
+    /// again after each seed, because items from a seed do not wake consumers.
     pub(super) async fn look_through(&self, record: &ConsumerRecord) -> Result<(), Error> {
         let source = record.options().source;
         let seed = self.tree.0.seeds.joined();
@@ -49,7 +49,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// The next item. `done` is one that will be acknowledged in the same write as the next one is handed out.
+    /// Finds the next item. `done` is an item that is acknowledged in the same write that delivers the next one.
     pub(super) fn next(
         &self,
         record: &ConsumerRecord,
@@ -61,7 +61,7 @@ impl Consumer {
         paths.sort_unstable();
         paths.dedup();
         let (last, count) = self.slot.turn.lock().clone();
-        // The stream that was served last goes on for a while. Then those behind it have their turn.
+        // Stay with the latest stream for up to `IN_A_ROW` items, then continue with the streams after it.
         let passed =
             paths.iter().take_while(|path| if count < IN_A_ROW { **path != last } else { **path <= last });
         let passed = passed.count();
@@ -87,10 +87,10 @@ impl Consumer {
                 Ok(Some(item)) => {
                     return Ok(Next::Item(Found { path, item, checkpoint }));
                 }
-                // It stays on the list for now: the write that ends its last item may fail.
+                // Keep the stream listed, because the write that acknowledges its last item may fail.
                 Ok(None) if done.is_some() => {}
                 Ok(None) => self.unlist(record, &path),
-                // It was deleted: there is nothing to deal with.
+                // The stream was deleted, so it has nothing to process.
                 Err(_) if stream.info()?.is_none() => _ = self.slot.pending.lock().remove(&path),
                 Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
                     return Ok(Next::FellOff(error.to_string()));
@@ -101,16 +101,17 @@ impl Consumer {
         Ok(Next::Nothing)
     }
 
-    /// Takes a stream off the list, unless it has something for the consumer or cannot be read.
+    /// Removes a stream from the pending list, unless it has pending items or cannot be read.
     pub(super) fn unlist(&self, record: &ConsumerRecord, path: &str) {
         let Some(path) = self.slot.pending.lock().take(path) else { return };
-        // Looked at when it is off the list: an item may have come meanwhile or be missing here, or the checkpoint was set back.
+        // Check after the removal: an item may have just arrived or still be in transit, or the checkpoint may have
+        // been rewound.
         if self.is_pending(record, &path).unwrap_or(true) {
             self.slot.pending.lock().insert(path);
         }
     }
 
-    /// Counts an item of a stream that was handed out, for the turns of the streams.
+    /// Counts a delivered item, so that the streams take turns.
     pub(super) fn served(&self, path: &str) {
         let mut turn = self.slot.turn.lock();
         if *turn.0 == *path {
@@ -120,14 +121,14 @@ impl Consumer {
         }
     }
 
-    /// Whether a stream has something for it.
+    /// Returns whether a stream has items that the consumer has not processed.
     pub(super) fn is_pending(&self, record: &ConsumerRecord, path: &str) -> Result<bool, Error> {
         let stream = self.tree.stream(path);
         let Some(info) = stream.info()? else { return Ok(false) };
         Ok(is_behind(start(record, &stream, &self.checkpoint(path)?.0)?, &info))
     }
 
-    /// What it does.
+    /// Returns the current activity of the consumer.
     pub(super) fn state(&self, record: &ConsumerRecord) -> Result<ConsumerState, Error> {
         if !record.paused.is_empty() {
             return Ok(ConsumerState::Paused(record.paused.clone()));
@@ -148,10 +149,11 @@ impl Consumer {
         })
     }
 
-    /// How far it is in its streams, those first that have something for it, at most `limit`.
+    /// Returns the consumer's progress in up to `limit` streams. Streams with pending items come first.
     ///
     /// # Errors
-    /// As [`info`](Self::info); `NotFound` without such a consumer.
+    /// Fails like [`info`](Self::info). Returns `NotFound` if the consumer does not exist, and `Unavailable` if this
+    /// site is not its home.
     pub async fn streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
         let (record, _) = self.own_record()?;
         self.look_through(&record).await?;
@@ -186,7 +188,7 @@ impl Consumer {
     }
 }
 
-/// Whether a stream has more behind a place.
+/// Returns whether a stream has items after `from`.
 fn is_behind(from: StreamStart, info: &StreamInfo) -> bool {
     match from {
         StreamStart::Behind(position) => {
@@ -196,7 +198,7 @@ fn is_behind(from: StreamStart, info: &StreamInfo) -> bool {
     }
 }
 
-/// Where a consumer goes on in a stream.
+/// Returns the position at which a consumer resumes in a stream.
 pub(super) fn start(
     record: &ConsumerRecord,
     stream: &Stream,
@@ -210,7 +212,7 @@ pub(super) fn start(
     }
     let passed: Token = record.passed.parse()?;
     let Some(info) = stream.info()? else { return Ok(StreamStart::Beginning) };
-    // Versions rise with the numbers: the first item is looked for that was not there.
+    // Versions increase with item numbers. Binary-search for the first item appended after the consumer's creation.
     let (mut from, mut to) = (info.first, info.last.number + 1);
     while from < to {
         let middle = from + (to - from) / 2;

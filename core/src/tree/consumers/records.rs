@@ -6,17 +6,17 @@ use super::handle::ConsumerOptions;
 use super::source::Source;
 use crate::tree::streams::{StreamEpoch, StreamPosition};
 
-/// Who holds a consumer, and what it reads. Written when a lease begins or ends.
+/// The current worker and the options of a consumer. Written when a lease begins or ends.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ConsumerRecord {
-    /// The cluster that gives its leases.
+    /// The site that grants the consumer's leases.
     #[prost(string, tag = "1")]
     pub(super) home: String,
     #[prost(string, repeated, tag = "2")]
     streams: Vec<String>,
     #[prost(string, tag = "3")]
     pattern: String,
-    /// A token: items that it covers were passed before the consumer was created.
+    /// A token that covers the items to skip because they existed before the consumer was created.
     #[prost(string, tag = "4")]
     pub(super) passed: String,
     #[prost(uint64, tag = "5")]
@@ -30,16 +30,16 @@ pub(super) struct ConsumerRecord {
     /// The epoch of the last lease, or of the next one if that was announced.
     #[prost(uint64, tag = "9")]
     pub(super) epoch: u64,
-    /// Who holds it; empty: nobody.
+    /// The worker that holds the lease, or empty if there is none.
     #[prost(string, tag = "10")]
     pub(super) holder: String,
     /// The next lease was announced in the wake stream.
     #[prost(bool, tag = "11")]
     pub(super) is_woken: bool,
-    /// Why it goes no further; empty: it does.
+    /// The reason for the pause, or empty if the consumer is not paused.
     #[prost(string, tag = "12")]
     pub(super) paused: String,
-    /// The stream whose item failed last: it comes first.
+    /// The stream of the item that failed last. It is served first.
     #[prost(string, tag = "13")]
     pub(super) stopped_at: String,
 }
@@ -60,21 +60,22 @@ impl ConsumerRecord {
         }
     }
 
-    /// How it was created.
+    /// Returns the options of the consumer.
     pub(super) fn options(&self) -> ConsumerOptions {
         let Self { streams, pattern, passed, wake_stream, description, .. } = self.clone();
         let source = Source { streams, pattern, is_from_now: !passed.is_empty() };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
     }
 
-    /// Names other streams, and some no longer.
+    /// Adds and removes streams that are listed by path.
     pub(super) fn change_streams(&mut self, add: &[String], remove: &[String]) {
         let new = add.iter().filter(|path| !self.streams.contains(path)).cloned().collect::<Vec<_>>();
         self.streams.extend(new);
         self.streams.retain(|path| !remove.contains(path));
     }
 
-    /// Gives the lease to a holder, or to nobody. Epochs only rise, also when a consumer of this name was removed.
+    /// Grants the lease to `holder`, or releases it if `holder` is empty. Epochs only increase, even across the removal
+    /// of a consumer with the same name.
     pub(super) fn lease(&mut self, holder: &str, least_epoch: u64) {
         if !holder.is_empty() && !std::mem::take(&mut self.is_woken) {
             self.epoch = (self.epoch + 1).max(least_epoch);
@@ -83,7 +84,7 @@ impl ConsumerRecord {
     }
 }
 
-/// How far a consumer is in one stream.
+/// The progress of a consumer in one stream.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Checkpoint {
     #[prost(bytes = "vec", tag = "1")]
@@ -91,22 +92,22 @@ pub(super) struct Checkpoint {
     /// The number of the last item that was acknowledged.
     #[prost(uint64, tag = "2")]
     number: u64,
-    /// How often the next item was handed out.
+    /// The number of times that the next item was delivered.
     #[prost(uint32, tag = "3")]
     pub(super) attempts: u32,
-    /// How often it failed.
+    /// The number of times that the next item failed.
     #[prost(uint32, tag = "4")]
     pub(super) failures: u32,
-    /// Not before this moment again, in milliseconds since 1970.
+    /// The earliest time of the next attempt, in milliseconds since 1970.
     #[prost(uint64, tag = "5")]
     pub(super) retry_ms: u64,
-    /// Why it failed last.
+    /// The reason for the latest failure.
     #[prost(string, tag = "6")]
     pub(super) error: String,
 }
 
 impl Checkpoint {
-    /// One behind an item that was dealt with.
+    /// Returns a checkpoint after the processed item at `position`.
     pub(super) fn behind(position: StreamPosition) -> Self {
         Self { epoch: position.epoch.to_bytes().to_vec(), number: position.number, ..Self::default() }
     }
@@ -118,7 +119,7 @@ impl Checkpoint {
     }
 }
 
-/// An item that was passed over.
+/// The record of a skipped item.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Skipped {
     #[prost(string, tag = "1")]

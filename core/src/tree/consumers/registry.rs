@@ -1,4 +1,4 @@
-//! [`Consumers`]: what a tree keeps in memory of the consumers in use.
+//! [`Consumers`]: the in-memory state of the consumers that are in use.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::latest::Latest;
 use crate::record::Group;
 use crate::tree::streams::path_of_state;
 
-/// A holder that has given a sign of life.
+/// The liveness of the worker that holds a lease.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Life {
     /// The epoch of its lease.
     pub(super) epoch: u64,
-    /// When it counts as gone without another one; None: it is a task of this process.
+    /// The time when the lease expires unless it is renewed. `None` for a task in this process.
     pub(super) until: Option<Instant>,
 }
 
@@ -27,11 +27,11 @@ pub(super) struct Life {
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) source: Mutex<Source>,
-    /// Streams like its pattern that may have something for it.
+    /// The streams that match the pattern and may have pending items.
     pub(super) pending: Mutex<BTreeSet<Arc<str>>>,
-    /// The last seed when all streams were looked through; None: they were not.
+    /// The latest seed at the time of the last full scan of the streams, or `None` if there was no scan.
     pub(super) looked: Mutex<Option<SeedNumber>>,
-    /// Something came, or an operator has changed it.
+    /// Changes when an item arrives or an operator changes the consumer.
     pub(super) moved: Latest<u64>,
     pub(super) life: Mutex<Option<Life>>,
     /// The stream that was served last, and how often in a row.
@@ -50,25 +50,25 @@ impl Slot {
         }
     }
 
-    /// A consumer of this name was created.
+    /// Resets the slot for a newly created consumer.
     pub(super) fn begin(&self, source: Source) {
         *self.source.lock() = source;
         self.pending.lock().clear();
         *self.looked.lock() = None;
     }
 
-    /// Wakes who waits for it.
+    /// Wakes the tasks that wait for this consumer.
     pub(super) fn stir(&self) {
         self.moved.modify(|moved| *moved += 1);
     }
 }
 
-/// The consumers of a tree that are in use on this cluster.
+/// The consumers of a tree that are in use on this site.
 #[derive(Debug)]
 pub(in crate::tree) struct Consumers {
     pub(super) gauges: ConsumerGauges,
     slots: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
-    /// A tree whose consumers nobody uses looks at no record.
+    /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
     /// Something changed that may have to be announced.
     pub(super) stirred: Latest<u64>,
@@ -95,7 +95,7 @@ impl Consumers {
         self.slots.lock().entry(name.clone()).or_insert_with(|| Arc::new(Slot::new())).clone()
     }
 
-    /// Gives a name to a slot: reads and claims by the name reach it from now on.
+    /// Registers a slot under a name, so that later reads and claims of that name use it.
     pub(super) fn register(&self, name: &Arc<str>, slot: &Arc<Slot>) {
         self.slots.lock().insert(name.clone(), slot.clone());
     }
@@ -105,7 +105,7 @@ impl Consumers {
         self.slots.lock().remove(name);
     }
 
-    /// Wakes the consumers that read what a group has changed.
+    /// Wakes the consumers of the streams that a group changed.
     pub(in crate::tree) fn show(&self, group: &Group) {
         if !self.is_used.load(Ordering::Acquire) {
             return;

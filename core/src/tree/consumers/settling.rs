@@ -1,4 +1,4 @@
-//! Ends items: what a holder did, how far the consumer is, and the first attempt at the next item are one write.
+//! Settles items. The worker's effects, the checkpoint and the first attempt at the next item form a single write.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::record::Mutation;
 use crate::tree::streams::{StreamPosition, StreamStart, write};
 use crate::tree::write::batch::Batch;
 
-/// The bytes that are kept of an error.
+/// The maximum stored length of an error message, in bytes.
 const ERROR_BYTES: usize = 1_024;
 /// The longest time between two attempts.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// Keys with the values that were seen, and those that they get.
+/// A pending write: the values that must be unchanged, and the mutations to apply.
 #[derive(Default)]
 struct Change {
     seen: Vec<(Bytes, Option<Bytes>)>,
@@ -36,12 +36,16 @@ impl Change {
 }
 
 impl Consumer {
-    /// Ends the item that a holder got last under its lease, and writes `effects` with that if it is done. Answers the next item if `goes_on` and there is one:
-    /// then the lease lasts. Else it is given back.
+    /// Reports the outcome of the item that was last delivered under the lease `epoch`. If the outcome is
+    /// [`Outcome::Ack`], `effects` is committed atomically with it.
+    ///
+    /// If `goes_on` is true and another item is ready, returns that item and keeps the lease. Otherwise releases the
+    /// lease and returns `None`.
     ///
     /// # Errors
-    /// `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease is over, and without it for an item that was ended
-    /// before. Else as [`Tree::commit`](crate::tree::Tree::commit): then nothing was written, and the lease lasts.
+    /// - `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease has ended.
+    /// - `Conflict` without that detail if the item was already settled.
+    /// - Any error of [`Tree::commit`](crate::tree::Tree::commit). Nothing was written, and the worker keeps the lease.
     pub async fn settle(
         &self,
         epoch: u64,
@@ -54,7 +58,7 @@ impl Consumer {
             let (mut record, bytes) = self.held(epoch)?;
             let (mut checkpoint, seen) = self.checkpoint(path)?;
             if checkpoint.position().is_some_and(|done| done.number >= position.number) {
-                let said = format!("item {} of {path} was ended before", position.number);
+                let said = format!("item {} of {path} was already acknowledged or skipped", position.number);
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
             self.check_position(&record, path, position)?;
@@ -91,7 +95,7 @@ impl Consumer {
                 gauges.failed.inc_by(u64::from(matches!(outcome, Outcome::Retry { .. })));
                 if let Some(next) = &next {
                     if next.stream != path {
-                        // While further streams keep coming, the turn does not come back to this one.
+                        // Check the previous stream here, because it gets no turn while other streams keep arriving.
                         self.unlist(&record, path);
                     }
                     self.served(&next.stream);
@@ -104,11 +108,14 @@ impl Consumer {
         }
     }
 
-    /// Takes note of how far a holder is in some streams. `is_done`: gives the lease back, and answers whether there is more.
+    /// Acknowledges all items up to the given position in each stream of `done`.
+    ///
+    /// If `is_done` is true, also releases the lease and returns whether more items are pending. Otherwise renews the
+    /// lease and returns false.
     ///
     /// # Errors
-    /// As [`settle`](Self::settle); `Conflict` also for a position that the stream does not have, or behind one that was
-    /// acknowledged.
+    /// Fails like [`settle`](Self::settle). Also returns `Conflict` for a position that the stream does not have, or
+    /// that is before the acknowledged position.
     pub async fn acknowledge(
         &self,
         epoch: u64,
@@ -122,7 +129,7 @@ impl Consumer {
                 self.check_position(&record, path, *position)?;
                 let (checkpoint, seen) = self.checkpoint(path)?;
                 if checkpoint.position().is_some_and(|before| before.number > position.number) {
-                    let said = format!("{position} of the stream {path:?} lies behind what was acknowledged");
+                    let said = format!("{position} of stream {path:?} is before the acknowledged position");
                     return Err(Error::new(ErrorKind::Conflict, said));
                 }
                 let stream = self.tree.stream(path.as_str());
@@ -137,7 +144,7 @@ impl Consumer {
                 change.set(keys::of_checkpoint(&self.name, path), seen, write(&checkpoint));
             }
             if is_done {
-                // One that was handed out and not touched does not count.
+                // An item that was delivered but not processed does not count as an attempt.
                 if let Next::Item(Found { path, mut checkpoint, .. }) = self.next(&record, None)?
                     && checkpoint.attempts > 0
                     && !done.iter().any(|(of, _)| **of == *path)
@@ -163,7 +170,8 @@ impl Consumer {
         }
     }
 
-    /// Checks that a holder speaks of an item that there is, or was before the stream was deleted.
+    /// Checks that a worker refers to an item of one of the consumer's streams. Any position in a deleted stream
+    /// passes.
     pub(super) fn check_position(
         &self,
         record: &ConsumerRecord,
@@ -172,16 +180,16 @@ impl Consumer {
     ) -> Result<(), Error> {
         let stream = self.tree.stream(path);
         let why = if !record.options().source.has(path) {
-            "is of no stream of the consumer"
+            "the consumer does not read this stream"
         } else if stream.info()?.is_some() && !stream.has_position(position)? {
-            "is no item of it"
+            "the stream has no such item"
         } else {
             return Ok(());
         };
-        Err(Error::new(ErrorKind::Conflict, format!("{position} of the stream {path:?} {why}")))
+        Err(Error::new(ErrorKind::Conflict, format!("invalid position {position} in stream {path:?}: {why}")))
     }
 
-    /// The next item, whose first attempt is written down with what ends the one before.
+    /// Returns the next item, and adds its first attempt to the write that settles the previous item.
     fn hand_out(
         &self,
         record: &ConsumerRecord,
@@ -192,7 +200,7 @@ impl Consumer {
         let Next::Item(Found { path, item, checkpoint: mut at }) = self.next(record, Some(done))? else {
             return Ok(None);
         };
-        // One that has failed before is claimed anew, by the rules for that.
+        // An item with earlier attempts must go through `claim`, which applies the retry rules.
         if at.attempts > 0 {
             return Ok(None);
         }
@@ -206,7 +214,7 @@ impl Consumer {
         Ok(Some(Delivery { stream: path.to_string(), item, attempt: 1 }))
     }
 
-    /// Writes a change with the effects. Answers false if the consumer has moved on meanwhile.
+    /// Commits a change with its effects. Returns false if the consumer was changed concurrently.
     async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
         self.tree.check_mutations(&change.mutations)?;
         let (write, has_changed) = unless_changed(change.seen, change.mutations);
@@ -222,7 +230,7 @@ impl Consumer {
         }
     }
 
-    /// Wakes who may go on, after the lease was given back: an item that came before that is not overlooked.
+    /// Wakes waiting workers after the lease was released, so that they notice items that arrived during the lease.
     pub(super) fn given_back(&self, epoch: u64) {
         let mut life = self.slot.life.lock();
         if life.is_some_and(|life| life.epoch == epoch) {
@@ -234,7 +242,7 @@ impl Consumer {
     }
 }
 
-/// Takes note of a failure.
+/// Records a failed attempt, and pauses the consumer after too many failures.
 fn fail(
     checkpoint: &mut Checkpoint,
     record: &mut ConsumerRecord,

@@ -1,6 +1,15 @@
 //! [`Source`]: the streams that a consumer reads.
 
-/// The streams that a consumer reads, and from where on.
+/// The streams that a consumer reads, and the point at which it starts.
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::Source;
+///
+/// let source = Source::stream("mail/eu").and_pattern("events/*");
+/// assert!(source.has("mail/eu") && source.has("events/us"));
+/// assert!(!source.has("events/us/east"));
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Source {
     pub(super) streams: Vec<String>,
@@ -9,66 +18,66 @@ pub struct Source {
 }
 
 impl Source {
-    /// One stream, from its first item on. It need not be there yet.
+    /// Selects one stream, starting at its first item. The stream does not have to exist yet.
     pub fn stream(path: impl Into<String>) -> Self {
         Self::streams([path.into()])
     }
 
-    /// Several streams, each from its first item on.
+    /// Selects several streams, each starting at its first item.
     pub fn streams(paths: impl IntoIterator<Item = String>) -> Self {
         Self { streams: paths.into_iter().collect(), ..Self::default() }
     }
 
-    /// All streams whose paths are like this, also those that are created later: `*` stands for any text without a slash, and
-    /// `**` for any text.
+    /// Selects all streams whose paths match `pattern`, including streams that are created later. `*` matches any text
+    /// without a slash, and `**` matches any text.
     pub fn pattern(pattern: impl Into<String>) -> Self {
         Self { pattern: pattern.into(), ..Self::default() }
     }
 
-    /// The same, without the items that are there when the consumer is created.
+    /// Skips the items that already exist when the consumer is created.
     #[must_use]
     pub fn from_now(mut self) -> Self {
         self.is_from_now = true;
         self
     }
 
-    /// The same, with the streams of a pattern as well.
+    /// Also selects the streams that match `pattern`. Replaces any earlier pattern.
     #[must_use]
     pub fn and_pattern(mut self, pattern: impl Into<String>) -> Self {
         self.pattern = pattern.into();
         self
     }
 
-    /// The paths that were named.
+    /// Returns the paths that are listed explicitly.
     pub fn paths(&self) -> &[String] {
         &self.streams
     }
 
-    /// The pattern, if there is one.
+    /// Returns the pattern, if there is one.
     pub fn like(&self) -> Option<&str> {
         Some(self.pattern.as_str()).filter(|pattern| !pattern.is_empty())
     }
 
-    /// What every path begins with that is like the pattern.
+    /// Returns the prefix that all paths matching the pattern share.
     pub(super) fn prefix(&self) -> &str {
         self.pattern.split('*').next().unwrap_or_default()
     }
 
-    /// Whether a stream of this path belongs to it.
+    /// Returns whether the source includes the stream with this path.
     pub fn has(&self, path: &str) -> bool {
         self.streams.iter().any(|stream| stream == path) || self.is_like(path)
     }
 
-    /// Whether a path is like the pattern.
+    /// Returns whether a path matches the pattern.
     pub(super) fn is_like(&self, path: &str) -> bool {
         !self.pattern.is_empty() && is_like(self.pattern.as_bytes(), path.as_bytes())
     }
 }
 
-/// Goes back to the last star when a text does not fit, which is enough: what an earlier star took need not change, unless a slash
-/// stands in the way of the last one.
+/// Matches `text` against a glob pattern. On a mismatch, backtracks to the last star only. An earlier `**` has to match
+/// more text only if a slash blocks the last `*`.
 fn is_like(pattern: &[u8], text: &[u8]) -> bool {
-    // Of each kind of star the last one: the rest of the pattern, and of the text that it has not taken.
+    // For the last star of each kind, track the rest of the pattern and the text that the star has not consumed.
     let (mut pattern, mut text, mut any, mut within) = (pattern, text, None, None);
     loop {
         match (pattern, text) {

@@ -1,4 +1,4 @@
-//! Claims about the consumers of one cluster. Those about several are in the simulation.
+//! Tests of consumers on a single site. The simulation covers multiple sites.
 
 use std::sync::Arc;
 use std::time::Duration;

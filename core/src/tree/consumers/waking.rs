@@ -1,4 +1,4 @@
-//! Announces leases: a consumer with a wake stream gets an item there when there is something to claim.
+//! Announces leases by appending an item to a consumer's wake stream when there is work to claim.
 
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -15,18 +15,18 @@ use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::streams::write;
 use crate::tree::write::batch::Batch;
 
-/// A holder may have vanished, and a seed may have brought something.
+/// The polling interval. Polling detects workers that disappeared and items that came with a seed.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
 impl Tree {
-    /// Goes on with the consumers that were there before the tree was opened.
+    /// Resumes announcements for the consumers that existed before the tree was opened.
     pub(in crate::tree) fn announce_again(&self) {
         if self.0.applied.read().has_streams() && self.next_consumer("", None).is_some() {
             self.announce();
         }
     }
 
-    /// Looks after the consumers with a wake stream from now on.
+    /// Starts the task that announces leases, unless it is already running.
     pub(super) fn announce(&self) {
         if self.0.consumers.is_announcing.swap(true, Ordering::AcqRel) {
             return;
@@ -51,7 +51,9 @@ async fn watch(tree: Weak<TreeInner>, mut stirred: crate::latest::Follower<u64>)
         while let Some(name) = here.next_consumer("", after.as_deref()) {
             match here.consumer(&*name).wake().await {
                 Ok(is_held) => has_holders |= is_held,
-                Err(error) => tracing::warn!(consumer = name, %error, "a consumer is not woken yet"),
+                Err(error) => {
+                    tracing::warn!(consumer = name, %error, "could not wake a consumer; will retry")
+                }
             }
             after = Some(name);
         }
@@ -66,7 +68,7 @@ async fn watch(tree: Weak<TreeInner>, mut stirred: crate::latest::Follower<u64>)
 }
 
 impl Consumer {
-    /// Announces its next lease if there is something to claim. Answers whether somebody holds it.
+    /// Announces the next lease if there is work to claim. Returns whether the consumer is leased or waiting to retry.
     async fn wake(&self) -> Result<bool, Error> {
         let Some((mut record, bytes)) = self.record()? else { return Ok(false) };
         let stream = record.options().wake_stream;
@@ -74,7 +76,7 @@ impl Consumer {
         if !is_here {
             return Ok(false);
         }
-        // Behind a restart the gauges need it, too, before anybody claims.
+        // After a restart, the gauges also need this scan, even before the first claim.
         self.look_through(&record).await?;
         if stream.is_empty() || record.is_woken || !record.paused.is_empty() {
             return Ok(false);
@@ -123,7 +125,7 @@ impl Consumer {
     }
 }
 
-/// A text in JSON.
+/// Quotes a string for JSON.
 fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
     for letter in text.chars() {
