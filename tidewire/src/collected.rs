@@ -1,4 +1,4 @@
-//! [`Collected`]: the report of a pass of the collector, as the API answers it and the command line reads it.
+//! [`Collected`], the garbage collection report that the HTTP API returns and the command line prints.
 
 use serde::{Deserialize, Serialize};
 use tidewire_core::gc::{Claim, GcReport, Holder};
@@ -39,18 +39,18 @@ pub(crate) struct CollectedConsumer {
     pub(crate) state: String,
     /// The position that it holds, where it holds one.
     pub(crate) position: Option<String>,
-    /// Bytes from there to the end.
+    /// The number of bytes from that position to the end of the log.
     pub(crate) bytes: u64,
 }
 
-/// The reason why the log is kept from its first position on.
+/// The reason why the log is not trimmed further.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct HeldBy {
-    /// A consumer's name; `checkpoint`: the tree's own recovery; or `age`: no one, older entries were trimmed.
+    /// A consumer's name, `checkpoint` for the tree's own recovery, or `age` if older records were trimmed by age.
     pub(crate) consumer: String,
-    /// From this position on.
+    /// The first position that is held.
     pub(crate) position: String,
-    /// Bytes from there to the end.
+    /// The number of bytes from that position to the end of the log.
     pub(crate) bytes: u64,
 }
 
@@ -71,7 +71,7 @@ impl From<&ReapReport> for Reaped {
     }
 }
 
-/// The result of a pass; of a dry run, the expected result.
+/// The result of a pass, or the expected result of a dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub(crate) struct Collected {
     pub(crate) tree: String,
@@ -81,9 +81,9 @@ pub(crate) struct Collected {
     pub(crate) trimmed_records: u64,
     pub(crate) trimmed_bytes: u64,
     pub(crate) held_by: Option<HeldBy>,
-    /// The position from which on opening the tree needs the log.
+    /// The position from which opening the tree replays the log.
     pub(crate) checkpoint: String,
-    /// Snapshots that the pass took first, so that more could go.
+    /// The number of snapshots that the pass took first, so that it could trim more.
     pub(crate) snapshots: u32,
     pub(crate) consumers: Vec<CollectedConsumer>,
     pub(crate) reaped: Reaped,

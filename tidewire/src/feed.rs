@@ -1,8 +1,8 @@
-//! Reading a tree's log: through a filter, one partition by offset, and the dead letters.
+//! Types for reading a tree's log through a filter or by partition offset, and for its dead letters.
 //!
-//! [`Tree::changes`](crate::Tree::changes) is the simple way to follow a tree. [`Tree::feed_with`](crate::Tree::feed_with)
-//! skips what a [`Filter`] leaves out without looking at values, and
-//! [`Tree::read_partition`](crate::Tree::read_partition) finds records by their offset.
+//! [`Tree::changes`](crate::Tree::changes) is the simplest way to follow a tree.
+//! [`Tree::feed_with`](crate::Tree::feed_with) skips the records that a [`Filter`] excludes without reading their
+//! values, and [`Tree::read_partition`](crate::Tree::read_partition) looks up records by offset.
 
 pub use tidewire_core::dead_letters::{Fate, Letter, Stretch};
 pub use tidewire_core::feed::{FeedError, FeedOptions, FilteredBatch};

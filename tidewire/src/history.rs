@@ -1,7 +1,7 @@
-//! [`History`]: the figures of the last hour, so that people see since when something is as it is. Pure.
+//! [`History`], the last hour of status samples, which the dashboard uses to show trends. Does no I/O.
 //!
-//! Each link to a peer, tree and sink has a line, and each line some figures for every moment. Moments and lines have a
-//! bound, so all of it takes a few hundred kilobytes, however many trees there are.
+//! Each peer link, tree and sink has a line, with a few figures per sample. The numbers of samples and lines are
+//! bounded, so the history takes a few hundred kilobytes regardless of the number of trees.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,29 +10,29 @@ use serde::{Serialize, Serializer};
 
 use crate::status::{Direction, Status};
 
-/// How often figures are taken.
+/// The sampling interval.
 pub(crate) const EVERY: Duration = Duration::from_secs(10);
-/// Moments that are kept: an hour.
+/// The number of samples to keep, which covers one hour.
 const MOMENTS: usize = 360;
-/// Lines that are kept. One takes up to 4.3 KB.
+/// The maximum number of lines. Each takes up to 4.3 KB.
 const MOST_LINES: usize = 80;
-/// No prediction from a shorter time than this: another program may write a large file.
+/// The minimum observation time for a prediction. Over less, another program writing a large file could distort it.
 const PREDICTS_AFTER_MS: u64 = 600_000;
-/// How far a prediction reaches, in times of what it was made from: ten days from an hour.
+/// How far ahead to predict, as a multiple of the observed time: ten days from one hour.
 const REACH: u128 = 240;
 
-/// Everything that one moment brings.
+/// The inputs of one sample.
 pub(crate) struct Moment<'a> {
     /// Milliseconds since 1970.
     pub(crate) wall_ms: u64,
     pub(crate) status: &'a Status,
     /// Conflicts of a tree since the start.
     pub(crate) conflicts: &'a dyn Fn(&str) -> u64,
-    /// Bytes that the disk still takes.
+    /// The free disk space, in bytes.
     pub(crate) free_bytes: Option<u64>,
 }
 
-/// A line is about one of these.
+/// The subject of a line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Subject {
     AllTrees,
@@ -49,7 +49,7 @@ enum Subject {
 #[derive(Clone, Copy, Debug)]
 enum Figure {
     Level(f32),
-    /// It only grows; the line shows by how much.
+    /// A counter. The line shows its increase per sample.
     Count(u64),
 }
 
@@ -95,7 +95,7 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Takes the figures of a moment. One that comes later than all others.
+    /// Records a sample, which must be later than all previous ones.
     pub(crate) fn take(&mut self, moment: &Moment<'_>) {
         if self.times_ms.len() == MOMENTS {
             self.times_ms.pop_front();
@@ -133,12 +133,13 @@ impl History {
         }
     }
 
-    /// How many moments it has seen: the same number, the same figures.
+    /// Returns the number of samples taken. The history is unchanged as long as this number is.
     pub(crate) fn taken(&self) -> u64 {
         self.taken
     }
 
-    /// Milliseconds for which the disk was watched, with its free bytes before and now; None while that is too short to predict.
+    /// Returns the observed time in milliseconds, and the free bytes at its start and end. Returns `None` if the time
+    /// is too short for a prediction.
     fn trend(&self) -> Option<(u64, u64, u64)> {
         let known =
             || self.times_ms.iter().zip(&self.free_bytes).filter_map(|(at, free)| Some((*at, (*free)?)));
@@ -146,7 +147,7 @@ impl History {
         Some((to.checked_sub(from).filter(|time| *time >= PREDICTS_AFTER_MS)?, before, now))
     }
 
-    /// In how many seconds the disk is full if it goes on as in the last hour.
+    /// Returns the seconds until the disk is full at the last hour's rate.
     fn full_in_seconds(&self) -> Option<u64> {
         let (time, before, now) = self.trend()?;
         let used = before.checked_sub(now).filter(|used| *used > 0)?;
@@ -154,7 +155,7 @@ impl History {
         (left_ms <= REACH * u128::from(time)).then(|| u64::try_from(left_ms / 1_000).ok()).flatten()
     }
 
-    /// What a caller may see of it: one who sees some trees alone sees nothing that is about all.
+    /// Returns the history that a caller may see. A caller restricted to some trees gets no site-wide figures.
     pub(crate) fn report<'a>(&'a self, sees: Option<&dyn Fn(&str) -> bool>) -> Report<'a> {
         let shows = |tree: &str| sees.is_none_or(|sees| sees(tree));
         let mut report = Report {
@@ -254,8 +255,8 @@ fn of_tree(records: u64, conflicts: u64, log_bytes: u64) -> Vec<Figure> {
     vec![Figure::Count(records), Figure::Count(conflicts), Figure::Level(log_bytes as f32)]
 }
 
-/// The history as JSON. The last point of every list belongs to the last of `times_ms`, whatever its length; null: not
-/// known.
+/// The history as JSON. The last point of every list belongs to the last entry of `times_ms`, whatever the list's
+/// length. Unknown values are null.
 #[derive(Serialize)]
 pub(crate) struct Report<'a> {
     every_seconds: u64,
@@ -306,7 +307,7 @@ impl Serialize for Points<'_> {
     }
 }
 
-/// With one digit behind the point where there is any.
+/// A value that serializes with at most one decimal.
 struct Point(f32);
 
 impl Serialize for Point {

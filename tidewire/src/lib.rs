@@ -1,8 +1,11 @@
-//! Tidewire as one library, for programs that embed it; the binary is built from it as well.
+//! Tidewire is an active-active replicated key-value store and change feed. Use this crate to embed it in your
+//! program. The `tidewire` server is built on the same library.
 //!
-//! A [`Cluster`] is one site with a data directory; a [`Tree`] is a key space of it with a log of its own. A write is
-//! answered when it is on disk and visible; from there it goes to the peers of the cluster, and every cluster shows it
-//! after what its writer had seen.
+//! A [`Cluster`] is one site, with its own data directory. A [`Tree`] is a named set of keys and values with its own
+//! write-ahead log. A write returns once it is durable and visible locally, and is then replicated to the site's
+//! peers. By default, every site shows a write only after all writes that its origin had already seen.
+//!
+//! # Example
 //!
 //! ```
 //! use tidewire::{Cluster, ClusterConfig, Event, Start};
@@ -27,11 +30,23 @@
 //! # }
 //! ```
 //!
-//! [`plugin`] has what a sink, a transport or another component of your own needs, [`feed`] what reads a log through a
-//! filter, [`status`] what a cluster reports.
+//! # Where to go next
 //!
-//! The features: `grpc` is replication over gRPC, `server` the HTTP API, the command line and the binary, `jsonl`,
-//! `http` and `kafka` are sinks; these are on by default. `testing` adds [`plugin`]'s conformance suites and test doubles.
+//! - [`Cluster`] shows how to replicate between two sites.
+//! - [`config`] has the settings of a site, its trees and its peers.
+//! - [`plugin`] has the traits for custom sinks, transports and other components.
+//! - [`feed`] has the types for reading a log through a filter.
+//! - [`status`] has the types that describe the state and health of a site.
+//!
+//! # Feature flags
+//!
+//! | Feature | Default | Enables |
+//! |---|---|---|
+//! | `grpc` | yes | Replication over gRPC |
+//! | `server` | yes | The HTTP API, the command line and the binary |
+//! | `jsonl`, `http`, `kafka` | yes | The JSON lines, webhook and Kafka sinks |
+//! | `kafka-full`, `full` | no | TLS, SASL and zstd for Kafka, which need pkg-config and OpenSSL |
+//! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
 
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod bench;

@@ -1,4 +1,4 @@
-//! How log lines are written: whatever they quote, a terminal only shows it.
+//! Sets up logging, with control characters escaped so that log lines are safe to show in a terminal.
 
 use std::io::IsTerminal;
 
@@ -10,7 +10,7 @@ use crate::cli::on_one_line;
 
 /// Writes log lines to standard error from now on. `RUST_LOG` changes the level, which is `info`.
 pub(crate) fn init() {
-    // In front, so that one that is empty or misspelt silences nothing.
+    // Put the default first, so that an empty or misspelled `RUST_LOG` does not silence the log.
     let filter = EnvFilter::new(format!("info,{}", std::env::var("RUST_LOG").unwrap_or_default()));
     let fields = debug_fn(|writer, field, value| {
         let said = on_one_line(&format!("{value:?}"));

@@ -1,17 +1,17 @@
-//! The memory of the process: how much it may use, and how much it uses.
+//! Measures how much memory the process uses and how much it may use.
 
 use std::path::Path;
 
 use tidewire_core::limits::MemoryBound;
 use tidewire_core::metrics::Metrics;
 
-/// Nine tenths of the memory that this process can have: of its control group, or of the machine. None where neither
-/// says how much that is.
+/// Returns 90% of the memory available to this process, from its control group or the machine, or `None` if neither is
+/// known.
 #[cfg(any(test, all(feature = "server", feature = "grpc")))]
 pub(crate) fn share_of_what_there_is() -> Option<u64> {
     let groups = read("/proc/self/cgroup").unwrap_or_default();
     let groups = groups.lines().filter_map(limit_file).flat_map(|(root, group, file)| {
-        // Each group is bounded by those around it; in a container its own is the root.
+        // A group is also limited by its ancestors. In a container, the process's own group is the root.
         let within = Path::new(group.trim_start_matches('/')).ancestors();
         within
             .filter_map(move |group| read(Path::new(root).join(group).join(file))?.trim().parse::<u64>().ok())
@@ -20,7 +20,7 @@ pub(crate) fn share_of_what_there_is() -> Option<u64> {
     Some(most / 10 * 9)
 }
 
-/// Of a line of `/proc/self/cgroup` about memory: where the groups are, which one it is, and the file with its limit.
+/// Parses a memory line of `/proc/self/cgroup` into the mount point, the group, and the name of its limit file.
 #[cfg(any(test, all(feature = "server", feature = "grpc")))]
 fn limit_file(line: &str) -> Option<(&'static str, &str, &'static str)> {
     let mut fields = line.splitn(3, ':').skip(1);
@@ -34,7 +34,7 @@ fn limit_file(line: &str) -> Option<(&'static str, &str, &'static str)> {
     }
 }
 
-/// A number of KiB in a list of the system, as bytes.
+/// Reads a field in KiB from a `/proc` file and returns it in bytes.
 fn field(list: &str, name: &str) -> Option<u64> {
     let text = read(list)?;
     let value = text.lines().find_map(|line| line.strip_prefix(name))?;
@@ -48,17 +48,17 @@ pub(crate) fn show(bound: &MemoryBound, metrics: &Metrics) {
         gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
     };
     if bound.most() > 0 {
-        set("tidewire_memory_bytes", "Memory that the process uses", bound.look());
-        set("tidewire_memory_limit_bytes", "Memory at which values are refused", bound.most());
+        set("tidewire_memory_bytes", "Memory used by the process", bound.look());
+        set("tidewire_memory_limit_bytes", "Memory use at which writes of values are refused", bound.most());
     }
 }
 
-/// Memory that only this process can give back: what it has in memory, without pages of files.
+/// Returns the process's anonymous resident memory, which excludes file pages that the kernel can reclaim.
 pub(crate) fn used_bytes() -> Option<u64> {
     field("/proc/self/status", "RssAnon:")
 }
 
-#[expect(clippy::disallowed_methods, reason = "what the system says of itself is no data")]
+#[expect(clippy::disallowed_methods, reason = "reads system statistics, not site data")]
 fn read(path: impl AsRef<Path>) -> Option<String> {
     std::fs::read_to_string(path).ok()
 }

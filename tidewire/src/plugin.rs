@@ -1,66 +1,91 @@
-//! Components of your own: what they implement, and the types that they are called with.
+//! Traits and types for writing custom sinks, transports, log providers and other components.
 //!
-//! | to | implement | and give it to |
+//! | To | Implement | Pass it to |
 //! |---|---|---|
-//! | feed a destination | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
-//! | carry links between clusters | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`](crate::ClusterBuilder::transport) |
-//! | keep the logs of trees elsewhere | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`](crate::ClusterBuilder::log_provider) |
-//! | keep files elsewhere | [`Disk`], [`DiskFile`] | [`ClusterBuilder::disk`](crate::ClusterBuilder::disk) |
-//! | keep positions and leases elsewhere | [`MetaStore`] | [`ClusterBuilder::meta`](crate::ClusterBuilder::meta) |
-//! | set the time of day | [`WallClock`] | [`ClusterBuilder::wall`](crate::ClusterBuilder::wall) |
+//! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
+//! | connect sites | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
+//! | store the logs of trees | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`] |
+//! | store files | [`Disk`], [`DiskFile`] | [`ClusterBuilder::disk`] |
+//! | store positions and leases | [`MetaStore`] | [`ClusterBuilder::meta`] |
+//! | provide the wall clock | [`WallClock`] | [`ClusterBuilder::wall`] |
 //!
-//! Sinks, transports and log providers can also be named in the configuration of a server of your own: that is `Server`, a
-//! program of a few lines. There a transport stands beside the built-in one, for the peers that name it. docs/plugins.md shows
-//! the way from a template to a running server.
+//! You can also build a custom server with `Server`, and select your sinks, transports and log providers by name in
+//! its configuration file. There, a custom transport runs in addition to the built-in one and serves the peers that
+//! name it. `docs/plugins.md` leads from a template to a running server.
 //!
-//! Each trait says when its methods are called, what may repeat and what an error does. Async methods are written under
-//! `#[async_trait]`. The feature `testing` adds a module `testing`: a suite for each of these traits, which a component
-//! that others rely on passes, and implementations in memory and with injected faults.
+//! Each trait documents when its methods are called, which calls may repeat, and what happens after an error.
+//! Implement async methods with `#[async_trait]`. The `testing` feature adds a `testing` module with in-memory and
+//! fault-injecting implementations, and with conformance suites that your component should pass.
+//!
+//! [`ClusterBuilder::transport`]: crate::ClusterBuilder::transport
+//! [`ClusterBuilder::log_provider`]: crate::ClusterBuilder::log_provider
+//! [`ClusterBuilder::disk`]: crate::ClusterBuilder::disk
+//! [`ClusterBuilder::meta`]: crate::ClusterBuilder::meta
+//! [`ClusterBuilder::wall`]: crate::ClusterBuilder::wall
+//!
+//! # Example
 //!
 //! ```
 //! use tidewire::plugin::{Batch, Cursor, Sink, SinkContext, SinkError, async_trait};
+//! use tidewire::{Bytes, Cluster, ClusterConfig};
+//! use tokio::sync::mpsc;
 //!
-//! /// Prints each change, and keeps nothing: what it printed counts as durable.
-//! #[derive(Default)]
-//! struct Printer {
-//!     run: Option<SinkContext>,
-//!     printed: Option<Cursor>,
-//!     answered: Option<Cursor>,
+//! /// Sends the key of each change to a channel. A change counts as durable once it is sent.
+//! struct KeySink {
+//!     keys: mpsc::Sender<Bytes>,
+//!     context: Option<SinkContext>,
+//!     sent: Option<Cursor>,
+//!     reported: Option<Cursor>,
 //! }
 //!
 //! #[async_trait]
-//! impl Sink for Printer {
+//! impl Sink for KeySink {
 //!     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-//!         (self.printed, self.answered) = (Some(ctx.checkpoint), Some(ctx.checkpoint));
-//!         self.run = Some(ctx.clone());
-//!         Ok(None) // go on at the checkpoint
+//!         (self.sent, self.reported) = (Some(ctx.checkpoint), Some(ctx.checkpoint));
+//!         self.context = Some(ctx.clone());
+//!         Ok(None) // resume from the stored checkpoint
 //!     }
 //!
 //!     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-//!         let ctx = self.run.as_ref().expect("a run begins with resume");
+//!         let ctx = self.context.as_ref().expect("resume is called first");
 //!         for change in ctx.changes.decode(&batch, batch.start().lsn) {
-//!             println!("{:?} {:?}", change.kind, change.key);
+//!             self.keys.send(change.key).await.expect("the receiver outlives the sink");
 //!         }
-//!         self.printed = Some(batch.end());
+//!         self.sent = Some(batch.end());
 //!         Ok(())
 //!     }
 //!
 //!     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-//!         if self.printed == self.answered {
-//!             std::future::pending::<()>().await; // nothing new
+//!         if self.sent == self.reported {
+//!             std::future::pending::<()>().await; // nothing new to report
 //!         }
 //!         self.sync().await
 //!     }
 //!
 //!     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-//!         self.answered = self.printed;
-//!         Ok(self.answered.expect("a run begins with resume"))
+//!         self.reported = self.sent;
+//!         Ok(self.reported.expect("resume is called first"))
 //!     }
 //!
 //!     async fn close(&mut self) -> Result<(), SinkError> {
 //!         Ok(())
 //!     }
 //! }
+//!
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let dir = tempfile::tempdir()?;
+//! # let mut config = ClusterConfig::new("eu-west", dir.path());
+//! # config.listen.replication = "127.0.0.1:0".parse()?;
+//! let cluster = Cluster::open(config).await?;
+//! let (keys, mut received) = mpsc::channel(16);
+//! cluster.add_sink("orders", "keys", KeySink { keys, context: None, sent: None, reported: None }).await?;
+//!
+//! cluster.tree("orders").await?.put("order-17", "paid").await?;
+//! assert_eq!(received.recv().await, Some(Bytes::from("order-17")));
+//! cluster.shutdown().await?;
+//! # Ok(())
+//! # }
 //! ```
 
 pub use async_trait::async_trait;
@@ -78,14 +103,14 @@ pub use tidewire_core::id::{
 };
 pub use tidewire_core::meta::{MetaChange, MetaStore};
 pub use tidewire_core::random::Random;
-/// The bytes of records, as a [`Batch`] holds them.
+/// The binary format of the records in a [`Batch`].
 pub use tidewire_core::record;
 pub use tidewire_core::sink::{
     BackoffSettings, DeadLetter, DeadLetters, KeptPosition, OnPoison, OnPositionLost, PositionCheck,
     PumpSettings, Sink, SinkContext, SinkSettings, StatefulSink, StoredPosition,
 };
 pub use tidewire_core::tasks::{Begun, Tasks, Threads};
-/// The messages of a link.
+/// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;
 pub use tidewire_core::transport::{
     DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, Transport,
@@ -102,7 +127,7 @@ pub use tidewire_core::wal::{
 #[cfg(all(feature = "server", feature = "grpc"))]
 pub use crate::server::{Make, Server};
 
-/// For the tests of a component: suites that it passes, and implementations in memory and with injected faults.
+/// Conformance suites, and in-memory and fault-injecting implementations, for testing custom components.
 #[cfg(feature = "testing")]
 pub mod testing {
     pub use tidewire_core::disk::{

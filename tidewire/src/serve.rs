@@ -1,4 +1,4 @@
-//! `serve`: one cluster in this process, until a signal ends it.
+//! The `serve` command: runs one site in this process until a signal stops it.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -27,13 +27,13 @@ pub(crate) struct ServeArgs {
     #[arg(short, long, value_name = "FILE")]
     pub(crate) config: PathBuf,
 
-    /// Confirm the clock as it is now, and writes that were made while a clock was ahead. For one start: leave it out of
-    /// scripts
+    /// Confirm that the clock is correct, and accept writes that were made while a clock was ahead. Use it for a single
+    /// start, not in scripts
     #[arg(long)]
     pub(crate) accept_clock: bool,
 }
 
-/// Runs it.
+/// Runs the server and returns its exit code.
 pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
     let config = config::load_with(&args.config, types)?;
     log_lines::init();
@@ -44,12 +44,12 @@ pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFa
     Ok(stopped?)
 }
 
-/// Segments and connections are open files: take as many as the system allows this process.
+/// Raises the open file limit to the maximum, since every segment and connection uses a file descriptor.
 fn raise_open_files() {
     let mut limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
     limit.current = limit.maximum;
     if rustix::process::setrlimit(rustix::process::Resource::Nofile, limit).is_err() {
-        tracing::warn!("the limit on open files stays as it is; many trees or connections may need more");
+        tracing::warn!("cannot raise the limit on open files; many trees or connections may need more");
     }
 }
 
@@ -96,7 +96,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     );
     name_trees_and_peers(&cluster, &config);
     if let Err(error) = cluster.release_unlisted_peers().await {
-        tracing::warn!(%error, "what logs hold for peers that are not listed any more is not released; the next start tries again");
+        tracing::warn!(%error, "cannot release the log retained for unlisted peers; the next start will retry");
     }
     while signals.next().await == Wish::Reload {
         tokio::select! {
@@ -105,7 +105,9 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
             () = reload(&args.config, types, &cluster) => {}
         }
     }
-    tracing::info!("stopping: no new writes, finishing what is pending; a second signal ends at once");
+    tracing::info!(
+        "stopping: refusing new writes and finishing pending ones; a second signal exits immediately"
+    );
     tokio::select! {
         biased;
         stopped = cluster.shutdown() => {
@@ -114,7 +116,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
             Ok(ExitCode::SUCCESS)
         }
         () = signals.stop() => {
-            tracing::warn!("ended at once by a second signal");
+            tracing::warn!("exiting immediately after a second signal");
             Ok(ExitCode::FAILURE)
         }
     }
@@ -130,7 +132,7 @@ fn name_trees_and_peers(cluster: &Cluster, config: &ClusterConfig) {
     }
 }
 
-/// What a server could not use of the files that the configuration names, on this machine and now.
+/// Returns a warning for each configured certificate or token file that a server could not use on this machine.
 pub(crate) fn unusable_files(config: &ClusterConfig) -> Vec<String> {
     let TlsSettings { certificate, key, ca, .. } = config.tls.clone();
     let links = match (certificate, key, ca) {
@@ -144,7 +146,7 @@ pub(crate) fn unusable_files(config: &ClusterConfig) -> Vec<String> {
     all.into_iter().filter_map(|read| Some(read.err()?.to_string())).collect()
 }
 
-/// What HTTP clients are shown: a certificate of its own, or that for links.
+/// Loads the certificate for HTTPS: the dedicated one, or else the replication certificate.
 fn http_certificate(config: &ClusterConfig) -> Result<Option<Arc<ServerCertificate>>, Error> {
     if !config.listen.http_tls {
         return Ok(None);
@@ -169,7 +171,7 @@ impl Signals {
     fn new() -> Result<Self, Error> {
         let listen = |kind| {
             signal(kind).map_err(|error| {
-                Error::new(ErrorKind::Unavailable, "signals cannot be listened for").with_source(error)
+                Error::new(ErrorKind::Unavailable, "cannot listen for signals").with_source(error)
             })
         };
         Ok(Self {
@@ -199,7 +201,7 @@ impl Signals {
     }
 }
 
-/// Reads the configuration again and takes over what can change while the cluster runs.
+/// Reads the configuration file again and applies it to the running site.
 async fn reload(file: &Path, types: &Types, cluster: &Cluster) {
     let config = match config::load_with(file, types) {
         Ok(config) => config,
@@ -230,7 +232,7 @@ async fn reload(file: &Path, types: &Types, cluster: &Cluster) {
             );
         }
         Err(error) => {
-            tracing::error!(%error, "parts of the configuration were not applied; mend it and send SIGHUP again");
+            tracing::error!(%error, "parts of the configuration were not applied; fix the error and send SIGHUP again");
         }
     }
 }

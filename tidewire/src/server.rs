@@ -1,4 +1,4 @@
-//! [`Server`]: the server with types of a program's own.
+//! [`Server`], the `tidewire` server extended with custom plugins.
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -11,16 +11,18 @@ use tidewire_core::wal::LogSource;
 
 use crate::config::Types;
 
-/// A function that makes a component of its settings, such as `MqttSink::new`. It only checks them: it opens no file and no
-/// connection, because `config check` calls it too.
+/// A function that creates a component from its settings, such as `MqttSink::new`.
+///
+/// It is implemented for every `Fn(C) -> Result<T, InvalidSettings>`. The function must only validate the settings, and
+/// must not open files or connections, because `config check` also calls it.
 pub trait Make<C>: Send + Sync + 'static {
-    /// The component.
+    /// The type of the component.
     type Made;
 
-    /// Makes it.
+    /// Validates `settings` and creates the component.
     ///
     /// # Errors
-    /// What is wrong with the settings: keys and messages.
+    /// Returns the invalid settings, each with its key and a message.
     fn make(&self, settings: C) -> Result<Self::Made, InvalidSettings>;
 }
 
@@ -35,7 +37,9 @@ where
     }
 }
 
-/// The `tidewire` server and all its commands, with types of your own: a program of a few lines.
+/// The `tidewire` server and all its commands, extended with your own sinks, transports and log providers.
+///
+/// # Examples
 ///
 /// ```no_run
 /// # use tidewire::plugin::{Batch, Cursor, InvalidSettings, Server, Sink, SinkContext, SinkError, async_trait};
@@ -72,8 +76,8 @@ where
 /// }
 /// ```
 ///
-/// `type = "mqtt"` in `[[sinks]]` is that sink from then on, and a peer with `transport = "ship"` is reached over that
-/// transport. `config check` and `config example` know the names of their settings.
+/// With this program, `type = "mqtt"` in `[[sinks]]` selects the custom sink, and `transport = "ship"` in `[[peers]]`
+/// selects the custom transport. `config check` and `config example` also cover their settings.
 #[derive(Default)]
 pub struct Server {
     types: Types,
@@ -86,13 +90,14 @@ impl std::fmt::Debug for Server {
 }
 
 impl Server {
-    /// The server with what is built in.
+    /// Creates a server with only the built-in types.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Adds a type of sink: `type = NAME` in `[[sinks]]`, and the fields of `C` beside it. It takes the place of a built-in
-    /// one of that name.
+    /// Registers a sink type, replacing any built-in type with the same name.
+    ///
+    /// A `[[sinks]]` section selects it with `type = NAME` and contains the fields of `C`.
     #[must_use]
     pub fn sink<C: DeserializeOwned + 'static>(
         mut self,
@@ -103,7 +108,9 @@ impl Server {
         self
     }
 
-    /// Adds a log provider: `provider = NAME` in `[log]`, and the fields of `C` in `[log.NAME]`.
+    /// Registers a log provider.
+    ///
+    /// The `[log]` section selects it with `provider = NAME`, and `[log.NAME]` contains the fields of `C`.
     #[must_use]
     pub fn log_provider<C: DeserializeOwned + 'static>(
         mut self,
@@ -115,10 +122,12 @@ impl Server {
         self
     }
 
-    /// Adds a transport: `transport = NAME` in an entry of `[[peers]]`, and the fields of `C` in `[transports.NAME]`. Peers
-    /// that name none are reached over the built-in one.
+    /// Registers a transport.
     ///
-    /// If it proves no names, any caller that reaches it can pass for a peer that names it.
+    /// A `[[peers]]` entry selects it with `transport = NAME`, and `[transports.NAME]` contains the fields of `C`.
+    /// Other peers use the built-in transport.
+    ///
+    /// If the transport does not authenticate callers, anyone who can reach it can impersonate a peer that uses it.
     #[must_use]
     pub fn transport<C: DeserializeOwned + 'static>(
         mut self,
@@ -130,7 +139,7 @@ impl Server {
         self
     }
 
-    /// Runs the command of this process, as `tidewire` does.
+    /// Parses the process's arguments and runs the command, as the `tidewire` binary does. Returns the exit code.
     pub fn main(self) -> ExitCode {
         crate::cli::main_with(&self.types)
     }

@@ -1,7 +1,7 @@
-//! [`Status`]: the status of a cluster, the same in the library, over HTTP and on the command line.
+//! [`Status`] and its parts: the state of a site, as reported by the library, the HTTP API and the command line.
 //!
-//! Positions, clock readings and ids are decimal strings in JSON, because they exceed what a JSON number holds exactly;
-//! counts, bytes and seconds are numbers.
+//! In JSON, positions, timestamps and ids are strings, because a JSON number cannot represent them exactly. Counts,
+//! bytes and seconds are numbers.
 
 use std::collections::BTreeMap;
 
@@ -14,202 +14,225 @@ pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::Bounds;
 
-/// A whole cluster at one moment.
+/// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status).
+///
+/// # Examples
+///
+/// ```
+/// use tidewire::status::HealthState;
+/// use tidewire::{Cluster, ClusterConfig};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let mut config = ClusterConfig::new("eu-west", dir.path());
+/// # config.listen.replication = "127.0.0.1:0".parse()?;
+/// let cluster = Cluster::open(config).await?;
+/// cluster.tree("orders").await?.put("order-17", "paid").await?;
+///
+/// let status = cluster.status();
+/// assert_eq!(status.health.state, HealthState::Ok);
+/// assert_eq!(status.trees[0].entries, 1);
+/// # cluster.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub struct Status {
-    /// The cluster's name.
+    /// The site's id.
     pub cluster: String,
     /// The version of the program.
     pub version: String,
-    /// The id of this run.
+    /// The id of this run, which changes at every start.
     pub boot: String,
-    /// Seconds since this run began.
+    /// The number of seconds since the site started.
     pub uptime_seconds: u64,
-    /// The bound addresses.
+    /// The addresses that the site listens on.
     pub listen: ListenStatus,
-    /// Whether it is fit for use, and if not, why.
+    /// The site's health, with the reasons for any problems.
     pub health: Health,
-    /// Its trees, by name.
+    /// The open trees, sorted by name.
     pub trees: Vec<TreeStatus>,
-    /// Its links: one entry for each peer, tree and direction.
+    /// The replication links, with one entry per peer, tree and direction.
     pub peers: Vec<PeerStatus>,
-    /// The clusters that it knows as peers, with the operators' orders about them.
+    /// The known peers, and whether each is paused or sealed.
     #[serde(default)]
     pub members: Vec<Member>,
-    /// Its sinks, by tree and name.
+    /// The sinks, by tree and name.
     pub sinks: Vec<SinkStatus>,
 }
 
-/// Where a cluster was named as a peer.
+/// The source of a peer's settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PeerSource {
-    /// The configuration file, or the program.
+    /// The peer is listed in the configuration file or by the embedding program.
     Listed,
-    /// An order at run time, which is kept in the data directory.
+    /// The peer was added at run time and is stored in the data directory.
     Kept,
-    /// No source: only orders about it are known.
+    /// The site has no peer settings. Only its state, such as a seal, is stored.
     None,
 }
 
-/// Where a tree comes from.
+/// The source of a tree's settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TreeSource {
-    /// The configuration file, or the program.
+    /// The tree is listed in the configuration file or by the embedding program.
     #[default]
     Listed,
-    /// An order at run time, which is kept in the data directory.
+    /// The tree was created at run time, and its settings are stored in the data directory.
     Kept,
-    /// No source: it is open until the next start, or has files and is not open.
+    /// The tree is neither listed nor stored. It is open until the next start, or has files but is not open.
     None,
 }
 
-/// A tree that is open, or has files here.
+/// A tree that is open or has files on this site.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct TreeMember {
-    /// Its name.
+    /// The tree's name.
     pub name: String,
-    /// Where it comes from.
+    /// The source of the tree's settings.
     pub source: TreeSource,
-    /// It is served.
+    /// Whether the tree is open.
     pub open: bool,
-    /// Its settings; absent without a source.
+    /// The tree's settings, or `None` if it has no source.
     pub settings: Option<TreeConfig>,
 }
 
-/// A cluster that takes part, or did.
+/// A site that is or was a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Member {
-    /// Its name.
+    /// The site's id.
     pub id: String,
-    /// Where it was named as a peer.
+    /// The source of the peer's settings.
     pub source: PeerSource,
-    /// Its links rest until they are resumed.
+    /// Whether replication with the site is paused.
     pub paused: bool,
-    /// It was sealed out: nothing is held for it, and nothing of it is taken.
+    /// Whether the site is sealed, so that no log is retained for it and its writes are refused.
     pub sealed: bool,
-    /// How writes are exchanged with it; absent if it is no peer.
+    /// The replication settings, or `None` if the site is not a peer.
     pub peer: Option<Peer>,
 }
 
-/// The bound addresses; absent where nothing listens.
+/// The addresses that a site listens on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ListenStatus {
-    /// The HTTP API.
+    /// The address of the HTTP API, if there is one.
     pub http: Option<String>,
-    /// Links from other clusters.
+    /// The address for links from peers, if there is one.
     pub replication: Option<String>,
-    /// The last callers there whose certificate did not prove the name that they said, the newest at the end.
+    /// The most recent replication callers whose certificate did not match the id that they claimed, newest last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<RefusedStatus>,
 }
 
-/// Callers of one address whose certificate did not prove their name.
+/// A caller that was refused because its certificate did not match the id that it claimed.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct RefusedStatus {
-    /// Where they called from.
+    /// The caller's address.
     pub address: String,
-    /// The cluster that they said they were.
+    /// The site id that the caller claimed.
     pub claimed: String,
-    /// The names in their certificate, for people.
+    /// The names in the caller's certificate, formatted for display.
     pub proven: String,
-    /// How often they called.
+    /// The number of refused attempts.
     pub count: u64,
 }
 
-/// Whether a cluster is fit for use.
+/// The overall health of a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthState {
     /// Everything works.
     Ok,
-    /// It serves, and something needs attention.
+    /// The site is serving, but something needs attention.
     Degraded,
-    /// It cannot take writes.
+    /// The site cannot accept writes.
     Failing,
 }
 
-/// Health with its reasons.
+/// The health of a site, with the reasons for any problems.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Health {
-    /// The verdict.
+    /// The overall state.
     pub state: HealthState,
-    /// One sentence for each thing that is wrong: what, where, what to do.
+    /// One message per problem, which says what is wrong, where, and what to do.
     pub reasons: Vec<String>,
 }
 
-/// One tree.
+/// The status of a tree.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct TreeStatus {
-    /// Its name.
+    /// The tree's name.
     pub name: String,
-    /// Where it comes from.
+    /// The source of the tree's settings.
     #[serde(default)]
     pub source: TreeSource,
-    /// Its number of partitions.
+    /// The number of partitions.
     pub partitions: u16,
-    /// Prefixes of the keys that are held here; absent: all keys.
+    /// The key prefixes that this site stores. Empty (omitted in JSON) if it stores all keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interest: Vec<String>,
-    /// Live entries.
+    /// The number of live entries.
     pub entries: u64,
-    /// For each origin by name, the HLC up to which its writes are applied here.
+    /// For each origin, the HLC timestamp up to which its writes are applied here.
     pub frontier: BTreeMap<String, String>,
-    /// Its log.
+    /// The status of the tree's log.
     pub log: LogStatus,
-    /// Its newest snapshot; absent while there is none.
+    /// The newest snapshot, if there is one.
     #[serde(default)]
     pub snapshot: Option<SnapshotStatus>,
-    /// Its tombstones that are not removed yet.
+    /// The tombstones that have not been removed yet.
     #[serde(default)]
     pub dead: DeadStatus,
-    /// Records of other clusters that wait for writes that are not here yet, by origin.
+    /// The writes from other sites that are waiting for their dependencies, by origin.
     #[serde(default)]
     pub waiting: Vec<WaitingStatus>,
-    /// Who reads its changes under a name.
+    /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,
 }
 
-/// A named reader of changes, with what it holds of the log.
+/// The status of a named reader, and the amount of log retained for it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ReaderStatus {
-    /// Its name.
+    /// The reader's name.
     pub name: String,
     /// The tree that it reads.
     pub tree: String,
-    /// `reading`, `silent` or `fell_off`.
+    /// The reader's state: `reading`, `silent` or `fell_off`.
     pub state: String,
-    /// For how long a silence the log is kept for it.
+    /// How long the log is retained while the reader is idle, in seconds.
     pub ttl_seconds: u64,
-    /// How long it has been silent.
+    /// How long the reader has been idle, in seconds.
     pub silent_seconds: u64,
-    /// Records that the log keeps for it; none once it fell off.
+    /// The number of records retained for the reader. This is 0 in the state `fell_off`.
     pub held_entries: u64,
-    /// Their bytes.
+    /// The size of the retained records, in bytes.
     pub held_bytes: u64,
-    /// The age of the oldest one.
+    /// The age of the oldest retained record, in seconds.
     pub held_seconds: u64,
 }
 
-/// The tombstones, expired entries and deleted ranges of a tree: kept until no older write can arrive that would have
-/// to lose against them.
+/// The tombstones, expired entries and deleted ranges of a tree.
+///
+/// They are kept until no older write can arrive that would bring a key back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct DeadStatus {
-    /// Deleted keys.
+    /// The number of deleted keys.
     pub tombstones: u64,
-    /// Keys whose deadline has passed.
+    /// The number of expired keys.
     pub expired: u64,
-    /// Deleted ranges, in pieces that do not overlap.
+    /// The number of deleted ranges, counted as non-overlapping pieces.
     pub ranges: u64,
-    /// The HLC up to which tombstones were removed.
+    /// The HLC timestamp up to which tombstones were removed.
     pub reaped: String,
-    /// Why the rest is kept, as the last garbage collection found; absent without tombstones.
+    /// Why the last garbage collection kept the rest, or `None` if there are no tombstones.
     #[serde(default)]
     pub held_by: Option<String>,
-    /// Up to when whatever keeps it would let it go, in milliseconds since 1970: for a cluster, up to when its writes are
-    /// complete here.
+    /// The time up to which the cause in `held_by` allows removal, in milliseconds since 1970. For a site, this is the
+    /// time up to which all its writes have arrived.
     #[serde(default)]
     pub held_since_ms: Option<u64>,
 }
@@ -229,183 +252,183 @@ impl DeadStatus {
     }
 }
 
-/// Why tombstones are kept, for people.
+/// Describes why tombstones are kept, to follow the words "kept by".
 fn held_by(hold: &ReapHold) -> String {
     match hold {
-        ReapHold::Undeclared => "the start of the cluster".to_owned(),
-        ReapHold::Origin(name) => format!("writes of {name} that may still come"),
+        ReapHold::Undeclared => "site startup, which is still in progress".to_owned(),
+        ReapHold::Origin(name) => format!("writes from {name} that may still arrive"),
         ReapHold::Consumer(name) => format!("{name}, which has not acknowledged more of the log"),
-        ReapHold::Unheard(name) => format!("{name}, which was not heard since the start"),
-        ReapHold::Unfilled(name) => format!("{name}, which has not delivered what the last seed brought"),
-        ReapHold::Seed => "the seed that this tree waits for".to_owned(),
-        ReapHold::Reading => "a snapshot that is written or sent".to_owned(),
-        ReapHold::Parked => "a write that is kept aside".to_owned(),
-        ReapHold::Age => "nobody: it died a moment ago".to_owned(),
+        ReapHold::Unheard(name) => format!("{name}, which has not responded since this site started"),
+        ReapHold::Unfilled(name) => format!("{name}, which has not delivered the changes from the last seed"),
+        ReapHold::Seed => "the seed that this tree is waiting for".to_owned(),
+        ReapHold::Reading => "a snapshot that is being written or sent".to_owned(),
+        ReapHold::Parked => "a dead letter that may be replayed".to_owned(),
+        ReapHold::Age => "the minimum tombstone age".to_owned(),
     }
 }
 
-/// Writes of one origin that have come and wait for others, on which they depend.
+/// The writes from one origin that have arrived but are waiting for their dependencies.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct WaitingStatus {
     /// The origin of the waiting writes.
     pub origin: String,
-    /// Their bytes, held in memory and not acknowledged.
+    /// The size of the waiting writes, in bytes. They are held in memory and are not acknowledged.
     pub bytes: u64,
-    /// Since when the first of them has waited, in milliseconds since 1970.
+    /// The time at which the oldest write started waiting, in milliseconds since 1970.
     pub since_ms: u64,
-    /// The writes that they wait for.
+    /// The missing dependencies.
     pub waits_for: WaitsFor,
-    /// The parts of logs that are kept meanwhile.
+    /// The data that is retained while the writes wait.
     pub pins: WaitingPins,
 }
 
-/// The writes that a write waits for.
+/// The missing writes that other writes depend on.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct WaitsFor {
-    /// Their origin.
+    /// The origin of the missing writes.
     pub origin: String,
-    /// Up to which HLC.
+    /// The HLC timestamp up to which writes are needed.
     pub hlc: String,
-    /// The peers over which they would come: that cluster itself, and those that carry its writes now.
+    /// The peers that could deliver them: the origin itself, and the relays that currently forward its writes.
     pub from: Vec<ComesFrom>,
-    /// Peers that forward on demand are asked for them.
+    /// Whether the writes have been requested from relays that forward on demand.
     pub asked: bool,
 }
 
-/// A link over which something would come.
+/// An incoming link that could deliver missing writes.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct ComesFrom {
-    /// The peer.
+    /// The peer's id.
     pub peer: String,
-    /// The state of the link from it.
+    /// The state of the link.
     pub state: PeerState,
 }
 
-/// The parts of logs that are kept while writes wait.
+/// The data that is retained while writes wait for their dependencies.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct WaitingPins {
-    /// The peers that brought them, whose logs keep them until they are applied here.
+    /// The peers that sent the waiting writes. Their logs retain them until they are applied here.
     pub logs_of: Vec<String>,
-    /// Deletions above this HLC are not reaped here.
+    /// The HLC timestamp above which this site cannot remove tombstones.
     pub reaping_above: String,
 }
 
-/// The newest snapshot of a tree: opening the tree replays the log from what it covers.
+/// The newest snapshot of a tree. Opening the tree replays only the log after it.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct SnapshotStatus {
-    /// The position of the log that it covers.
+    /// The log position up to which the snapshot covers the tree.
     pub covered: String,
-    /// Entries in it, tombstones included.
+    /// The number of entries, including tombstones.
     pub entries: u64,
-    /// Bytes of its file.
+    /// The size of the snapshot file, in bytes.
     pub bytes: u64,
-    /// Seconds since it was begun.
+    /// The number of seconds since the snapshot was started.
     pub age_seconds: u64,
 }
 
-/// The log of a tree.
+/// The status of a tree's log.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct LogStatus {
-    /// The first position that is kept.
+    /// The position of the oldest retained record.
     pub first: String,
     /// The position of the next record.
     pub next: String,
-    /// Bytes of these parts.
+    /// The size of the retained records, in bytes.
     pub retained_bytes: u64,
-    /// Bytes of the files.
+    /// The size of the log's files, in bytes.
     pub physical_bytes: u64,
-    /// The consumer that keeps most of it from going.
+    /// The peer, sink or reader that retains the most of the log, if any.
     pub pinned_by: Option<PinnedBy>,
 }
 
-/// The reason why a log is not trimmed.
+/// The peer, sink or reader that prevents a log from being trimmed.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct PinnedBy {
-    /// The consumer's name.
+    /// The name under which it holds the log, such as `peer us-east`.
     pub consumer: String,
-    /// Bytes that it holds.
+    /// The number of bytes retained for it.
     pub bytes: u64,
-    /// The position from which on it holds them.
+    /// The oldest position that it needs.
     pub since: String,
 }
 
-/// Which way a link carries writes, seen from this cluster.
+/// The direction of a link, as seen from this site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
-    /// To the peer.
+    /// This site sends writes to the peer.
     Send,
-    /// From the peer.
+    /// This site receives writes from the peer.
     Receive,
 }
 
 /// The state of a link, in either direction.
 pub use tidewire_shipper::ShipperState as PeerState;
 
-/// One link: a peer, a tree, a direction.
+/// The status of the link for one peer, tree and direction.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub struct PeerStatus {
-    /// The peer's name.
+    /// The peer's id.
     pub id: String,
-    /// The tree.
+    /// The tree's name.
     pub tree: String,
-    /// Which way.
+    /// The direction of the link.
     pub direction: Direction,
-    /// The named transport over which the peer is dialled; absent: the built-in one, or a link that the peer dials.
+    /// The named transport used to dial the peer, or `None` for the built-in transport and for incoming links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<String>,
-    /// Its state.
+    /// The state of the link.
     pub state: PeerState,
-    /// Why, where the state needs a reason.
+    /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
     /// How far the receiving side is behind.
     pub lag: Lag,
-    /// When the last acknowledgement came or went, in milliseconds since 1970.
+    /// The time at which the last acknowledgement was sent or received, in milliseconds since 1970.
     pub last_ack: Option<u64>,
-    /// Received from it and never to be applied here: parked as dead letters.
+    /// The number of records from the peer that could not be applied and became dead letters.
     #[serde(default)]
     pub dead_letters: u64,
-    /// Received from it and applied without all that it depends on, as `on_stall` says; since the start.
+    /// The number of records from the peer that `on_stall` applied without all their dependencies, since the start.
     #[serde(default)]
     pub applied_without_dependencies: u64,
 }
 
-/// One sink of a tree.
+/// The status of a sink.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 pub struct SinkStatus {
-    /// Its name.
+    /// The sink's name.
     pub name: String,
-    /// The tree that feeds it.
+    /// The tree whose changes the sink delivers.
     pub tree: String,
-    /// Its type.
+    /// The sink's type, such as `kafka`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its state: `starting`, `running`, `caught_up`, `backing_off`, `stalled`, `halted`, `paused`, `stopped`.
+    /// The sink's state: `starting`, `running`, `caught_up`, `backing_off`, `stalled`, `halted`, `paused` or `stopped`.
     pub state: String,
-    /// Why, where the state needs a reason.
+    /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
     /// How far the destination is behind the log.
     pub lag: Lag,
     /// The stored position.
     pub checkpoint: Option<String>,
-    /// Records of the log that became durable at the destination since this run began.
+    /// The number of records that became durable at the destination during this run.
     pub delivered: u64,
-    /// Failed attempts in a row.
+    /// The number of consecutive failed attempts.
     pub failures: u32,
-    /// When it tries again by itself after a failure, in milliseconds since 1970.
+    /// The time of the next automatic retry, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_try_ms: Option<u64>,
-    /// Records that the destination does not take, parked.
+    /// The number of records that the destination rejected and that are stored as dead letters.
     pub dead_letters: u64,
 }
 
-/// How far one side is behind the other.
+/// How far a peer or a destination is behind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Lag {
-    /// Records that are still to come.
+    /// The number of records that have not been delivered yet.
     pub entries: u64,
-    /// Their bytes.
+    /// The size of those records, in bytes.
     pub bytes: u64,
-    /// The age of the shown state, in seconds.
+    /// The age of the data on the receiving side, in seconds.
     pub seconds: f64,
 }

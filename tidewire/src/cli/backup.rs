@@ -1,4 +1,4 @@
-//! `backup` and `restore`: copies of a running server, and new data directories made of them.
+//! The `backup` and `restore` commands: back up a running server, and create a data directory from a backup.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -19,7 +19,7 @@ use crate::cluster::{BackupList, check, restore as restore_backup};
 pub(crate) struct BackupArgs {
     #[command(subcommand)]
     command: Option<BackupCommand>,
-    /// The name of the backup; the server writes it below its backup.dir
+    /// The name of the backup, which the server writes under its backup.dir
     #[arg(default_value = "backup")]
     name: String,
     #[command(flatten)]
@@ -28,7 +28,7 @@ pub(crate) struct BackupArgs {
 
 #[derive(Debug, Subcommand)]
 enum BackupCommand {
-    /// Read a backup back and compare all checksums
+    /// Read a backup and verify all its checksums
     Check {
         /// The directory of the backup
         path: PathBuf,
@@ -43,10 +43,10 @@ enum BackupCommand {
 pub(crate) struct RestoreArgs {
     /// The directory of the backup
     path: PathBuf,
-    /// The new data directory: empty, or not there yet
+    /// The new data directory, which must be empty or not exist
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
-    /// There is no other site that could hold later writes: take writes at once
+    /// Accept writes immediately. Use this only if no other site could have writes newer than the backup
     #[arg(long)]
     alone: bool,
     /// Print JSON instead of text
@@ -69,11 +69,11 @@ pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), Comma
     if let Some(BackupCommand::Check { path, json }) = &args.command {
         let list = BackupList::read(&RealDisk, path)?;
         check(&RealDisk, path, &list)?;
-        return told(out, &list, path.display().to_string(), *json, "is whole");
+        return told(out, &list, path.display().to_string(), *json, "is intact");
     }
     let client = Client::new(&args.connection)?;
     loop {
-        // Answers within a minute, whole or not yet: the next request waits for the same backup.
+        // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
         let query = [("name", args.name.as_bytes())];
         let raw = client.order("POST", "/v1/admin/backup", &query, None)?;
         let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
@@ -84,7 +84,7 @@ pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), Comma
             writeln!(out, "{raw}")?;
         } else {
             let (all, copied) = (bytes_for_people(answer.bytes), bytes_for_people(answer.copied_bytes));
-            writeln!(out, "{} holds {all}, of which {copied} are new", answer.path)?;
+            writeln!(out, "backed up to {}: {all} in total, {copied} newly copied", answer.path)?;
         }
         return Ok(());
     }
@@ -94,9 +94,10 @@ pub(crate) fn restore(args: &RestoreArgs, out: &mut dyn Write) -> Result<(), Com
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let restored = runtime.block_on(restore_backup(&RealDisk, &args.path, &args.data_dir, args.alone));
     let said = if args.alone {
-        "was restored; never start it beside the original"
+        "was restored; never run it at the same time as the original"
     } else {
-        "was restored; it takes no writes until its peers were heard. Never start it beside the original"
+        "was restored; it accepts no writes until it has heard from its peers. \
+         Never run it at the same time as the original"
     };
     told(out, &restored?, args.data_dir.display().to_string(), args.json, said)
 }

@@ -1,4 +1,5 @@
-//! `certificates`: an authority for a few sites, and a certificate for each of them. Sites with an authority of their own do not need it.
+//! The `certificates` command: creates a certificate authority (CA) and issues site certificates, for deployments that
+//! have no CA of their own.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -23,26 +24,26 @@ use super::CommandFailure;
 const DAY: Duration = Duration::from_hours(24);
 /// How long an authority is valid.
 const AUTHORITY: Duration = Duration::from_hours(24 * 3_650);
-/// Clocks may be behind by so much.
+/// How far certificates are backdated, to tolerate slow clocks.
 const BEFORE: Duration = DAY;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CertificatesCommand {
-    /// Make an authority: ca.crt, which every site gets, and ca.key, which stays here
+    /// Create a certificate authority (CA): ca.crt to copy to every site, and ca.key to keep private
     Init {
-        /// The folder for both files; made if it is missing
+        /// The directory for both files, created if it does not exist
         folder: PathBuf,
     },
-    /// Make the certificate of a site, and its key
+    /// Issue a certificate and a private key for a site
     Issue {
-        /// The folder of the authority
+        /// The directory that contains ca.crt and ca.key
         folder: PathBuf,
         /// The site's cluster.id
         cluster: String,
-        /// A DNS name or address that it has as well, which https needs; may be repeated
+        /// A DNS name or IP address to add to the certificate, as HTTPS clients require; may be repeated
         #[arg(long, value_name = "NAME")]
         dns: Vec<String>,
-        /// How long it is valid
+        /// The number of days for which the certificate is valid
         #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
         days: u32,
     },
@@ -57,7 +58,7 @@ pub(crate) fn run(command: &CertificatesCommand, out: &mut dyn Write) -> Result<
     }
 }
 
-/// The certificate of a cluster that lives for a while in this folder, with an authority there.
+/// Issues a one-day certificate for a temporary site, first creating a CA in `folder` if there is none.
 pub(crate) fn issue_for_tests(folder: &Path, cluster: &str) -> Result<TlsFiles, CommandFailure> {
     let mut unsaid = std::io::sink();
     if !folder.join("ca.key").exists() {
@@ -76,7 +77,7 @@ fn init(folder: &Path, out: &mut dyn Write) -> Result<(), CommandFailure> {
     write(&folder.join("ca.crt"), &certificate.pem(), 0o644)?;
     writeln!(
         out,
-        "{} is for every site; {} signs certificates and stays here",
+        "copy {} to every site; keep {} private, as it signs certificates",
         shown(folder, "ca.crt"),
         shown(folder, "ca.key")
     )?;
@@ -93,19 +94,19 @@ fn issue(
     let cluster = ClusterId::new(cluster)?;
     if cluster.as_str() == "ca" {
         return Err(CommandFailure::usage(
-            "the files of a site with the id ca would be those of the authority; make them in another way",
+            "cannot issue a certificate for the id ca: its file names would clash with those of the CA; \
+             create it with another tool",
         ));
     }
     if let Some(name) = dns.iter().find(|name| !is_host(name)) {
-        let said =
-            format!("--dns {name:?} is no name of a host and no address; write it without scheme and port");
+        let said = format!("--dns {name:?} is not a host name or IP address; omit the scheme and port");
         return Err(CommandFailure::usage(said));
     }
     let (ca, ca_key) = (folder.join("ca.crt"), folder.join("ca.key"));
     #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
     let text = std::fs::read_to_string(&ca_key).map_err(|error| {
         CommandFailure::usage(format!(
-            "{}: {error}; `tidewire certificates init` makes an authority",
+            "{}: {error}; run `tidewire certificates init` to create a CA",
             ca_key.display()
         ))
     })?;
@@ -138,7 +139,7 @@ fn issue(
         let said = format!("{error}; was {} made by `tidewire certificates init`?", files.ca.display());
         return Err(CommandFailure::usage(said));
     }
-    writeln!(out, "# for {cluster}, with these files where it runs\n[tls]")?;
+    writeln!(out, "# Copy these files to {cluster} and add this to its configuration\n[tls]")?;
     for (key, file) in [("certificate", &files.certificate), ("key", &files.key), ("ca", &files.ca)] {
         writeln!(out, "{key} = {}", toml::Value::from(file.display().to_string()))?;
     }
@@ -150,8 +151,10 @@ fn is_host(name: &str) -> bool {
     name.parse::<IpAddr>().is_ok() || !name.is_empty() && name.bytes().all(part)
 }
 
-/// The authority that `init` makes: its key decides the rest, so that `issue` needs no other file. Each has a name
-/// of its own: with equal names, a certificate of another authority would fail as a wrong signature, not as an unknown issuer.
+/// Returns the parameters of the CA. They depend only on its key, so `issue` needs no other file.
+///
+/// Each CA has a unique name. With equal names, a certificate from another CA would be reported as having a bad
+/// signature instead of an unknown issuer.
 fn authority(key: &KeyPair) -> CertificateParams {
     let mut authority = CertificateParams::default();
     let name = format!("Tidewire authority {:08x}", xxh3_64(key.public_key_raw()) >> 32);
@@ -168,10 +171,11 @@ fn lasting(mut params: CertificateParams, valid: Duration) -> CertificateParams 
     params
 }
 
-/// A certificate or key that is there may be in use, so it is never written over, nor is one written beside it.
+/// Fails if any of `files` exists. An existing certificate or key may be in use, so neither it nor its counterpart is
+/// written.
 fn demand_free(files: &[PathBuf]) -> Result<(), CommandFailure> {
     match files.iter().find(|file| file.exists()) {
-        Some(file) => Err(failed(file, &"exists, and may be in use: move it away first")),
+        Some(file) => Err(failed(file, &"already exists and may be in use; move it away first")),
         None => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! [`Client`]: the HTTP API of one server, as the commands use it. Blocking; one request at a time.
+//! [`Client`], the blocking HTTP client that commands use to talk to a server.
 
 use std::io::{BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -15,17 +15,17 @@ use ureq::{Agent, Body, RequestBuilder, Timeout};
 
 use super::CommandFailure;
 
-/// Everything but these is encoded; a dot too, so that no key is taken for a path segment with a meaning.
+/// The bytes to percent-encode. Dots are included, so that a key is never treated as a `.` or `..` path segment.
 const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
 /// How long to wait for a connection.
 const CONNECT: Duration = Duration::from_secs(5);
-/// A value that is longer is sent when the server has agreed to take it: else it would close the connection on the way, and its
-/// reason would be lost.
+/// Larger values are sent with `Expect: 100-continue`. Otherwise a server that rejects the value would close the
+/// connection during the upload, and its error message would be lost.
 const ASK_FIRST: usize = 1024 * 1024;
 /// How long a server may be silent: streams carry a keep-alive line every 15 s, a commit takes at most minutes.
 const SILENCE: Duration = Duration::from_secs(60);
 
-/// Whether it is a host, and a port that can be if there is one.
+/// Returns whether `uri` consists of only a host and, optionally, a valid port.
 fn is_address(uri: &Uri) -> bool {
     let port = |authority: &Authority| {
         let behind = authority.as_str().rsplit(']').next().unwrap_or_default();
@@ -40,10 +40,10 @@ pub(crate) struct Connection {
     /// Address of the server's HTTP API
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7401")]
     url: String,
-    /// File with the authorities that may have issued the server's certificate, in PEM; default: the public ones
+    /// PEM file with the CA certificates to verify the server against; by default, the public CAs
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
-    /// File that holds the token to send
+    /// File that contains the access token
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
     /// Print JSON instead of text
@@ -51,14 +51,14 @@ pub(crate) struct Connection {
     pub(crate) json: bool,
 }
 
-/// The answer to a write.
+/// The response to a write.
 #[derive(Debug)]
 pub(crate) struct Written {
     pub(crate) version: String,
     pub(crate) token: String,
 }
 
-/// A connection that is ready to be used.
+/// A client for the HTTP API of one server. It sends one request at a time.
 #[derive(Debug)]
 pub(crate) struct Client {
     agent: Agent,
@@ -74,7 +74,7 @@ impl Client {
         let fits = has_scheme && base.parse::<Uri>().is_ok_and(|uri| is_address(&uri));
         if !fits {
             return Err(CommandFailure::usage(format!(
-                "--url {base:?} is not an address; use http://HOST:PORT or https://HOST:PORT"
+                "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT"
             )));
         }
         let authorization = match &connection.token_file {
@@ -83,7 +83,7 @@ impl Client {
                 let text = std::fs::read_to_string(path).map_err(|error| {
                     CommandFailure::usage(format!("--token-file {}: cannot be read: {error}", path.display()))
                 })?;
-                // The file of a server may hold several.
+                // A server's token file may contain several tokens. Use the first.
                 Some(format!("Bearer {}", text.trim().lines().next().unwrap_or_default().trim()))
             }
             None => None,
@@ -102,7 +102,7 @@ impl Client {
         Ok(Self { agent, base: base.to_owned(), authorization })
     }
 
-    /// Sets a key; `ttl_seconds` is how long it is shown, `condition` a header with its value.
+    /// Sets a key, with an optional time to live. `condition` is the name and value of a precondition header.
     pub(crate) fn put(
         &self,
         tree: &str,
@@ -130,7 +130,7 @@ impl Client {
         self.written(self.authorized(request).call())
     }
 
-    /// Deletes a key; `tag` is what `If-Match` says.
+    /// Deletes a key. `tag` is the value of the `If-Match` header.
     pub(crate) fn delete(
         &self,
         tree: &str,
@@ -158,7 +158,7 @@ impl Client {
         Ok((value, written(&response).version, deadline_ms))
     }
 
-    /// One answer in JSON. `query` holds names and values that are not encoded yet.
+    /// Sends a GET request and returns the JSON response. The values in `query` must not be encoded.
     pub(crate) fn json(
         &self,
         path: &str,
@@ -170,7 +170,7 @@ impl Client {
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
-    /// Sends JSON, and returns the answer in JSON.
+    /// Posts a JSON body and returns the JSON response.
     pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<serde_json::Value, CommandFailure> {
         let request = self.agent.post(format!("{}{path}", self.base));
         let request = request.header("Content-Type", "application/json");
@@ -179,7 +179,7 @@ impl Client {
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
-    /// An order: a call that changes something, and its answer.
+    /// Sends an admin command (POST or DELETE) and returns the JSON response.
     pub(crate) fn order(
         &self,
         method: &str,
@@ -196,7 +196,7 @@ impl Client {
         serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))
     }
 
-    /// A request with headers of its own, and the answer with its headers.
+    /// Sends a request with custom headers and returns the response's headers and body.
     pub(crate) fn exchange(
         &self,
         (method, path): (&str, &str),
@@ -215,13 +215,13 @@ impl Client {
         Ok((response.headers().clone(), self.body(&mut response)?))
     }
 
-    /// The same server, asked with another token.
+    /// Returns a client for the same server that uses another access token.
     pub(crate) fn showing(&self, token: &str) -> Self {
         let (agent, base) = (self.agent.clone(), self.base.clone());
         Self { agent, base, authorization: Some(format!("Bearer {token}")) }
     }
 
-    /// An answer that stays open.
+    /// Sends a GET request and returns a reader for the streaming response.
     pub(crate) fn stream(
         &self,
         path: &str,
@@ -232,18 +232,18 @@ impl Client {
         Ok(BufReader::new(response.into_body().into_reader()))
     }
 
-    /// The failure of an answer that is not what the contract says.
+    /// Returns the error for a response that does not match the API.
     pub(crate) fn not_understood(&self, error: &dyn std::fmt::Display) -> CommandFailure {
         CommandFailure::server(format!(
-            "{}: the answer is not understood: {error}; is it a tidewire server of this version?",
+            "{}: cannot parse the response: {error}; is it a tidewire server of this version?",
             self.base
         ))
     }
 
-    /// The failure of a connection that was lost on the way.
+    /// Returns the error for a failed or broken connection.
     pub(crate) fn lost(&self, error: &dyn std::fmt::Display) -> CommandFailure {
         let hint = if self.base.starts_with("https://") {
-            "does it take https, and has an authority of --ca issued its certificate, for that host?"
+            "Check that it serves HTTPS with a certificate for that host from a CA in --ca"
         } else {
             "(--url)"
         };
@@ -267,7 +267,7 @@ impl Client {
         }
     }
 
-    /// The answer to a write. If it is lost on the way, the write may have happened.
+    /// Parses the response to a write. If the response is lost, the error notes that the write may have been applied.
     fn written(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Written, CommandFailure> {
         use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
         let was_sent = match &result {
@@ -298,7 +298,7 @@ impl Client {
             |_| {
                 let said = std::str::from_utf8(&body).ok().filter(|said| (1..=200).contains(&said.len()));
                 let said = said.map_or_else(String::new, |said| format!(": {}", said.trim()));
-                format!("answered with status {status}{said}; is it a tidewire server? (--url)")
+                format!("responded with status {status}{said}; is it a tidewire server? (--url)")
             },
             |refused| refused.error.message,
         );
@@ -312,13 +312,13 @@ impl Client {
     }
 }
 
-/// Waits so many milliseconds.
+/// Sleeps for `millis` milliseconds.
 pub(super) fn wait(millis: u64) {
     #[expect(clippy::disallowed_methods, reason = "the command line has no runtime, and waits")]
     std::thread::sleep(Duration::from_millis(millis));
 }
 
-/// Which servers are believed under https.
+/// Builds the TLS configuration, which trusts the given CAs or else the public ones.
 fn tls(authorities: Option<&Path>) -> Result<TlsConfig, CommandFailure> {
     let roots = match authorities {
         None => RootCerts::WebPki,
@@ -335,7 +335,7 @@ fn tls(authorities: Option<&Path>) -> Result<TlsConfig, CommandFailure> {
             });
             let certificates: Vec<_> = certificates.collect();
             if certificates.is_empty() {
-                return Err(unfit(&"it holds no certificate in PEM"));
+                return Err(unfit(&"the file contains no PEM certificate"));
             }
             RootCerts::new_with_certs(&certificates)
         }
@@ -344,12 +344,12 @@ fn tls(authorities: Option<&Path>) -> Result<TlsConfig, CommandFailure> {
     Ok(TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider).build())
 }
 
-/// A tree's resource in the API.
+/// Returns the API path of a tree's resource.
 pub(crate) fn tree_path(tree: &str, resource: &str) -> String {
     format!("/v1/trees/{}/{resource}", encode(tree.as_bytes()))
 }
 
-/// A name as one segment of a path.
+/// Encodes a name as one path segment.
 pub(crate) fn segment(name: &str) -> String {
     encode(name.as_bytes())
 }

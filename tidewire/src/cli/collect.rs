@@ -1,4 +1,4 @@
-//! `gc`: one pass of the collector, with its report.
+//! The `gc` command: runs one garbage collection pass and prints its report.
 
 use std::io::Write;
 
@@ -16,7 +16,7 @@ use crate::collected::{Collected, Reaped};
 pub(crate) struct GcArgs {
     /// The tree
     tree: String,
-    /// Only say what would go
+    /// Report what would be removed, without removing it
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -60,12 +60,12 @@ fn text(report: &Collected) -> String {
         ));
     }
     lines.push(match &report.held_by {
-        None => "held by nobody: everything is acknowledged and in snapshots".to_owned(),
+        None => "nothing holds the log: all records are acknowledged and covered by snapshots".to_owned(),
         Some(holder) => format!(
-            "held by {} from {} on, {}",
+            "held by {} from position {}, {}",
             match holder.consumer.as_str() {
                 "checkpoint" => "the tree's own checkpoint",
-                "age" => "nobody: what is older than wal_retention goes",
+                "age" => "wal_retention (older records are trimmed)",
                 consumer => consumer,
             },
             holder.position,
@@ -79,7 +79,7 @@ fn text(report: &Collected) -> String {
         for consumer in &report.consumers {
             let state = match consumer.state.as_str() {
                 "silent" => "has reported nothing",
-                "fell_off" => "fell off: seed it anew",
+                "fell_off" => "position was trimmed: needs a seed",
                 state => state,
             };
             table.row([
@@ -94,7 +94,7 @@ fn text(report: &Collected) -> String {
     text
 }
 
-/// The removed tombstones, and why the rest is kept.
+/// Describes the tombstones that were removed, and why the rest are kept.
 fn dead(reaped: &Reaped) -> String {
     let count = |tombstones, expired, ranges| {
         format!("{tombstones} tombstones, {expired} expired keys, {ranges} deleted ranges")
@@ -102,7 +102,7 @@ fn dead(reaped: &Reaped) -> String {
     let left = &reaped.left;
     let kept = left.held_by.as_ref().map_or_else(String::new, |held_by| format!(", kept by {held_by}"));
     format!(
-        "forgot {}; left {}{kept}",
+        "removed {}; remaining: {}{kept}",
         count(reaped.tombstones, reaped.expired, reaped.ranges),
         count(left.tombstones, left.expired, left.ranges)
     )
@@ -131,7 +131,7 @@ mod tests {
         };
         let left = DeadStatus {
             tombstones: 3,
-            held_by: Some("writes of d that may still come".into()),
+            held_by: Some("writes from d that may still arrive".into()),
             ..DeadStatus::default()
         };
         let report = Collected {
@@ -154,10 +154,10 @@ mod tests {
         for part in [
             "orders trimmed 500 records, 2.0 MiB",
             "after   500..900",
-            "held by peer b from 510 on, 1.0 MiB",
-            "peer c    fell off: seed it anew",
-            "forgot 7 tombstones, 1 expired keys",
-            "left 3 tombstones, 0 expired keys, 0 deleted ranges, kept by writes of d",
+            "held by peer b from position 510, 1.0 MiB",
+            "peer c    position was trimmed: needs a seed",
+            "removed 7 tombstones, 1 expired keys",
+            "remaining: 3 tombstones, 0 expired keys, 0 deleted ranges, kept by writes from d",
         ] {
             assert!(said.contains(part), "{part} in\n{said}");
         }

@@ -1,4 +1,4 @@
-//! Every command with its arguments, and [`main`].
+//! The top-level commands and [`main`].
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -37,11 +37,12 @@ use crate::config::Types;
 use crate::demo::DemoArgs;
 use crate::serve::ServeArgs;
 
-/// Causal replication change feed: a write on one cluster reaches the others.
+/// An active-active replicated key-value store and change feed
 #[derive(Debug, Parser)]
 #[command(
     version,
-    after_help = "Exit codes: 0 done, 1 the answer is no, 2 usage or configuration, 3 server unreachable or failing."
+    after_help = "Exit codes: 0 success, 1 negative result (such as not found, or a failed check), \
+                  2 usage or configuration error, 3 server unreachable or failing."
 )]
 pub(super) struct CommandLine {
     #[command(subcommand)]
@@ -52,12 +53,12 @@ pub(super) struct CommandLine {
 enum Command {
     /// Run three local sites, cut a link, kill a site, and check that their data matches
     Demo(DemoArgs),
-    /// Run a cluster
+    /// Run the server for one site
     Serve(ServeArgs),
-    /// Print an example configuration, check a file, show its effective settings
+    /// Print an example configuration, check a file, or show its effective settings
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Certificates for links between sites, from an authority of your own
+    /// Create a certificate authority and issue certificates for links between sites
     #[command(subcommand)]
     Certificates(CertificatesCommand),
     /// Write a key
@@ -66,70 +67,70 @@ enum Command {
     Get(KeyArgs),
     /// Delete a key
     Delete(DeleteArgs),
-    /// Delete the keys from one up to, and without, another
+    /// Delete all keys from FROM (inclusive) to TO (exclusive)
     DeleteRange(RangeArgs),
     /// Print keys and values in key order
     Scan(ScanArgs),
-    /// Write everything that a tree holds into a file, for `load`
+    /// Export a tree to a JSON lines file that `load` can import
     Dump(DumpArgs),
-    /// Write every line of a file of JSON lines
+    /// Import a JSON lines file into a tree
     Load(LoadArgs),
     /// Print changes as they happen, one line each
     Watch(WatchArgs),
-    /// Ordered items: append, read, follow
+    /// Create, append to, read and manage streams
     #[command(subcommand)]
     Streams(StreamsCommand),
-    /// Run a command for each item of a stream, one after the other, and remember how far it is
+    /// Run a command for each item of a stream, in order, and store the progress
     Consume(ConsumeArgs),
-    /// The named consumers of streams
+    /// List and manage the consumers of streams
     #[command(subcommand)]
     Consumers(ConsumersCommand),
-    /// Compare a tree with that of a peer while both take writes, and name the keys that differ
+    /// Compare a tree with a peer's copy, without stopping writes, and list the keys that differ
     Verify(VerifyArgs),
-    /// Write a backup of the running server, or check one
+    /// Back up a running server, or check a backup
     Backup(BackupArgs),
-    /// Make a data directory out of a backup
+    /// Create a data directory from a backup
     Restore(RestoreArgs),
     /// Show trees, peers, lag, log size and health
     Status(Connection),
-    /// The trees of the server: create, change and delete them while it runs
+    /// List, create, change and delete trees on a running server
     #[command(subcommand)]
     Trees(TreesCommand),
-    /// The clusters that the server exchanges writes with
+    /// List and manage the sites that the server replicates with
     #[command(subcommand)]
     Peers(PeersCommand),
-    /// The destinations that the server's trees feed
+    /// List and manage sinks, which deliver changes to other systems
     #[command(subcommand)]
     Sinks(SinksCommand),
-    /// Named readers of changes, for which the log is kept
+    /// List and remove named readers, for which the log is retained
     #[command(subcommand)]
     Readers(ReadersCommand),
-    /// Records that can never be applied here, or that a sink's destination does not take
+    /// Manage records that a tree cannot apply or that a sink's destination rejected
     #[command(subcommand)]
     DeadLetters(DeadLettersCommand),
-    /// Look at the log of a stopped server, check it, cut it where it is damaged
+    /// Inspect, verify or repair the write-ahead log of a stopped server
     #[command(subcommand)]
     Wal(WalCommand),
-    /// Let a tree's log forget what nobody needs any more, and report who holds the rest
+    /// Trim a tree's log, remove obsolete tombstones, and report what holds the rest
     Gc(GcArgs),
-    /// Measure this machine
+    /// Run benchmarks on this machine
     Bench(BenchArgs),
-    /// Print completions for a shell, write manual pages
+    /// Generate shell completions or manual pages
     #[command(subcommand)]
     Generate(GenerateCommand),
 }
 
-/// Runs the command of this process.
+/// Parses the process's arguments, runs the command, and returns its exit code.
 pub fn main() -> ExitCode {
     main_with(&Types::default())
 }
 
-/// The same in a program with types of its own.
+/// Like [`main`], but with the plugin types of a custom server.
 pub(crate) fn main_with(types: &Types) -> ExitCode {
     let command = match CommandLine::try_parse() {
         Ok(line) => line.command,
         Err(error) if error.kind() == DisplayHelpOnMissingArgumentOrSubcommand => {
-            // On stderr; a reader that closes the pipe has seen enough.
+            // Prints to stderr. A closed pipe is not an error.
             let _closed = error.print();
             return ExitCode::from(2);
         }
@@ -137,7 +138,7 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
             return CommandFailure::usage(one_line(&error.to_string())).report();
         }
         Err(error) => {
-            // Help or version, on stdout; a reader that closes the pipe has seen enough.
+            // Prints the help or version to stdout. A closed pipe is not an error.
             let _closed = error.print();
             return ExitCode::SUCCESS;
         }
@@ -154,7 +155,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Demo(args) => return crate::demo::run(&args),
         Command::Serve(args) => return crate::serve::run(&args, types),
         Command::Bench(args) => return crate::bench::run(&args),
-        // These write what a program reads, byte for byte; `get` looks whether that is a terminal.
+        // These commands write raw bytes for other programs. `get` checks for a terminal itself.
         Command::Generate(command) => generate::run(command, CommandLine::command(), raw)?,
         Command::Get(args) => data::get(args, raw)?,
         Command::Dump(args) => dump::dump(&args, raw)?,
@@ -185,7 +186,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
     Ok(ExitCode::SUCCESS)
 }
 
-/// What clap has to say about a wrong command line, without the usage that follows it.
+/// Condenses a clap error to one line, without the usage text.
 fn one_line(message: &str) -> String {
     let parts: Vec<&str> = message
         .lines()

@@ -11,9 +11,9 @@ use crate::serve::unusable_files;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Print a complete file: every key with its default, unit and meaning
+    /// Print a complete configuration file, with the default, unit and meaning of every setting
     Example,
-    /// Say ok, or what is wrong in a file, one line each
+    /// Check a configuration file, and print "ok" or one line per problem
     Check {
         /// The configuration file
         file: PathBuf,

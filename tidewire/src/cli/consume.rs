@@ -1,4 +1,4 @@
-//! `consume`: runs a command for each item of a stream, in order, and remembers under a name how far it is.
+//! The `consume` command: runs a program for each item of a stream, in order, as a named consumer.
 
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
@@ -15,39 +15,39 @@ use super::leaving::Leave;
 use super::streams::Place;
 use super::{CommandFailure, consumers};
 
-/// How long the server keeps the lease when it hears nothing more.
+/// How long the server keeps a lease that is not renewed.
 const LEASE_MILLIS: u64 = 10_000;
 /// How long a claim waits for an item.
 const WAIT_MILLIS: u64 = 20_000;
-/// The exit status of a command that says "not now": EX_TEMPFAIL.
+/// The exit status with which a command asks to be retried later (`EX_TEMPFAIL`).
 const NOT_NOW: i32 = 75;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
-    /// The stream, such as mail/eu; with *, all streams whose paths are like this
+    /// The stream, such as mail/eu, or a pattern with * that matches several streams
     path: String,
-    /// The name under which the server remembers how far it is
+    /// The consumer's name, under which the server stores its progress
     #[arg(long = "as", value_name = "NAME")]
     name: String,
-    /// Where a new name begins
+    /// Where a new consumer starts
     #[arg(long, value_name = "beginning|now", default_value = "beginning", value_parser = ["beginning", "now"])]
     from: String,
-    /// End when there is nothing left, instead of waiting for more
+    /// Exit when no items are left, instead of waiting for more
     #[arg(long)]
     drain: bool,
-    /// What the command prints is written together with the end of its item, all or nothing: operations of a batch, one a line, such
-    /// as {"op":"set","key":"k","value":"v"}
+    /// Commit the command's output atomically with the acknowledgement of the item. The command prints one batch
+    /// operation per line, such as {"op":"set","key":"k","value":"v"}
     #[arg(long)]
     write: bool,
     #[command(flatten)]
     place: Place,
-    /// The command, which gets the item on its standard input. Exit status 0: the item is done; 75: not now; others: it failed, and
-    /// comes again
+    /// The command to run, with the item on its standard input. Exit status 0 acknowledges the item, 75 postpones it,
+    /// and any other status counts as a failure and retries it
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
 
-/// A lease, as the server answers a claim.
+/// The lease that the server returns for a claim.
 #[derive(Deserialize)]
 struct Lease {
     wake_id: String,
@@ -81,7 +81,7 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
         let claim = json!({"worker": worker, "wait_ms": wait_ms, "item": true});
         let answer = match client.post_json(&path("claim"), claim.to_string().as_bytes()) {
             Err(failure) if failure.is_servers() && !args.drain => {
-                failure.with("going on as soon as it answers").report();
+                failure.with("retrying until the server responds").report();
                 wait(1_000);
                 continue;
             }
@@ -89,13 +89,14 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
         };
         if let Some(why) = answer["paused"].as_str() {
             let said = format!(
-                "{0:?} is paused: {why}; `tidewire consumers skip {0}` passes the item over, `resume` tries it again",
+                "{0:?} is paused: {why}; run `tidewire consumers skip {0}` to skip the item, \
+                 or `resume` to retry it",
                 args.name
             );
             return Err(CommandFailure::status(409, said));
         }
         if answer["next"].is_null() {
-            // An item has failed, or somebody else has it: perhaps this command itself, before it was killed.
+            // An item is waiting for a retry, or is leased to another worker, possibly a killed run of this command.
             let is_busy = !answer["retry_at_ms"].is_null() || !answer["held_by"].is_null();
             match (args.drain, is_busy) {
                 (true, false) => return Ok(()),
@@ -122,7 +123,7 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     }
 }
 
-/// The right to the next items.
+/// A worker that holds the lease on the next items.
 struct Holder<'a> {
     client: Client,
     lease: Lease,
@@ -131,7 +132,7 @@ struct Holder<'a> {
 }
 
 impl Holder<'_> {
-    /// Runs the command for an item, and answers the next one.
+    /// Runs the command for an item and returns the next item.
     fn deal_with(&self, item: &Item, args: &ConsumeArgs) -> Result<Value, CommandFailure> {
         let value = match (&item.value, &item.value_base64) {
             (Some(text), _) => text.clone().into_bytes(),
@@ -142,22 +143,24 @@ impl Holder<'_> {
         };
         let mut child = started(item, args)?;
         let (input, output) = (child.stdin.take(), child.stdout.take());
-        // A command may read slowly, or write much: meanwhile the lease is renewed. It need not read its item.
+        // Use threads for the pipes, so that the lease is renewed while the command reads slowly or writes a lot. The
+        // command does not have to read its item.
         let fed = beside(move || input.map(|mut input| input.write_all(&value)));
         let printed = beside(move || output.map_or(Ok(String::new()), std::io::read_to_string));
         let status = self.watch(&mut child)?;
         let _read = fed.join();
         let printed = printed.join().unwrap_or_else(|_| Ok(String::new()))?;
         let said = match status.code() {
-            Some(code) => format!("the command ended with status {code}"),
-            None => format!("the command was ended: {status}"),
+            Some(code) => format!("the command exited with status {code}"),
+            None => format!("the command was terminated: {status}"),
         };
         let operations: Result<Vec<Value>, _> = printed.lines().map(serde_json::from_str).collect();
         let (action, more) = match (status.code(), operations) {
             (Some(0), Ok(ops)) => ("ack", json!({"item": true, "ops": ops})),
-            (Some(0), Err(error)) => {
-                ("retry", json!({"error": format!("its output is no operations: {error}")}))
-            }
+            (Some(0), Err(error)) => (
+                "retry",
+                json!({"error": format!("cannot parse the command's output as operations: {error}")}),
+            ),
             (Some(NOT_NOW), _) => ("release", json!({})),
             // The signal went to the command as well.
             _ if self.leave.is_wanted() => ("release", json!({})),
@@ -170,7 +173,8 @@ impl Holder<'_> {
         Ok(next)
     }
 
-    /// Says what became of an item, as soon as the server answers. Null: there is no next one, or the lease is over.
+    /// Reports an item's outcome, retrying until the server responds. Returns the next item, or null if there is none
+    /// or the lease has ended.
     fn end(&self, action: &str, item: &Item, more: &Value) -> Result<Value, CommandFailure> {
         let mut is_lost = false;
         loop {
@@ -180,13 +184,11 @@ impl Holder<'_> {
             }
             match self.say(action, Some(item), more) {
                 Ok(mut answer) => return Ok(answer["next"].take()),
-                // Another holder may have it, or the answer before was lost on the way.
+                // Another worker may have the item, or the previous response was lost.
                 Err(failure) if failure.is_conflict() => return Ok(Value::Null),
                 Err(failure) if failure.is_servers() && !is_last => {
                     if !is_lost {
-                        failure
-                            .with("the outcome of the item goes to the server as soon as it answers")
-                            .report();
+                        failure.with("the item's outcome will be reported when the server responds").report();
                     }
                     is_lost = true;
                     wait(500);
@@ -196,7 +198,7 @@ impl Holder<'_> {
         }
     }
 
-    /// Waits for the end of the command, and gives signs of life meanwhile.
+    /// Waits for the command to exit, renewing the lease in the meantime.
     fn watch(&self, child: &mut Child) -> Result<std::process::ExitStatus, CommandFailure> {
         let (mut waited, mut pause) = (0, 1);
         loop {
@@ -215,7 +217,7 @@ impl Holder<'_> {
                         let _gone = child.kill();
                         child.wait()?;
                         return Err(
-                            failure.with("the command was stopped, as somebody else may have its item")
+                            failure.with("the command was stopped, because another worker may have its item")
                         );
                     }
                     Ok(_) => {}
@@ -235,7 +237,7 @@ impl Holder<'_> {
     }
 }
 
-/// Works while the command runs.
+/// Runs `work` on a new thread.
 fn beside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     #[expect(clippy::disallowed_methods, reason = "the command line has no runtime")]
     std::thread::spawn(work)
@@ -243,7 +245,7 @@ fn beside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinH
 
 fn started(item: &Item, args: &ConsumeArgs) -> Result<Child, CommandFailure> {
     let Some((program, arguments)) = args.command.split_first() else {
-        return Err(CommandFailure::usage("a command is missing behind --"));
+        return Err(CommandFailure::usage("missing command after --"));
     };
     let mut started = Command::new(program);
     started

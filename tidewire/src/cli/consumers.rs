@@ -1,4 +1,4 @@
-//! `consumers`: who reads streams under a name, how far, and what an operator does about it.
+//! The `consumers` commands: show and manage the named consumers of streams.
 
 use std::io::Write;
 
@@ -11,67 +11,67 @@ use super::{CommandFailure, Table};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConsumersCommand {
-    /// Show the consumers of a tree, and what they do
+    /// List the consumers of a tree with their state
     List {
         #[command(flatten)]
         place: Place,
     },
-    /// Show how far a consumer is in each of its streams
+    /// Show a consumer's position in each of its streams
     Show {
-        /// Its name
+        /// The consumer's name
         name: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Let it go no further than the item that it has
+    /// Pause a consumer after its current item
     Pause {
-        /// Its name
+        /// The consumer's name
         name: String,
-        /// Why, for others
+        /// The reason, shown to other operators
         #[arg(long, default_value = "")]
         reason: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Let it go on, with the item at which it stopped
+    /// Resume a consumer at the item where it stopped
     Resume {
-        /// Its name
+        /// The consumer's name
         name: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Pass over the item at which it stopped; it stays in its stream
+    /// Skip the item at which a consumer stopped; the item stays in its stream
     Skip {
-        /// Its name
+        /// The consumer's name
         name: String,
-        /// Why, for others
+        /// The reason, shown to other operators
         #[arg(long, default_value = "")]
         reason: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Go on elsewhere in a stream; what was done before may be done again
+    /// Move a consumer to another position in a stream; items may be processed again
     Restart {
-        /// Its name
+        /// The consumer's name
         name: String,
         /// The stream
         stream: String,
-        /// Behind this position; without it, with the first item
+        /// Resume after this offset; by default, start with the first item
         #[arg(long, value_name = "OFFSET", default_value = "-1", allow_hyphen_values = true)]
         from: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Remove it with how far it was; its streams stay
+    /// Remove a consumer and its progress; its streams are kept
     Remove {
-        /// Its name
+        /// The consumer's name
         name: String,
         #[command(flatten)]
         place: Place,
     },
 }
 
-/// The address of a consumer, or of something that it does.
+/// Returns the API path of a consumer, or of one of its actions.
 pub(super) fn path_of(place: &Place, name: &str, action: &str) -> String {
     let (path, name) = (place.path_of("__ds/subscriptions"), segment(name));
     if action.is_empty() { format!("{path}/{name}") } else { format!("{path}/{name}/{action}") }
@@ -93,7 +93,7 @@ pub(crate) fn run(command: &ConsumersCommand, out: &mut dyn Write) -> Result<(),
         }
         ConsumersCommand::Remove { name, place } => {
             let client = Client::new(&place.connection)?;
-            // Removing what is not there is a mistake here, unlike in the protocol.
+            // The protocol allows removing an unknown consumer, but the command reports it as an error.
             client.json(&path_of(place, name, ""), &[])?;
             client.exchange(("DELETE", &path_of(place, name, "")), &[], &[], b"").map(drop)
         }

@@ -1,4 +1,4 @@
-//! `put`, `get`, `delete`, `delete-range`: keys of a tree over HTTP.
+//! The `put`, `get`, `delete` and `delete-range` commands.
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Read, Write};
@@ -26,13 +26,14 @@ pub(crate) struct PutArgs {
     /// The value: any bytes, or - to read it from standard input
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
     value: OsString,
-    /// How long the value is shown, in whole seconds: 30s, 5m, 12h
+    /// The value's time to live, in whole seconds, such as 30s, 5m or 12h
     #[arg(long, value_name = "DURATION")]
     ttl: Option<HumanDuration>,
-    /// Only if the key has no value; exit code 1 if it has one
+    /// Write only if the key has no value; otherwise exit with code 1
     #[arg(long, conflicts_with = "if_match")]
     if_absent: bool,
-    /// Only if the key still has this version, as `get --json` and every write show it; exit code 1 if not
+    /// Write only if the key has this version, as printed by `get --json` and by every write; otherwise exit with code
+    /// 1
     #[arg(long, value_name = "VERSION")]
     if_match: Option<String>,
     #[command(flatten)]
@@ -43,10 +44,10 @@ pub(crate) struct PutArgs {
 pub(crate) struct RangeArgs {
     /// The tree
     tree: String,
-    /// The first key to delete
+    /// The start of the range (inclusive)
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
     from: OsString,
-    /// The key after the last one to delete
+    /// The end of the range (exclusive)
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
     to: OsString,
     #[command(flatten)]
@@ -68,7 +69,7 @@ pub(crate) struct KeyArgs {
 pub(crate) struct DeleteArgs {
     #[command(flatten)]
     key: KeyArgs,
-    /// Only if the key still has this version; exit code 1 if not
+    /// Delete only if the key has this version; otherwise exit with code 1
     #[arg(long, value_name = "VERSION")]
     if_match: Option<String>,
 }
@@ -78,7 +79,7 @@ pub(crate) fn put(args: PutArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     let mut value = args.value.into_vec();
     if value == b"-" {
         value.clear();
-        // One byte more than any server takes, so that the server refuses it.
+        // Read one byte more than any server accepts, so that an oversized value is rejected rather than truncated.
         std::io::stdin().lock().take(MAX_RECORD_BYTES_CEILING as u64 + 1).read_to_end(&mut value)?;
     }
     let ttl = args.ttl.map(whole_seconds).transpose()?;
@@ -91,7 +92,7 @@ pub(crate) fn put(args: PutArgs, out: &mut dyn Write) -> Result<(), CommandFailu
     print_written(&args.connection, &written, out)
 }
 
-/// The tag of a version, or * for any.
+/// Converts a version to an entity tag. `*` matches any version.
 fn tag_of(version: &str) -> String {
     if version == "*" { version.to_owned() } else { format!("\"{}\"", version.trim_matches('"')) }
 }
@@ -111,7 +112,9 @@ pub(crate) fn delete_range(args: RangeArgs, out: &mut dyn Write) -> Result<(), C
 pub(super) fn whole_seconds(ttl: HumanDuration) -> Result<u64, CommandFailure> {
     let duration = ttl.get();
     if duration.as_secs() == 0 || duration.subsec_nanos() > 0 {
-        return Err(CommandFailure::usage(format!("--ttl {ttl}: a whole number of seconds, at least 1s")));
+        return Err(CommandFailure::usage(format!(
+            "--ttl {ttl}: must be a whole number of seconds, at least 1s"
+        )));
     }
     Ok(duration.as_secs())
 }
@@ -159,7 +162,7 @@ fn insert_bytes(entry: &mut serde_json::Map<String, serde_json::Value>, name: &s
     };
 }
 
-/// The bytes of a field that is there as text or in base64.
+/// Returns the bytes of a field that is given either as text or in base64.
 pub(super) fn decoded(
     client: &Client,
     text: Option<String>,

@@ -1,7 +1,7 @@
-//! `dump`: everything that a tree holds at one moment, as lines that `load` takes.
+//! The `dump` command: exports a consistent copy of a tree as lines that `load` can import.
 //!
-//! The pages of a scan are of different moments. So what changed while they were read follows them: who applies every line in
-//! order has the tree as it was with the last page.
+//! Each page of a scan is read at a different time, so the changes made during the scan are written after the pages.
+//! Applying all lines in order gives the tree as it was when the last page was read.
 
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -23,13 +23,14 @@ use super::watch::ChangeLines;
 pub(crate) struct DumpArgs {
     /// The tree
     tree: String,
-    /// The file to write, replaced once everything is there, and packed if it ends in .gz or .zst; - writes to standard output
+    /// The output file, or - for standard output. It is compressed if its name ends in .gz or .zst, and an existing
+    /// file is replaced only when the dump is complete
     file: PathBuf,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// `out` gets the lines byte for byte.
+/// Runs `dump`. `out` receives the lines unescaped.
 pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
     if args.file.as_os_str() == "-" {
@@ -67,10 +68,10 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFa
     Ok(())
 }
 
-/// What a command says when it cannot write.
+/// Converts a write error to the command's failure.
 type Unfit<'a> = &'a dyn Fn(io::Error) -> CommandFailure;
 
-/// Writes the rows, then what changed meanwhile. Answers how many lines these are.
+/// Writes the rows, then the changes made during the scan. Returns the number of lines.
 fn write_lines(
     client: &Client,
     tree: &str,
@@ -82,7 +83,7 @@ fn write_lines(
     let (mut pages, mut count, mut first, mut end) = (Pages::new(client, tree, b""), 0, None, None);
     while let Some(page) = pages.next(u64::MAX)? {
         for mut entry in page.entries {
-            // Servers give a text both as it is and in base64.
+            // The server returns a text value both as text and in base64.
             if let Some(entry) = entry.as_object_mut().filter(|entry| entry.contains_key("value")) {
                 entry.remove("value_base64");
             }
@@ -101,7 +102,7 @@ fn write_lines(
     Ok(count)
 }
 
-/// Writes the changes between two positions. Answers how many lines these are.
+/// Writes the changes between two positions. Returns the number of lines.
 fn write_changes(
     client: &Client,
     tree: &str,
@@ -113,7 +114,7 @@ fn write_changes(
     loop {
         let told = lines.next()?;
         let here: ReadPosition = told.cursor.parse().map_err(|error| client.not_understood(&error))?;
-        // Rows come first if the log does not hold all of it any more. They are of later moments than the end.
+        // If the log was trimmed, the feed starts with snapshot rows. They are newer than `end`, so `end` must move.
         if here.is_within_rows() {
             in_rows = true;
         } else if std::mem::take(&mut in_rows)

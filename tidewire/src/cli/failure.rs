@@ -1,4 +1,4 @@
-//! [`CommandFailure`]: one line on stderr and an exit code.
+//! [`CommandFailure`], the error message and exit code of a failed command.
 
 use std::io;
 use std::process::ExitCode;
@@ -8,8 +8,8 @@ use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use super::printable::on_one_line;
 use crate::config::ConfigError;
 
-/// Why a command did not do what it was asked. Exit codes: 1 the answer is no, 2 usage or configuration, 3 the server
-/// cannot be reached or fails.
+/// The error of a command. The exit code is 1 for a negative result, 2 for a usage or configuration error, and 3 if the
+/// server is unreachable or failing.
 #[derive(Debug)]
 pub(crate) struct CommandFailure {
     code: u8,
@@ -20,7 +20,7 @@ pub(crate) struct CommandFailure {
 }
 
 impl CommandFailure {
-    /// The message is one line, whatever names and answers it quotes.
+    /// Escapes `message` to one line, since it may quote arbitrary names and responses.
     fn new(code: u8, message: &str) -> Self {
         Self { code, too_large: false, missing: false, conflict: false, message: on_one_line(message) }
     }
@@ -35,8 +35,8 @@ impl CommandFailure {
         Self::new(3, &message.into())
     }
 
-    /// An HTTP answer other than success: the code of the kind that has this status. Other statuses from 400 to 499 say that
-    /// the request is wrong, but for 408: it may succeed when it is sent again.
+    /// Creates a failure from an HTTP error status, with the exit code of the matching error kind. Other 4xx statuses
+    /// are usage errors, except 408, which may succeed on a retry.
     pub(crate) fn status(status: u16, message: impl Into<String>) -> Self {
         let kind = ErrorKind::ALL.iter().find(|kind| kind.http_status() == status);
         let other = match status {
@@ -55,17 +55,17 @@ impl CommandFailure {
         }
     }
 
-    /// Whether it does not fit the state that the server has now.
+    /// Returns whether the request conflicts with the server's current state.
     pub(crate) fn is_conflict(&self) -> bool {
         self.conflict
     }
 
-    /// Whether a part of the request may succeed.
+    /// Returns whether the request was too large, so that a smaller one may succeed.
     pub(crate) fn is_too_large(&self) -> bool {
         self.too_large
     }
 
-    /// Whether there is no such thing.
+    /// Returns whether the resource was not found.
     pub(crate) fn is_missing(&self) -> bool {
         self.missing
     }
@@ -75,7 +75,7 @@ impl CommandFailure {
         self.code == 3
     }
 
-    /// The same, and what to do about it.
+    /// Appends advice to the message.
     #[must_use]
     pub(crate) fn with(mut self, advice: &str) -> Self {
         self.message = format!("{}; {advice}", self.message);
@@ -119,7 +119,7 @@ impl From<ConfigError> for CommandFailure {
 }
 
 impl From<io::Error> for CommandFailure {
-    /// Writing to stdout or reading from stdin failed. A closed pipe is no failure: its reader has seen enough.
+    /// Converts an error on stdin or stdout. A closed pipe is not a failure, because its reader wants no more output.
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::BrokenPipe {
             return Self {

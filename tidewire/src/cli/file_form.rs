@@ -1,30 +1,30 @@
-//! Names the form of a file that holds no JSON lines, by its first bytes.
+//! Detects the format of a file that is not JSON lines, so that `load` can suggest a conversion.
 
 /// The mark that some programs write in front of text in UTF-8.
 pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// What each form begins with, and how it becomes lines.
+/// The magic bytes of each format, and advice for converting it.
 const FORMS: &[(&[u8], &str)] = &[
-    (b"\xfd7zXZ", "the file is packed with xz; unpack it: xz -dc FILE | tidewire load TREE -"),
-    (b"BZh", "the file is packed with bzip2; unpack it: bzip2 -dc FILE | tidewire load TREE -"),
-    (b"PK\x03\x04", "the file is a zip archive; unpack it first"),
-    (b"PAR1", "the file is in Parquet; write it as JSON lines first"),
-    (b"\xff\xfe", "the file is in UTF-16; make it UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
-    (b"\xfe\xff", "the file is in UTF-16; make it UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
-    (b"{\0", "the file is in UTF-16; make it UTF-8: iconv -f UTF-16LE -t UTF-8 FILE"),
-    (b"\0{", "the file is in UTF-16; make it UTF-8: iconv -f UTF-16BE -t UTF-8 FILE"),
-    (b"[", "the file is one JSON array; write each entry on a line of its own: jq -c '.[]' FILE"),
+    (b"\xfd7zXZ", "the file is compressed with xz; decompress it: xz -dc FILE | tidewire load TREE -"),
+    (b"BZh", "the file is compressed with bzip2; decompress it: bzip2 -dc FILE | tidewire load TREE -"),
+    (b"PK\x03\x04", "the file is a zip archive; extract it first"),
+    (b"PAR1", "the file is in Parquet; convert it to JSON lines first"),
+    (b"\xff\xfe", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
+    (b"\xfe\xff", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16 -t UTF-8 FILE"),
+    (b"{\0", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16LE -t UTF-8 FILE"),
+    (b"\0{", "the file is in UTF-16; convert it to UTF-8: iconv -f UTF-16BE -t UTF-8 FILE"),
+    (b"[", "the file is one JSON array; convert it to one entry per line: jq -c '.[]' FILE"),
 ];
 
-/// Turns a row or an envelope, with its schema or without, into a line.
+/// A `jq` command that converts a flat row or a Debezium envelope, with or without a schema, to a line for `load`.
 const UNWRAP: &str = r#"jq -c '(.payload // .) | select(. and (.resolved | not)) | {op: (if (.__op // .op) == "d" then "delete" else "set" end)} + (.after // .before // . | {key, key_base64, value, value_base64})' FILE"#;
 
-/// What a file is whose first line is no entry, as far as its first bytes show.
+/// Returns advice for a file whose first line is not a valid entry, if its format can be recognized.
 pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
     let line = first_line.trim_ascii_start();
     if line.trim_ascii_end() == b"{" {
         return Some(
-            "the file has entries of several lines; write each on a line of its own: jq -c . FILE".to_owned(),
+            "the file has multi-line entries; convert it to one entry per line: jq -c . FILE".to_owned(),
         );
     }
     let known = FORMS.iter().find(|(start, _)| first_line.starts_with(start) || line.starts_with(start));
@@ -33,18 +33,22 @@ pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
     }
     if line.contains(&0) {
         return Some(
-            "the file is no text; load takes JSON lines, packed with gzip or zstd or not".to_owned(),
+            "the file is not text; load reads JSON lines, optionally compressed with gzip or zstd".to_owned(),
         );
     }
     if line.starts_with(b"{") {
         let format = format_of(line)?;
         return Some(format!(
-            "the file has the format {format}; without columns, and without expiry: {UNWRAP} | tidewire load TREE -"
+            "the file has the format {format}; to load it without columns and expiry times, run: \
+             {UNWRAP} | tidewire load TREE -"
         ));
     }
     let delimiter = line.iter().find(|byte| b",;\t".contains(byte))?.escape_ascii();
     Some(format!(
-        "the file looks like CSV; with the columns key and value: python3 -c 'import csv,json; csv.field_size_limit(2**30); [print(json.dumps(row)) for row in csv.DictReader(open(0, encoding=\"utf-8-sig\", newline=\"\"), delimiter=\"{delimiter}\")]' < FILE | tidewire load TREE -"
+        "the file looks like CSV; if it has the columns key and value, run: \
+         python3 -c 'import csv,json; csv.field_size_limit(2**30); [print(json.dumps(row)) for row in \
+         csv.DictReader(open(0, encoding=\"utf-8-sig\", newline=\"\"), delimiter=\"{delimiter}\")]' \
+         < FILE | tidewire load TREE -"
     ))
 }
 
@@ -73,8 +77,8 @@ mod tests {
             (b"key;value\n", r#"delimiter=";""#),
             (br#"{"key":"k","value":"v","__deleted":"false","__op":"u"}"#, "format flat"),
             (br#"{"schema":{},"payload":{"before":null,"after":{},"source":{}}}"#, "format debezium"),
-            (b"{\r\n", "several lines"),
-            (b"a.jsonl\0 0644,", "no text"),
+            (b"{\r\n", "multi-line"),
+            (b"a.jsonl\0 0644,", "not text"),
         ] {
             assert!(form_of(line).is_some_and(|said| said.contains(name)), "{name}");
         }

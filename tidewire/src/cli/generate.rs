@@ -1,4 +1,4 @@
-//! `generate`: shell completions and manual pages, made from the definitions of the commands.
+//! The `generate` command: creates shell completions and manual pages from the command definitions.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -10,14 +10,14 @@ use super::CommandFailure;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GenerateCommand {
-    /// Print the script that completes commands and options in a shell
+    /// Print a shell completion script
     Completions {
-        /// The shell that will read it
+        /// The shell to generate the script for
         shell: Shell,
     },
     /// Write a manual page for each command
     Man {
-        /// The folder for the pages; it has to exist
+        /// The directory for the pages, which must exist
         folder: PathBuf,
     },
 }

@@ -1,6 +1,7 @@
-//! Keys and values that begin with a hyphen, and options that are misspelt in their place.
+//! Tells keys and values that start with a hyphen from misspelled options.
 //!
-//! Both may be any bytes. So one is taken for an option only if it is nearly one, and is a key or a value all the same behind `--`.
+//! Keys and values are arbitrary bytes, so an argument is rejected only if it closely resembles an option. If the
+//! command line contains `--`, it is always accepted.
 
 use std::ffi::OsString;
 
@@ -9,27 +10,27 @@ use clap::builder::{OsStringValueParser, TypedValueParser};
 /// The options of the commands that take keys and values, long enough to be recognised.
 const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
 
-/// Takes a key or a value.
+/// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
     OsStringValueParser::new().try_map(|text| {
         let is_marked = || std::env::args_os().any(|argument| argument == "--");
         match text.to_str().and_then(meant) {
             Some(option) if !is_marked() => {
-                Err(format!("did you mean --{option}? Otherwise write -- and a blank before it"))
+                Err(format!("did you mean --{option}? If not, put -- and a space before it"))
             }
             _ => Ok(text),
         }
     })
 }
 
-/// The option that somebody means who writes this.
+/// Returns the option that `text` is probably a misspelling of.
 fn meant(text: &str) -> Option<&'static str> {
     let name = text.strip_prefix('-')?;
     let (name, most) = name.strip_prefix('-').map_or((name, 0), |name| (name, usize::MAX));
     let name = name.split('=').next()?.to_lowercase().replace('_', "-");
     let near = OPTIONS.iter().map(|option| (strsim::damerau_levenshtein(&name, option), *option));
     let (distance, option) = near.min()?;
-    // One wrong letter of four, two of six and more.
+    // Allow one wrong letter for every three letters of the option.
     (distance <= most.min(option.len() / 3)).then_some(option)
 }
 

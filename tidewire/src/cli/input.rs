@@ -1,4 +1,4 @@
-//! A file of lines, or standard input, unpacked if it is packed.
+//! Reads a file or standard input, decompressing gzip and zstd.
 
 use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Cursor, Read};
@@ -6,10 +6,10 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
-/// Bytes that are read at once.
+/// The size of the read buffer, in bytes.
 const PIECE: usize = 256 * 1024;
 
-/// Opens a file, or standard input for -. Answers its length too, if that says how much there is to read.
+/// Opens a file, or standard input for `-`. Also returns the length of an uncompressed regular file.
 pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
     if file.as_os_str() == "-" {
         return Ok((unpacked(io::stdin().lock())?.0, None));
@@ -21,7 +21,7 @@ pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
     Ok((lines, length.filter(|_| !is_packed)))
 }
 
-/// What the bytes are when gzip or zstd is undone, and whether it was.
+/// Decompresses `input` if it is gzip or zstd. Also returns whether it was compressed.
 fn unpacked(mut input: impl BufRead + 'static) -> io::Result<(Box<dyn BufRead>, bool)> {
     let mut start = Vec::new();
     (&mut input).take(4).read_to_end(&mut start)?;

@@ -1,4 +1,4 @@
-//! [`Leave`]: lets a command end what it has begun when it is asked to stop.
+//! [`Leave`], which lets a command finish its current work after SIGTERM or SIGINT.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
@@ -10,13 +10,13 @@ use super::CommandFailure;
 /// Whether a SIGTERM or SIGINT came.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leave {
-    /// The exit status that the signal stands for; 0: none came.
+    /// The exit status for the received signal, or 0 if none was received.
     status: Arc<AtomicI32>,
     is_busy: Arc<AtomicBool>,
 }
 
 impl Leave {
-    /// Listens from now on: a signal ends the process at once while it is idle, and a second one always.
+    /// Starts listening for signals. The first signal exits the process only if it is idle; a second one always does.
     pub(super) fn listen() -> Result<Self, CommandFailure> {
         let leave = Self::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -43,12 +43,12 @@ impl Leave {
         Ok(leave)
     }
 
-    /// Begins or ends what a signal has to wait for.
+    /// Marks the start or end of work that a signal must wait for.
     pub(super) fn set_busy(&self, is_busy: bool) {
         self.is_busy.store(is_busy, Ordering::SeqCst);
     }
 
-    /// Ends the process when nothing is begun any more.
+    /// Exits the process if a signal was received.
     pub(super) fn leave(&self) {
         if self.is_wanted() {
             std::process::exit(self.status.load(Ordering::SeqCst));

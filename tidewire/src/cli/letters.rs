@@ -14,22 +14,22 @@ use super::table::Table;
 /// The commands about dead letters.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeadLettersCommand {
-    /// List the records that a tree cannot apply, or with --sink those that a destination does not take
+    /// List the records that a tree cannot apply or, with --sink, that a sink's destination rejected
     List(ListArgs),
     /// Show one record, with its bytes
     Show(LetterArgs),
-    /// Apply or deliver records after all, once what was wrong with them is mended: the same checks are made again
+    /// Try to apply or deliver dead letters again after fixing the cause; the same checks apply
     Replay(ReplayArgs),
-    /// Give a record up: it is never applied on this cluster, or never delivered
+    /// Discard a dead letter, so that it is never applied on this site or never delivered
     Drop(LetterArgs),
 }
 
-/// Whose dead letters.
+/// The arguments of `dead-letters list`.
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
     /// The tree
     tree: String,
-    /// Those of this sink of the tree
+    /// List the dead letters of this sink instead of the tree's
     #[arg(long, value_name = "SINK")]
     sink: Option<String>,
     #[command(flatten)]
@@ -41,9 +41,9 @@ pub(crate) struct ListArgs {
 pub(crate) struct LetterArgs {
     /// The tree
     tree: String,
-    /// Its identity, as the list shows it: ORIGIN/PARTITION/OFFSET
+    /// The record's id, as shown by `dead-letters list`: ORIGIN/PARTITION/OFFSET
     dot: String,
-    /// One of this sink of the tree
+    /// Select a dead letter of this sink instead of the tree's
     #[arg(long, value_name = "SINK")]
     sink: Option<String>,
     #[command(flatten)]
@@ -55,13 +55,13 @@ pub(crate) struct LetterArgs {
 pub(crate) struct ReplayArgs {
     /// The tree
     tree: String,
-    /// Its identity, as the list shows it: ORIGIN/PARTITION/OFFSET
+    /// The record's id, as shown by `dead-letters list`: ORIGIN/PARTITION/OFFSET
     #[arg(required_unless_present = "all")]
     dot: Option<String>,
-    /// Every one of the tree, up to the first that still cannot be applied
+    /// Replay all dead letters of the tree, stopping at the first that still cannot be applied
     #[arg(long, conflicts_with = "dot")]
     all: bool,
-    /// One of this sink of the tree: its destination gets what the key holds now
+    /// Replay a dead letter of this sink, by delivering the key's current value
     #[arg(long, value_name = "SINK", requires = "dot")]
     sink: Option<String>,
     #[command(flatten)]
@@ -94,8 +94,8 @@ pub(crate) fn dead_letters(command: &DeadLettersCommand, out: &mut dyn Write) ->
             Client::new(&args.connection)?.order("DELETE", &path, &query(&args.tree, sink), None)?;
             let told = serde_json::json!({"dropped": [args.dot]});
             let said = match sink {
-                Some(sink) => format!("dropped {}: {sink} never gets it", args.dot),
-                None => format!("dropped {}: it is never applied on this cluster", args.dot),
+                Some(sink) => format!("dropped {}: it will never be delivered to {sink}", args.dot),
+                None => format!("dropped {}: it will never be applied on this site", args.dot),
             };
             tell(args.connection.json, &told, &said, out)
         }
@@ -114,8 +114,11 @@ fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     }
     let said = match dots.as_slice() {
         [] => "no dead letters".to_owned(),
-        [dot] if sink.is_some() => format!("replayed {dot}: the destination has what its key holds now"),
-        dots => format!("replayed {}; sinks that have passed their place do not see them", dots.join(", ")),
+        [dot] if sink.is_some() => format!("replayed {dot}: the destination has the key's current value"),
+        dots => format!(
+            "replayed {}; sinks that are already past these records will not receive them",
+            dots.join(", ")
+        ),
     };
     tell(args.connection.json, &serde_json::json!({"replayed": dots}), &said, out)
 }
@@ -175,7 +178,7 @@ fn path(tree: &str, sink: Option<&str>, dot: &str) -> Result<String, CommandFail
     let parts: Vec<&str> = dot.split('/').collect();
     let [origin, partition, offset] = parts.as_slice() else {
         return Err(CommandFailure::usage(format!(
-            "{dot:?} is no dead letter; give ORIGIN/PARTITION/OFFSET"
+            "{dot:?} is not a dead letter id; use ORIGIN/PARTITION/OFFSET"
         )));
     };
     let whose = match sink {

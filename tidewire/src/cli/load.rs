@@ -1,8 +1,8 @@
-//! `load`: a file of JSON lines into a tree, in batches, each durable before the next begins.
+//! The `load` command: imports a JSON lines file into a tree. Each batch is durable before the next one is sent.
 //!
-//! If a line fails, the command names it, and `--from-line` continues from there. Loading a line twice has the same
-//! result as loading it once. The output of `dump`, `scan --json` and `watch`, and the
-//! files of a JSON lines sink, can be loaded: deletes keep their place among the writes, and a value keeps its expiry.
+//! If a line fails, the command prints its number, and `--from-line` resumes from there. Loading a line twice has the
+//! same result as loading it once. The output of `dump`, `scan --json` and `watch`, and the files of a JSON lines sink,
+//! can be loaded: deletes keep their order among the writes, and values keep their expiry times.
 
 use std::collections::HashSet;
 use std::io::{BufRead, IsTerminal, Read, Write};
@@ -25,32 +25,33 @@ use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
 use super::printable::on_one_line;
 
-/// Lines of one batch, at most.
+/// The maximum number of lines in a batch.
 const BATCH_LINES: usize = 1_000;
-/// Bytes of one batch, about: below what a server takes in one request, whatever a line holds.
+/// The approximate maximum size of a batch. It stays below the server's request limit, whatever the lines contain.
 const BATCH_BYTES: usize = 1024 * 1024;
-/// No line is longer than a server takes: a record of 16 MiB, each byte of it written as six.
+/// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
 const LINE_BYTES: u64 = 100 * 1024 * 1024;
-/// Waits before a batch is sent again that a busy or restarting server did not take; about half a minute together.
+/// The delays, in milliseconds, between retries of a batch. They add up to about 30 seconds.
 const WAITS: [u64; 7] = [100, 300, 1_000, 3_000, 6_000, 9_000, 12_000];
-/// Where nobody watches a terminal, progress is a line so often.
+/// The interval between progress lines when stderr is not a terminal.
 const REPORT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub(crate) struct LoadArgs {
     /// The tree
     tree: String,
-    /// Lines like {"key":"k","value":"v"}, or what dump, scan --json or watch wrote; key_base64 and value_base64 for other
-    /// bytes; packed with gzip or zstd or not; - reads standard input
+    /// The input file, or - for standard input, optionally compressed with gzip or zstd. It has lines like
+    /// {"key":"k","value":"v"}, or the output of dump, scan --json or watch. Use key_base64 and value_base64 for binary
+    /// data
     file: PathBuf,
-    /// Start with this line, the first being 1: what an interrupted load names
+    /// Start at this line, counting from 1; an interrupted load prints the number to use
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     from_line: u64,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// What a line does with its key.
+/// The operation of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum LineKind {
@@ -60,8 +61,7 @@ enum LineKind {
     DeleteRange,
 }
 
-/// One line, and as it is written again one operation of a batch. What else a change says is about the tree that it comes
-/// from.
+/// One input line, which serializes as one operation of a batch. Fields that describe the source tree are ignored.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 struct Line {
@@ -70,19 +70,19 @@ struct Line {
     key: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     key_base64: Option<String>,
-    /// Text, or other JSON as it is written.
+    /// A string, or the source text of any other JSON value.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "text_of")]
     value: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
-    /// The server reads it, and refuses what is no moment.
+    /// Passed on unchanged. The server validates it.
     #[serde(skip_serializing_if = "Option::is_none")]
     deadline_ms: Option<Value>,
     #[serde(skip_serializing)]
     end_key: Option<String>,
     #[serde(skip_serializing)]
     end_key_base64: Option<String>,
-    /// The line is no change, but says how far a stream was complete.
+    /// Present if the line is a resolved marker rather than a change.
     #[serde(skip_serializing)]
     resolved: Option<IgnoredAny>,
     #[serde(rename = "tree", skip_serializing)]
@@ -110,7 +110,7 @@ fn text_of<'de, D: Deserializer<'de>>(field: D) -> Result<Option<String>, D::Err
     json.map(text).transpose()
 }
 
-/// Lines that go together. No key occurs twice, so that they can share a version.
+/// Lines that are written together. No key occurs twice, so that they can share a version.
 #[derive(Debug, Default)]
 struct LoadBatch {
     ops: Vec<Line>,
@@ -134,7 +134,7 @@ impl LoadBatch {
     }
 }
 
-/// Where the load is, shown as it goes.
+/// The progress display of a load.
 struct Progress {
     bar: ProgressBar,
     terminal: bool,
@@ -197,7 +197,7 @@ pub(crate) fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFa
         };
         if bytes as u64 == LINE_BYTES {
             loading.send()?;
-            return Err(stopped(number, &"it is longer than any record"));
+            return Err(stopped(number, &"it is longer than the maximum record size"));
         }
         read += bytes as u64;
         if bytes == 0 {
@@ -222,23 +222,23 @@ pub(crate) fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFa
     Ok(())
 }
 
-/// A load on its way.
+/// A load in progress.
 struct Loading<'a> {
     client: Client,
     tree: &'a str,
     batch: LoadBatch,
-    /// Lines that are durable.
+    /// The number of lines that are durable.
     written: u64,
 }
 
 impl Loading<'_> {
-    /// Takes a line over. Answers whether others were written for it.
+    /// Adds a line to the batch. Returns whether that caused a write.
     fn take(&mut self, number: u64, text: &[u8]) -> Result<bool, CommandFailure> {
         let line = match parse(text) {
             Ok(line) if line.resolved.is_some() => return Ok(false),
             Ok(line) => line,
             Err(what) => {
-                // What stands before it is written, so that the line alone is left to mend.
+                // Write the earlier lines, so that the load can resume at this one.
                 self.send()?;
                 let form = if number == 1 { form_of(text) } else { None };
                 return Err(form.map_or_else(|| stopped(number, &what), CommandFailure::usage));
@@ -247,12 +247,12 @@ impl Loading<'_> {
         if line.op == LineKind::DeleteRange {
             self.send()?;
             self.delete_range(&line).map_err(|failure| {
-                failure.with(&format!("line {number} is not done; go on with --from-line {number}"))
+                failure.with(&format!("line {number} was not completed; resume with --from-line {number}"))
             })?;
             self.written += 1;
             return Ok(true);
         }
-        // One that is no base64 is refused by the server, which names it.
+        // Invalid base64 is passed on. The server rejects it and names the operation.
         let encoded = |text: &String| STANDARD.decode(text).unwrap_or_else(|_| text.clone().into_bytes());
         let plain = line.key.clone().map(String::into_bytes);
         let key = plain.or_else(|| line.key_base64.as_ref().map(encoded)).unwrap_or_default();
@@ -275,7 +275,7 @@ impl Loading<'_> {
         self.write(&batch.ops, &batch.numbers)
     }
 
-    /// Writes lines with these numbers, in one batch if the server takes as much at once.
+    /// Writes `lines` as one batch, splitting it if the server finds it too large.
     fn write(&mut self, lines: &[Line], numbers: &[u64]) -> Result<(), CommandFailure> {
         let Some(first) = numbers.first() else { return Ok(()) };
         let body = json!({"atomic": true, "ops": lines}).to_string();
@@ -292,9 +292,9 @@ impl Loading<'_> {
         let refused = refused_operation(&failure.to_string()).or(failure.is_too_large().then_some(0));
         Err(match refused.and_then(|at| numbers.get(at)) {
             Some(line) => failure.with(&format!(
-                "line {line} was refused, and with it its batch; mend it, and go on with --from-line {first}"
+                "line {line} was rejected, so its batch was not written; fix it and resume with --from-line {first}"
             )),
-            None => failure.with(&format!("go on with --from-line {first}")),
+            None => failure.with(&format!("resume with --from-line {first}")),
         })
     }
 }
@@ -304,24 +304,24 @@ fn unreadable(file: &std::path::Path, error: &std::io::Error) -> CommandFailure 
 }
 
 fn parse(text: &[u8]) -> Result<Line, String> {
-    // A list would be read as the fields of a line in their order, which nobody means.
+    // Serde would read an array as the fields in order, which is never intended.
     if text.trim_ascii_start().starts_with(b"[") {
-        return Err("a line is an object: {\"key\":\"k\",\"value\":\"v\"}".to_owned());
+        return Err("each line must be an object, such as {\"key\":\"k\",\"value\":\"v\"}".to_owned());
     }
     let mut line: Line = serde_json::from_slice(text).map_err(|error| error.to_string())?;
     if line.value_base64.is_some() {
-        // A scan gives a text in both ways.
+        // A scan returns a text value in both forms.
         line.value = None;
     }
     let values = usize::from(line.value.is_some()) + usize::from(line.value_base64.is_some());
     let ends = usize::from(line.end_key.is_some()) + usize::from(line.end_key_base64.is_some());
     let wrong = match line.op {
         _ if line.resolved.is_some() => return Ok(line),
-        _ if line.key.is_some() == line.key_base64.is_some() => "it needs key or key_base64, one of the two",
-        LineKind::Set if values != 1 => "it needs value or value_base64, one of the two",
-        LineKind::Delete | LineKind::DeleteRange if values > 0 => "a delete has no value",
-        LineKind::DeleteRange if ends != 1 => "it needs end_key or end_key_base64, one of the two",
-        LineKind::Set | LineKind::Delete if ends > 0 => "only a delete_range has an end_key",
+        _ if line.key.is_some() == line.key_base64.is_some() => "it needs exactly one of key and key_base64",
+        LineKind::Set if values != 1 => "it needs exactly one of value and value_base64",
+        LineKind::Delete | LineKind::DeleteRange if values > 0 => "a delete must not have a value",
+        LineKind::DeleteRange if ends != 1 => "it needs exactly one of end_key and end_key_base64",
+        LineKind::Set | LineKind::Delete if ends > 0 => "only a delete_range can have an end_key",
         _ => return Ok(line),
     };
     Err(wrong.to_owned())
@@ -329,17 +329,17 @@ fn parse(text: &[u8]) -> Result<Line, String> {
 
 fn stopped(line: u64, what: &dyn std::fmt::Display) -> CommandFailure {
     CommandFailure::usage(format!(
-        "line {line}: {what}; what stands before it is written: mend it, and go on with --from-line {line}"
+        "line {line}: {what}; all earlier lines were written; fix it and resume with --from-line {line}"
     ))
 }
 
-/// Does something again while the server is busy, full, or not there for a moment, and says so the first time.
+/// Retries `write` while the server is busy, full or unreachable. Reports the first failure.
 fn patiently(mut write: impl FnMut() -> Result<(), CommandFailure>) -> Result<(), CommandFailure> {
     for (tries, millis) in WAITS.iter().enumerate() {
         match write() {
             Err(failure) if failure.is_servers() => {
                 if tries == 0 {
-                    failure.with("trying again for half a minute").report();
+                    failure.with("retrying for about 30 seconds").report();
                 }
             }
             done => return done,
@@ -349,7 +349,7 @@ fn patiently(mut write: impl FnMut() -> Result<(), CommandFailure>) -> Result<()
     write()
 }
 
-/// The operation that a server's refusal names, as `ops[N]`.
+/// Returns the index of the operation that an error message names as `ops[N]`.
 fn refused_operation(message: &str) -> Option<usize> {
     let (_, rest) = message.split_once("ops[")?;
     rest.split_once(']')?.0.parse().ok()

@@ -1,7 +1,8 @@
-//! The command line: parses it, runs the command, and turns a failure into one line and an exit code.
+//! The command line interface. Parses the arguments, runs the command, and reports a failure as one line and an exit
+//! code.
 //!
-//! Commands that talk to a server do so over HTTP and need no runtime; `serve`, `demo` and `bench` live in modules of
-//! their own. No other module prints.
+//! Commands that talk to a server use blocking HTTP and need no async runtime. `serve`, `demo` and `bench` are in
+//! separate modules. No other module prints.
 
 mod backup;
 pub(crate) mod certificates;

@@ -1,4 +1,4 @@
-//! A file of lines that is written, packed if its name says so.
+//! Writes a file, compressing it if its name ends in `.gz` or `.zst`.
 
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// A file that is being written. What is not [finished](Output::finish) may be cut off.
+/// A file that is being written. It may be truncated unless [`Output::finish`] is called.
 pub(super) enum Output<W: Write> {
     Plain(BufWriter<W>),
     Gzip(GzEncoder<BufWriter<W>>),
@@ -14,7 +14,7 @@ pub(super) enum Output<W: Write> {
 }
 
 impl<W: Write> Output<W> {
-    /// `name` ends in .gz or .zst if the file is to be packed.
+    /// Wraps `file`, compressing the output if `name` ends in `.gz` or `.zst`.
     pub(super) fn new(file: W, name: &Path) -> io::Result<Self> {
         let file = BufWriter::new(file);
         Ok(match name.extension().and_then(|kind| kind.to_str()) {
@@ -24,7 +24,7 @@ impl<W: Write> Output<W> {
         })
     }
 
-    /// Writes what is left.
+    /// Writes all buffered data and ends the compressed stream.
     pub(super) fn finish(self) -> io::Result<()> {
         match self {
             Self::Plain(file) => Ok(file),

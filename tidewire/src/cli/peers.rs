@@ -1,4 +1,4 @@
-//! `peers`: the clusters that a server exchanges writes with, and orders about them.
+//! The `peers` commands: list and manage the sites that a server replicates with.
 
 use std::io::Write;
 
@@ -19,48 +19,48 @@ use crate::status::{Member, PeerSource};
 pub(crate) enum PeersCommand {
     /// List the links with their state and lag, and the peers
     List(Connection),
-    /// Exchange writes with another cluster, also after a restart
+    /// Add a peer; it is kept across restarts
     Add(AddPeerArgs),
-    /// Stop the links with a peer until it is resumed, also over restarts; the log is held for it
+    /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it
     Pause(PeerArgs),
-    /// End a pause, or let a cluster return that was sealed out
+    /// Resume a paused peer, or allow a sealed site to return
     Resume(PeerArgs),
-    /// Drop the links with a peer and dial again; forgets what was noted against it
+    /// Close the links to a peer, clear its recorded errors, and reconnect
     Restart(PeerArgs),
-    /// Take a snapshot of a tree, or of all, from a cluster: after files were put back from a copy
+    /// Request a snapshot of one or all trees from a peer, for example after restoring files from a copy
     Reseed(ReseedArgs),
-    /// End the exchange with a cluster and free what it holds of the logs
+    /// Stop replicating with a peer and release the log that was retained for it
     Remove(RemovePeerArgs),
-    /// Count a cluster that is away out of everything: nothing is held for it, nothing waits for it
+    /// Seal a site that is gone: stop retaining the log for it and stop waiting for its writes
     Seal(PeerArgs),
 }
 
-/// A peer that is to be.
+/// The arguments of `peers add`.
 #[derive(Debug, Args)]
 pub(crate) struct AddPeerArgs {
-    /// The other cluster's id
+    /// The peer's cluster.id
     id: String,
-    /// Its replication address, as https://HOST:PORT; without it, only receive from it
+    /// The peer's replication address, as https://HOST:PORT; if omitted, this site only receives from the peer
     peer_url: Option<String>,
-    /// Only send to it: it never sends its own writes here, and nothing waits for them
+    /// Only send to the peer. It never sends its own writes here, and this site does not wait for them
     #[arg(long, requires = "peer_url")]
     send_only: bool,
-    /// The transport of your own server that reaches it, one that runs there
+    /// Reach the peer through this transport, which must be running in your custom server
     #[arg(long, value_name = "NAME")]
     transport: Option<String>,
-    /// The name that its certificate has to have, a URI or a DNS name
+    /// The URI or DNS name that the peer's certificate must contain
     #[arg(long, value_name = "NAME")]
     certificate: Option<String>,
-    /// Take from it only what it wrote itself, not what it would send on
+    /// Accept only the peer's own writes, not writes that it forwards from other sites
     #[arg(long)]
     own_writes_only: bool,
-    /// What it may do with a tree, and nothing with trees that are not named; once for each tree
+    /// Grant the peer access to a tree; repeat for each tree. If used, the peer has no access to other trees
     #[arg(long = "right", value_name = "TREE=read|write|both", value_parser = parse_right)]
     rights: Vec<TreeRight>,
-    /// Exchange only these trees
+    /// Replicate only this tree; may be repeated
     #[arg(long = "tree", value_name = "TREE")]
     trees: Vec<String>,
-    /// Also ship what came from elsewhere: all of it, or what the peer asks for
+    /// Also forward writes from other sites: all of them (true), or those that the peer requests (on_demand)
     #[arg(long, value_name = "true|on_demand", num_args = 0..=1, require_equals = true, default_value = "false",
           default_missing_value = "true")]
     forward: String,
@@ -68,24 +68,24 @@ pub(crate) struct AddPeerArgs {
     connection: Connection,
 }
 
-/// From whom a snapshot is taken.
+/// The arguments of `peers reseed`.
 #[derive(Debug, Args)]
 pub(crate) struct ReseedArgs {
-    /// The other cluster's id
+    /// The peer's cluster.id
     id: String,
-    /// Only this tree; else every tree that is exchanged with it
+    /// Reseed only this tree; by default, every tree that is replicated with the peer
     #[arg(long, value_name = "TREE")]
     tree: Option<String>,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// A peer that is to go.
+/// The arguments of `peers remove`.
 #[derive(Debug, Args)]
 pub(crate) struct RemovePeerArgs {
-    /// The other cluster's id
+    /// The peer's cluster.id
     id: String,
-    /// Also one that the configuration file lists, though it comes back with the next start or reload
+    /// Remove the peer even if the configuration file lists it; it returns at the next start or reload
     #[arg(long)]
     until_restart: bool,
     #[command(flatten)]
@@ -95,13 +95,13 @@ pub(crate) struct RemovePeerArgs {
 /// A peer of a server.
 #[derive(Debug, Args)]
 pub(crate) struct PeerArgs {
-    /// The other cluster's id
+    /// The peer's cluster.id
     id: String,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// The answer of a server to an order about a peer.
+/// The server's response to a command about a peer.
 #[derive(Debug, Deserialize)]
 struct Done {
     #[serde(default)]
@@ -113,13 +113,13 @@ pub(crate) fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), Com
         PeersCommand::List(connection) => list(connection, out),
         PeersCommand::Add(args) => add(args, out),
         PeersCommand::Pause(args) => {
-            order(args, "pause", out, |_| format!("paused {}; the log is held for it", args.id))
+            order(args, "pause", out, |_| format!("paused {}; the log is retained for it", args.id))
         }
         PeersCommand::Resume(args) => order(args, "resume", out, |_| format!("resumed {}", args.id)),
         PeersCommand::Restart(args) => order(args, "restart", out, |_| format!("restarted {}", args.id)),
-        PeersCommand::Seal(args) => order(args, "seal", out, |freed| {
-            format!("sealed {} out; {freed} of the log are no longer held for it", args.id)
-        }),
+        PeersCommand::Seal(args) => {
+            order(args, "seal", out, |freed| format!("sealed {}; released {freed} of log", args.id))
+        }
         PeersCommand::Reseed(args) => reseed(args, out),
         PeersCommand::Remove(args) => remove(args, out),
     }
@@ -133,7 +133,7 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
         return Ok(());
     }
     if status.members.is_empty() && status.peers.is_empty() {
-        writeln!(out, "no peers: add [[peers]] to the configuration file, or `tidewire peers add`")?;
+        writeln!(out, "no peers: add [[peers]] to the configuration file, or run `tidewire peers add`")?;
         return Ok(());
     }
     write!(out, "{}", peers_table(&status.peers))?;
@@ -209,16 +209,14 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         &[],
         Some(peer.to_string().into_bytes()),
     )?;
-    say(&args.connection, &answer, out, |_| format!("added {}, also for after a restart", args.id))
+    say(&args.connection, &answer, out, |_| format!("added {} (kept across restarts)", args.id))
 }
 
 fn remove(args: &RemovePeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let path = format!("/v1/admin/peers/{}", segment(&args.id));
     let query: &[(&str, &[u8])] = if args.until_restart { &[("until_restart", b"true")] } else { &[] };
     let answer = Client::new(&args.connection)?.order("DELETE", &path, query, None)?;
-    say(&args.connection, &answer, out, |freed| {
-        format!("removed {}; {freed} of the log are no longer held for it", args.id)
-    })
+    say(&args.connection, &answer, out, |freed| format!("removed {}; released {freed} of log", args.id))
 }
 
 fn reseed(args: &ReseedArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -226,7 +224,7 @@ fn reseed(args: &ReseedArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
     let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
     let answer = Client::new(&args.connection)?.order("POST", &path, &query, None)?;
     say(&args.connection, &answer, out, |_| {
-        format!("asked {} for a snapshot; status shows how far it is", args.id)
+        format!("asked {} for a snapshot; `tidewire status` shows the progress", args.id)
     })
 }
 
@@ -241,7 +239,7 @@ fn order(
     say(&args.connection, &answer, out, done)
 }
 
-/// The answer as it is, or in words with the bytes that were freed.
+/// Prints the response as JSON, or as the text that `words` builds from the number of freed bytes.
 fn say(
     connection: &Connection,
     answer: &Value,

@@ -1,22 +1,22 @@
-//! Text that others wrote, as a terminal may get it.
+//! Escapes untrusted text before it is printed to a terminal.
 //!
-//! Keys, values, names of files and what a server says are any bytes, and a terminal obeys some of them. They are printed as
-//! JSON writes them, such as `\u001b`: so text can be read, and JSON stays the same JSON.
+//! Keys, values, file names and server messages can contain bytes that a terminal interprets as commands. Such
+//! characters are printed as JSON escapes, such as `\u001b`, so text stays readable and JSON keeps its meaning.
 
 use std::io::{self, Write};
 
-/// A text on one line: control characters are shown, line breaks and tabs too.
+/// Escapes all control characters in `text`, including line breaks and tabs.
 pub(crate) fn on_one_line(text: &str) -> String {
     String::from_utf8_lossy(&bytes_on_one_line(text.as_bytes())).into_owned()
 }
 
-/// Bytes on one line. What is no text stays as it is, but for bytes that older terminals take for control characters.
+/// Like [`on_one_line`], for bytes. Invalid UTF-8 is kept, except for bytes that older terminals treat as control
+/// characters.
 pub(super) fn bytes_on_one_line(bytes: &[u8]) -> Vec<u8> {
     shown(bytes, "")
 }
 
-/// An output that shows control characters but for line breaks and tabs, instead of passing them on. Every write has to hold
-/// whole characters.
+/// A writer that escapes control characters other than line breaks and tabs. Each write must contain whole characters.
 pub(super) struct Printable<'a>(pub(super) &'a mut dyn Write);
 
 impl Write for Printable<'_> {

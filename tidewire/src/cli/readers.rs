@@ -1,4 +1,4 @@
-//! `readers`: the named readers of changes, for which the server keeps its logs.
+//! The `readers` commands: list and remove named readers, for which the server retains its logs.
 
 use std::io::Write;
 use std::time::Duration;
@@ -16,9 +16,9 @@ use crate::status::ReaderStatus;
 /// The commands about named readers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReadersCommand {
-    /// List the readers with how long they are silent, and what they hold of the log
+    /// List the named readers with their idle time and the amount of log retained for them
     List(Connection),
-    /// Forget a reader, and keep the log for it no more
+    /// Remove a named reader and stop retaining the log for it
     Remove(ReaderArgs),
 }
 
@@ -27,7 +27,7 @@ pub(crate) enum ReadersCommand {
 pub(crate) struct ReaderArgs {
     /// The reader's name
     name: String,
-    /// Its tree, where several have a reader of this name
+    /// The reader's tree; required if several trees have a reader with this name
     #[arg(long, value_name = "TREE")]
     tree: Option<String>,
     #[command(flatten)]
@@ -58,7 +58,7 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
     let readers =
         Vec::<ReaderStatus>::deserialize(&readers).map_err(|error| client.not_understood(&error))?;
     if readers.is_empty() {
-        writeln!(out, "no readers: `tidewire watch TREE --as NAME` makes one")?;
+        writeln!(out, "no readers: `tidewire watch TREE --as NAME` creates one")?;
         return Ok(());
     }
     let time = |seconds| HumanDuration::from(Duration::from_secs(seconds)).to_string();

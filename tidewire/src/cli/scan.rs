@@ -1,4 +1,4 @@
-//! `scan`, and [`Pages`]: the keys and values of a tree, page by page.
+//! The `scan` command, and [`Pages`], which reads a tree page by page.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -14,17 +14,17 @@ use super::data::decoded;
 use super::hyphens::any_bytes;
 use super::printable::bytes_on_one_line;
 
-/// Entries that one request asks for.
+/// The number of entries to request per page.
 const PAGE: u64 = 1_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct ScanArgs {
     /// The tree
     tree: String,
-    /// Only keys that start with this
+    /// Print only keys with this prefix
     #[arg(long, default_value = "", allow_hyphen_values = true, value_parser = any_bytes())]
     prefix: OsString,
-    /// Print so many at most
+    /// Print at most N keys
     #[arg(long, value_name = "N")]
     limit: Option<u64>,
     #[command(flatten)]
@@ -75,7 +75,7 @@ pub(super) struct Pages<'a> {
 pub(super) struct ScannedPage {
     /// Objects with key, value and version.
     pub(super) entries: Vec<Value>,
-    /// Where changes begin that the page does not show.
+    /// The cursor from which to read the changes made after this page.
     #[serde(default)]
     pub(super) cursor: String,
     next: Option<String>,
@@ -87,7 +87,7 @@ impl<'a> Pages<'a> {
         Self { client, path: tree_path(tree, "keys"), prefix, after: None, ended: false }
     }
 
-    /// The next page, with so many entries at most; None at the end.
+    /// Returns the next page, with at most `most` entries, or `None` at the end.
     pub(super) fn next(&mut self, most: u64) -> Result<Option<ScannedPage>, CommandFailure> {
         if self.ended || most == 0 {
             return Ok(None);

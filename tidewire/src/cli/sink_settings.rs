@@ -1,4 +1,4 @@
-//! `sinks add` and `sinks change`: the settings of sinks while the server runs.
+//! The `sinks add` and `sinks change` commands, which configure sinks on a running server.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -12,10 +12,10 @@ use super::printable::on_one_line;
 use super::sinks::SinkArgs;
 use super::trees::parse_setting;
 
-/// A sink that is to be.
+/// The arguments of `sinks add`.
 #[derive(Debug, Args)]
 pub(crate) struct AddSinkArgs {
-    /// TOML with the keys of one [[sinks]] section
+    /// A TOML file with the settings of one [[sinks]] section
     file: PathBuf,
     #[command(flatten)]
     connection: Connection,
@@ -26,7 +26,7 @@ pub(crate) struct AddSinkArgs {
 pub(crate) struct ChangeSinkArgs {
     #[command(flatten)]
     sink: SinkArgs,
-    /// A setting as under [[sinks]], such as topic=orders2; nothing behind = is the default
+    /// A [[sinks]] setting, such as topic=orders2. An empty value (KEY=) restores the default
     #[arg(value_name = "KEY=VALUE", required = true, value_parser = parse_setting)]
     settings: Vec<(String, String)>,
 }
@@ -40,7 +40,7 @@ pub(super) fn add(args: &AddSinkArgs, out: &mut dyn Write) -> Result<(), Command
         writeln!(out, "{answer}")?;
     } else {
         let name = answer.get("sink").and_then(Value::as_str).unwrap_or_default();
-        writeln!(out, "added {}, also for after a restart", on_one_line(name))?;
+        writeln!(out, "added {} (kept across restarts)", on_one_line(name))?;
     }
     Ok(())
 }
@@ -59,7 +59,7 @@ pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), C
     Ok(())
 }
 
-/// The keys of the one sink that a file has, with or without the head of its section.
+/// Reads the settings of one sink from a file, with or without the `[[sinks]]` header.
 fn read(file: &Path) -> Result<Value, String> {
     #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
     let text = std::fs::read_to_string(file).map_err(|error| format!("cannot be read: {error}"))?;
@@ -68,6 +68,6 @@ fn read(file: &Path) -> Result<Value, String> {
     match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {
         None => Ok(whole),
         Some([sink]) => Ok(sink.clone()),
-        Some(sinks) => Err(format!("has {} sinks; give each a file of its own", sinks.len())),
+        Some(sinks) => Err(format!("has {} sinks; put each in a separate file", sinks.len())),
     }
 }

@@ -1,4 +1,4 @@
-//! `sinks`: the sinks of a server, and what operators have them do.
+//! The `sinks` commands: list and manage the sinks of a server.
 
 use std::io::Write;
 
@@ -19,37 +19,37 @@ use crate::status::SinkStatus;
 pub(crate) enum SinksCommand {
     /// List the sinks with their state and lag
     List(Connection),
-    /// Feed a destination from now on, also after a restart
+    /// Add a sink; it is kept across restarts
     Add(AddSinkArgs),
-    /// Give a sink that was added so other settings; it goes on at its position
+    /// Change the settings of a sink created with `sinks add`; it resumes from its position
     Change(ChangeSinkArgs),
-    /// Stop a sink until it is resumed, also over restarts; it keeps its hold on the log
+    /// Pause a sink until it is resumed, even across restarts; the log is retained for it
     Pause(SinkArgs),
-    /// End a pause
+    /// Resume a paused sink
     Resume(SinkArgs),
-    /// Close the destination of a sink and open it again at once, also when it is halted
+    /// Close a sink's destination and reopen it immediately, even if the sink is halted
     Restart(SinkArgs),
-    /// End a sink and free what it holds: its place in the log, its dead letters
+    /// Remove a sink with its dead letters, and release the log that was retained for it
     Remove(SinkArgs),
-    /// Let a sink begin somewhere else, also with another destination
+    /// Restart a sink from another position, even if its destination has changed
     Reset(ResetArgs),
-    /// Let a sink go on with its destination as it is, though it is another one than before
+    /// Accept that a sink's destination has changed, and resume delivery to it as it is
     Accept(SinkArgs),
-    /// Send what some keys hold now once more, deletes included
+    /// Deliver the current state of some keys again, including deletes
     Resend(ResendArgs),
-    /// Set aside the record at which a sink is halted, and go on behind it
+    /// Turn the record at which a sink is halted into a dead letter, and resume after it
     Skip(SkipArgs),
 }
 
-/// A sink and the keys that it gets once more.
+/// The arguments of `sinks resend`.
 #[derive(Debug, Args)]
 pub(crate) struct ResendArgs {
     #[command(flatten)]
     sink: SinkArgs,
-    /// One key
+    /// Resend this key
     #[arg(long, value_name = "KEY", required_unless_present = "prefix", conflicts_with = "prefix")]
     key: Option<String>,
-    /// All keys that begin so, without those that were deleted and forgotten since
+    /// Resend all keys with this prefix, except deleted keys whose tombstones were removed
     #[arg(long, value_name = "PREFIX")]
     prefix: Option<String>,
 }
@@ -59,17 +59,17 @@ pub(crate) struct ResendArgs {
 pub(crate) struct SkipArgs {
     #[command(flatten)]
     sink: SinkArgs,
-    /// The identity of the record, as the reason in `sinks list` names it: ORIGIN/PARTITION/OFFSET
+    /// The record's id, as shown in the REASON column of `sinks list`: ORIGIN/PARTITION/OFFSET
     #[arg(value_name = "DOT")]
     dot: String,
 }
 
-/// A sink and its new beginning.
+/// The arguments of `sinks reset`.
 #[derive(Debug, Args)]
 pub(crate) struct ResetArgs {
     #[command(flatten)]
     sink: SinkArgs,
-    /// Where it begins: all that the tree holds, only new changes, or the cursor of a change
+    /// Where to start: beginning (the whole tree), now (only new changes), or the cursor of a change
     #[arg(long, value_name = "beginning|now|CURSOR")]
     to: String,
 }
@@ -79,7 +79,7 @@ pub(crate) struct ResetArgs {
 pub(crate) struct SinkArgs {
     /// The sink's name
     pub(super) name: String,
-    /// Its tree, where several have a sink of this name
+    /// The sink's tree; required if several trees have a sink with this name
     #[arg(long, value_name = "TREE")]
     tree: Option<String>,
     #[command(flatten)]
@@ -103,7 +103,7 @@ pub(crate) fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), C
         }
         SinksCommand::Skip(args) => {
             more = Some(("dot", args.dot.as_bytes()));
-            (&args.sink, "POST", "/skip", "the record is a dead letter now; going on behind it:")
+            (&args.sink, "POST", "/skip", "moved the record to the dead letters and resumed")
         }
         SinksCommand::Resend(args) => return resend(args, out),
     };
@@ -114,7 +114,7 @@ pub(crate) fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), C
     Ok(())
 }
 
-/// Asks again until every key was sent.
+/// Repeats the request until every key has been sent.
 fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.sink.connection)?;
     let path = format!("/v1/admin/sinks/{}/resend", segment(&args.sink.name));
@@ -141,7 +141,7 @@ fn resend(args: &ResendArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         let keys = if sent == 1 { "key" } else { "keys" };
         writeln!(
             out,
-            "sent {sent} {keys} to {name}; one that a later change is on its way for comes with that"
+            "sent {sent} {keys} to {name}; keys with a pending change are delivered with that change"
         )?;
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! `status`: the status of a server, as tables for people or as the raw JSON.
+//! The `status` command: prints a server's status as tables or as JSON.
 
 use std::io::Write;
 
@@ -34,7 +34,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         address(&status.listen.replication)
     )?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
-        let said = format!("{address} said {count} times that it is {claimed}; its certificate has {proven}");
+        let said = format!("{address} claimed {count} times to be {claimed}; its certificate has {proven}");
         writeln!(out, "refused: {}", on_one_line(&said))?;
     }
     for reason in &status.health.reasons {
@@ -102,7 +102,7 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
     table
 }
 
-/// Records that wait for missing writes, tree by tree.
+/// Builds the table of records that are waiting for missing writes.
 fn waiting_table(trees: &[TreeStatus]) -> Table {
     let mut table = Table::new([
         "WAITING",

@@ -1,4 +1,4 @@
-//! `streams`: appends to streams, reads and follows them.
+//! The `streams` commands: create, append to, read and manage streams.
 
 use std::io::{BufRead, IsTerminal, Write};
 
@@ -15,83 +15,83 @@ use tidewire_core::units::HumanDuration;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StreamsCommand {
-    /// Show the streams of a tree
+    /// List the streams of a tree
     List {
-        /// Only paths that start with this
+        /// List only paths with this prefix
         #[arg(long, default_value = "")]
         prefix: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Create a stream, unless it is there
+    /// Create a stream if it does not exist
     Create {
         /// The stream, such as mail/eu
         path: String,
-        /// What it holds
+        /// The media type of the stream's items
         #[arg(long = "type", value_name = "MEDIA TYPE", default_value = "text/plain")]
         content_type: String,
-        /// Delete it when nobody has used it for so long, such as 7d
+        /// Delete the stream after it has been unused for this long, such as 7d
         #[arg(long)]
         ttl: Option<HumanDuration>,
         #[command(flatten)]
         place: Place,
     },
-    /// Create a stream that continues another one, and shares its items
+    /// Create a stream that branches off another stream and shares its earlier items
     Fork {
-        /// The other stream
+        /// The stream to fork
         source: String,
-        /// The new one
+        /// The new stream
         path: String,
-        /// Leave the other stream behind this position; without it, behind its last item
+        /// Fork after this offset; by default, after the last item
         #[arg(long, value_name = "OFFSET", allow_hyphen_values = true)]
         from: Option<String>,
         #[command(flatten)]
         place: Place,
     },
-    /// Append an item, and create the stream if it is not there
+    /// Append an item, creating the stream if it does not exist
     Append {
         /// The stream, such as mail/eu
         path: String,
-        /// The item, which becomes a line of a text; - appends each line of standard input
+        /// The item, or - to append each line of standard input. In a text stream, a newline is added
         #[arg(allow_hyphen_values = true)]
         item: String,
-        /// What a new stream holds
+        /// The media type to use if the stream is created
         #[arg(long = "type", value_name = "MEDIA TYPE", default_value = "text/plain")]
         content_type: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Print the items
+    /// Print the items of a stream
     Read {
         /// The stream
         path: String,
-        /// Begin behind this position; now: with the next item
+        /// Start after this offset; "now" starts with the next new item
         #[arg(long, value_name = "now|OFFSET", default_value = "-1", allow_hyphen_values = true)]
         from: String,
-        /// Go on with new items as they come
+        /// Keep printing new items as they arrive
         #[arg(long)]
         follow: bool,
         #[command(flatten)]
         place: Place,
     },
-    /// Print new items as they come
+    /// Print new items as they arrive
     Follow {
         /// The stream
         path: String,
-        /// Begin behind this position; -1: with the first item that is kept
+        /// Start after this offset; -1 starts with the oldest retained item
         #[arg(long, value_name = "OFFSET", default_value = "now", allow_hyphen_values = true)]
         from: String,
         #[command(flatten)]
         place: Place,
     },
-    /// End a stream: nothing can be appended any more
+    /// Close a stream, so that no more items can be appended
     Close {
         /// The stream
         path: String,
         #[command(flatten)]
         place: Place,
     },
-    /// Remove the items before a number, on every cluster
+    /// Remove the items before a given number, on every site
     Trim {
         /// The stream
         path: String,
@@ -100,43 +100,43 @@ pub(crate) enum StreamsCommand {
         #[command(flatten)]
         place: Place,
     },
-    /// Give streams whose home is here to another cluster, which then takes what is appended
+    /// Move the home of streams from this site to another, which then accepts their appends
     Move {
-        /// What their paths begin with
+        /// The path prefix of the streams
         prefix: String,
-        /// The cluster
+        /// The cluster.id of the new home
         #[arg(long, value_name = "CLUSTER")]
         to: String,
-        /// Their tree
+        /// The tree that contains the streams
         #[arg(long)]
         tree: String,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Take streams over whose home is gone for good, and sealed
+    /// Make this site the home of streams whose home is permanently gone and sealed
     Failover {
-        /// What their paths begin with
+        /// The path prefix of the streams
         prefix: String,
-        /// Their tree
+        /// The tree that contains the streams
         #[arg(long)]
         tree: String,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Show the items that a failover, or an older copy of the home, has left out
+    /// Show the items that were rolled back by a failover, or by restoring the home from an older copy
     RolledBack {
         /// The stream
         path: String,
-        /// Append them again
+        /// Append the items to the stream again
         #[arg(long)]
         append: bool,
-        /// Its tree
+        /// The tree that contains the stream
         #[arg(long)]
         tree: String,
         #[command(flatten)]
         connection: Connection,
     },
-    /// Delete a stream with all its items, on every cluster
+    /// Delete a stream and all its items, on every site
     Delete {
         /// The stream
         path: String,
@@ -145,10 +145,10 @@ pub(crate) enum StreamsCommand {
     },
 }
 
-/// Where the streams are.
+/// The server and tree that contain the streams.
 #[derive(Debug, Args)]
 pub(crate) struct Place {
-    /// The tree; without it the one that the server's settings name, or the only one
+    /// The tree; by default, the tree that the server's configuration names for streams, or its only tree
     #[arg(long)]
     tree: Option<String>,
     #[command(flatten)]
@@ -164,7 +164,7 @@ impl Place {
     }
 }
 
-/// `raw` gets the items byte for byte, unless it is a terminal.
+/// Runs a `streams` command. Items are written to `raw` unescaped, unless stdout is a terminal.
 pub(crate) fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandFailure> {
     let mut shown = Printable(raw);
     let out: &mut dyn Write = if std::io::stdout().is_terminal() { &mut shown } else { shown.0 };
@@ -216,7 +216,7 @@ fn order_path(tree: &str, what: &str) -> String {
     format!("/v1/admin/trees/{}/streams/{what}", encode(tree.as_bytes()))
 }
 
-/// Gives streams another home, and prints their paths.
+/// Changes the home of streams and prints their paths.
 fn order(
     connection: &Connection,
     tree: &str,
@@ -345,7 +345,7 @@ fn read(
         let (headers, body) = match client.exchange(("GET", path), &query, &[], b"") {
             Err(failure) if follow && is_known && failure.is_servers() => {
                 if !is_lost {
-                    failure.with("going on behind the last item as soon as it answers").report();
+                    failure.with("will resume after the last item when the server responds").report();
                 }
                 is_lost = true;
                 wait(1_000);

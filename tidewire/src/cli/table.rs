@@ -1,4 +1,4 @@
-//! [`Table`]: columns for people to read.
+//! [`Table`], and human-readable formatting of sizes and durations.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ impl Table {
         Self { rows: vec![head.map(str::to_owned).into()] }
     }
 
-    /// Adds a row below, whatever the texts hold: a line break in one begins no other.
+    /// Appends a row. Line breaks in the cells are escaped.
     pub(crate) fn row<const N: usize>(&mut self, cells: [String; N]) {
         self.rows.push(cells.map(|cell| on_one_line(&cell)).into());
     }
@@ -43,7 +43,7 @@ impl fmt::Display for Table {
     }
 }
 
-/// Bytes in the unit that people read: one decimal from KiB on.
+/// Formats a size in binary units, with one decimal from KiB upward.
 pub(crate) fn bytes_for_people(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     if bytes < 1024 {

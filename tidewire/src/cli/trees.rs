@@ -1,4 +1,4 @@
-//! `trees`: the trees of a server, created, changed and deleted while it runs.
+//! The `trees` commands: list, create, change and delete the trees of a running server.
 
 use std::io::Write;
 
@@ -17,11 +17,11 @@ use crate::status::{TreeMember, TreeSource};
 pub(crate) enum TreesCommand {
     /// List the trees with their settings and where they come from
     List(Connection),
-    /// Create a tree, also for after a restart
+    /// Create a tree; it is kept across restarts
     Create(SettingsArgs),
-    /// Change settings of a tree that was created at run time
+    /// Change the settings of a tree created with `trees create`
     Set(SetArgs),
-    /// Delete a tree with its files
+    /// Delete a tree and its files
     Delete(DeleteTreeArgs),
 }
 
@@ -30,36 +30,37 @@ pub(crate) enum TreesCommand {
 pub(crate) struct SettingsArgs {
     /// The tree
     name: String,
-    /// A setting as under [[trees]], such as wal_retention=7d; lists with commas; nothing behind = is the default
+    /// A [[trees]] setting, such as wal_retention=7d. Separate list items with commas. An empty value (KEY=) restores
+    /// the default
     #[arg(value_name = "KEY=VALUE", value_parser = parse_setting)]
     settings: Vec<(String, String)>,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// A tree that changes.
+/// The arguments of `trees set`.
 #[derive(Debug, Args)]
 pub(crate) struct SetArgs {
     #[command(flatten)]
     changed: SettingsArgs,
-    /// Also an interest that removes keys from this cluster
+    /// Allow a change of `interest` that removes keys from this site
     #[arg(long)]
     force: bool,
 }
 
-/// A tree that is to go.
+/// The arguments of `trees delete`.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteTreeArgs {
     /// The tree
     name: String,
-    /// Also while a sink or a peer needs it
+    /// Delete the tree even if a sink or a peer still needs it
     #[arg(long)]
     force: bool,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// The answer of a server to an order about a tree.
+/// The server's response to a command about a tree.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Done {
@@ -70,7 +71,7 @@ struct Done {
 
 pub(super) fn parse_setting(given: &str) -> Result<(String, String), String> {
     let pair = given.split_once('=').filter(|(key, _)| !key.is_empty());
-    let (key, value) = pair.ok_or("write KEY=VALUE, such as wal_retention=7d")?;
+    let (key, value) = pair.ok_or("expected KEY=VALUE, such as wal_retention=7d")?;
     Ok((key.to_owned(), value.to_owned()))
 }
 
@@ -80,20 +81,20 @@ pub(crate) fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), Com
         TreesCommand::Create(args) => {
             let name = [("name".to_owned(), Value::from(args.name.clone()))];
             order(args, ("/v1/admin/trees", false), name.into(), out, |done| match done.entries {
-                0 => format!("created {}, also for after a restart", args.name),
-                entries => format!("took over {} with the {entries} entries that it has", args.name),
+                0 => format!("created {} (kept across restarts)", args.name),
+                entries => format!("adopted {} with its {entries} existing entries", args.name),
             })
         }
         TreesCommand::Set(SetArgs { changed: args, force }) => {
             if args.settings.is_empty() {
-                return Err(CommandFailure::usage("name at least one setting: KEY=VALUE"));
+                return Err(CommandFailure::usage("specify at least one setting: KEY=VALUE"));
             }
             let path = format!("/v1/admin/trees/{}/set", segment(&args.name));
             order(args, (&path, *force), Vec::new(), out, |done| match done.needs_restart.as_slice() {
                 [] => format!("changed {}", args.name),
                 later => {
                     format!(
-                        "changed {}; from the next start of the server on: {}",
+                        "changed {}; these settings take effect at the next start: {}",
                         args.name,
                         later.join(", ")
                     )
@@ -104,7 +105,7 @@ pub(crate) fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), Com
             let path = format!("/v1/admin/trees/{}", segment(&args.name));
             let answer = Client::new(&args.connection)?.order("DELETE", &path, forced(args.force), None)?;
             say(&args.connection, &answer, out, |done| {
-                format!("deleted {}; its log had {}", args.name, bytes_for_people(done.freed_bytes))
+                format!("deleted {}; freed {} of log", args.name, bytes_for_people(done.freed_bytes))
             })
         }
     }
@@ -142,7 +143,7 @@ fn table(trees: &[TreeMember]) -> Table {
             (TreeSource::Listed, _) => "configuration",
             (TreeSource::Kept, _) => "trees create",
             (TreeSource::None, true) => "- (until the next start)",
-            (TreeSource::None, false) => "- (files alone)",
+            (TreeSource::None, false) => "- (files only)",
         };
         let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let settings = tree.settings.as_ref();
@@ -167,7 +168,7 @@ fn forced(force: bool) -> &'static [(&'static str, &'static [u8])] {
     if force { &[("force", b"true")] } else { &[] }
 }
 
-/// Sends the settings of an order, with others beside them.
+/// Posts the settings in `args` together with the fields in `beside`.
 fn order(
     args: &SettingsArgs,
     (path, force): (&str, bool),

@@ -1,4 +1,4 @@
-//! `verify`: compares a tree with that of a peer, and names the keys that differ.
+//! The `verify` command: compares a tree with a peer's copy and lists the keys that differ.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -46,10 +46,10 @@ struct Side {
     has_value: bool,
 }
 
-/// What a comparison found nothing in, and did not see all of.
+/// The exit code of an incomplete comparison that found no difference.
 const UNKNOWN: u8 = 3;
 
-/// Exit code 1 if a key differs, 3 if none was found and not all were compared.
+/// Runs `verify`. The exit code is 1 if a key differs, and 3 if none differs but the comparison was incomplete.
 pub(crate) fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
     let client = Client::new(&args.connection)?;
     let query = [("peer", args.peer.as_bytes())];
@@ -76,11 +76,11 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     let mut text = match answer.differences.len() {
         0 if answer.left_out > 0 => {
             format!(
-                "not everything was compared: {tree} has no difference to {peer} in the rest of {} keys\n",
+                "not everything was compared: {tree} matches {peer} in the compared part of {} keys\n",
                 answer.keys
             )
         }
-        0 => format!("{tree}: no difference to {peer} in {} keys\n", answer.keys),
+        0 => format!("{tree}: no difference from {peer} in {} keys\n", answer.keys),
         found => format!("{tree}: {found} of {} keys differ from {peer}\n", answer.keys),
     };
     let rows = answer.differences.iter().chain(&answer.on_their_way);
@@ -89,7 +89,7 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     for found in rows {
         has_rows = true;
         let encoded = || format!("base64:{}", found.key_base64.as_deref().unwrap_or_default());
-        let reason = found.reason.as_deref().unwrap_or("on its way").replace('_', " ");
+        let reason = found.reason.as_deref().unwrap_or("in flight").replace('_', " ");
         let key = found.key.clone().unwrap_or_else(encoded);
         table.row([on_one_line(&key), reason, side(found.here.as_ref()), side(found.there.as_ref())]);
     }
@@ -98,10 +98,11 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     }
     if !answer.on_their_way.is_empty() {
         let count = answer.on_their_way.len();
-        text += &format!("{count} writes were on their way all the time and could not be compared\n");
+        text += &format!("{count} writes were still in flight and could not be compared\n");
     }
     if answer.left_out > 0 {
-        text += &format!("about {} more keys could not be compared: run it again\n", answer.left_out);
+        text +=
+            &format!("about {} more keys could not be compared; run the command again\n", answer.left_out);
     }
     text
 }

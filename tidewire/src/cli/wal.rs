@@ -1,4 +1,4 @@
-//! `wal`: shows and checks the log files of a stopped server, and cuts a damaged log before the damage.
+//! The `wal` commands: inspect and verify the log files of a stopped server, and truncate a damaged log.
 
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
@@ -18,20 +18,20 @@ use super::CommandFailure;
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people};
 
-/// How far above a log its data directory may be.
+/// The number of directory levels to search for the data directory's lock file.
 const LEVELS: usize = 4;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum WalCommand {
     /// Show segments, positions, origins and sizes
     Inspect(FilesArgs),
-    /// Read every group and compare its checksums; exit 1 at the first damage
+    /// Read the whole log and verify its checksums; exit with code 1 if it is damaged
     Verify(FilesArgs),
-    /// Say what a cut at the first damage would give up; cut only with --cut
+    /// Show what truncating the log at the first damage would discard; with --cut, truncate it
     Repair {
         #[command(flatten)]
         files: FilesArgs,
-        /// Cut there. What goes is kept beside the log, in files that end in .cut
+        /// Truncate the log. The discarded data is saved next to it, in files that end in .cut
         #[arg(long)]
         cut: bool,
     },
@@ -39,14 +39,14 @@ pub(crate) enum WalCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct FilesArgs {
-    /// A data directory, the directory of a tree, or that of its log
+    /// A data directory, a tree's directory, or a tree's wal directory
     dir: PathBuf,
     /// Print JSON instead of text
     #[arg(long)]
     json: bool,
 }
 
-/// The logs below a directory, while no server uses them.
+/// The logs under a directory, locked so that no server can use them.
 struct Logs {
     logs: Vec<LogFiles>,
     _lock: Option<DirLock>,
@@ -86,7 +86,7 @@ impl Logs {
     fn below(dir: &Path, reading: bool) -> Result<Self, CommandFailure> {
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);
         let there = |path: &Path| disk.exists(path).unwrap_or(false);
-        // One whose manifest is gone is a log all the same: opening it says so.
+        // Segments without a manifest still count as a log, so that opening it reports the missing file.
         let segments =
             |path: &Path| disk.list(path).is_ok_and(|names| names.iter().any(|name| name.ends_with(".seg")));
         let of_log = |path: &Path| (there(&path.join("MANIFEST")) || segments(path)).then(|| path.to_owned());
@@ -98,7 +98,7 @@ impl Logs {
         }
         if found.is_empty() {
             return Err(CommandFailure::usage(format!(
-                "{}: there is no log; name a data directory, the directory of a tree, or its wal directory",
+                "{}: no log found; specify a data directory, a tree's directory, or its wal directory",
                 dir.display()
             )));
         }
@@ -108,8 +108,8 @@ impl Logs {
     }
 }
 
-/// Keeps servers out. A log that was copied somewhere has no lock beside it; where nothing can be written no server runs, and
-/// what is only read needs none.
+/// Locks the data directory so that no server can start. No lock is needed for a copied log without a lock file, or for
+/// reading from a read-only file system, where no server can run.
 fn lock(disk: &Arc<dyn Disk>, dir: &Path, reading: bool) -> Result<Option<DirLock>, CommandFailure> {
     let absolute = std::path::absolute(dir)?;
     let above = absolute.ancestors().take(LEVELS).map(|dir| dir.join("LOCK"));
@@ -192,7 +192,7 @@ fn ranges(checkup: &Checkup) -> Table {
     table
 }
 
-/// Each origin with how many partitions of it occur.
+/// Lists each origin with the number of its partitions in the segment.
 fn origins(segment: &SegmentReport) -> String {
     let mut counts: Vec<(&str, usize)> = Vec::new();
     for range in &segment.ranges {
@@ -210,7 +210,9 @@ fn summary(log: &LogFiles, checkup: &Checkup, out: &mut dyn Write) -> Result<(),
     let trimmed = log.trimmed_to().map_or_else(String::new, |lsn| format!(", trimmed to {lsn}"));
     let tail = match checkup.tail_bytes {
         0 => String::new(),
-        bytes => format!(", {} behind the last group that the next start cuts", bytes_for_people(bytes)),
+        bytes => {
+            format!(", {} after the last group will be discarded at the next start", bytes_for_people(bytes))
+        }
     };
     writeln!(
         out,
@@ -231,10 +233,10 @@ fn explain(
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let lost = damage.lost;
-    writeln!(out, "  {} does not read at byte {}: {}", shown(&damage.file), damage.at, damage.what)?;
+    writeln!(out, "  {} is damaged at byte {}: {}", shown(&damage.file), damage.at, damage.what)?;
     writeln!(
         out,
-        "  the log reads up to position {}; behind that lie {} groups with {} records that read, in {}",
+        "  the log is readable up to position {}; after the damage, {} groups with {} records are intact ({})",
         damage.end,
         lost.groups,
         lost.records,
@@ -242,21 +244,22 @@ fn explain(
     )?;
     match cut {
         Some(aside) => {
-            writeln!(out, "  cut there; what was behind it is kept in:")?;
+            writeln!(out, "  truncated the log there; the discarded data is saved in:")?;
             for path in aside {
                 writeln!(out, "    {}", shown(path))?;
             }
             writeln!(
                 out,
-                "  acknowledged writes are gone from this log: peers that have them will say that this cluster has gone back; \
-                 if a snapshot of the tree is newer, the server says so at its start"
+                "  acknowledged writes were removed from this log: peers that have them will report LogWentBack; \
+                 if the tree has a newer snapshot, the server reports that when it starts"
             )?;
         }
         None if repairing => writeln!(
             out,
-            "  put the tree's directory back from a copy if there is one; else --cut gives up what lies behind"
+            "  restore the tree's directory from a copy if you have one; \
+             otherwise use --cut to discard everything from the damage onward"
         )?,
-        None => writeln!(out, "  put the tree's directory back from a copy, or see `tidewire wal repair`")?,
+        None => writeln!(out, "  restore the tree's directory from a copy, or see `tidewire wal repair`")?,
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `watch`, and [`ChangeLines`]: the changes of a tree as they happen.
+//! The `watch` command, and [`ChangeLines`], which reads the change feed of a tree.
 
 use std::io::{BufRead, Write};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::CommandFailure;
 use super::client::{Client, Connection, segment, tree_path, wait};
 
-/// Milliseconds before a stream that broke is opened again; the last one holds from then on.
+/// The delays, in milliseconds, before reconnecting a broken stream. The last one repeats.
 const PAUSES: [u64; 4] = [100, 500, 2_000, 5_000];
 /// How often a named reader acknowledges what it has printed.
 const TELL_EVERY: Duration = Duration::from_secs(1);
@@ -20,33 +20,35 @@ const TELL_EVERY: Duration = Duration::from_secs(1);
 pub(crate) struct WatchArgs {
     /// The tree
     tree: String,
-    /// Where to start: now, beginning, or the cursor of a line seen before. Default: now, or where --as has stopped
+    /// Where to start: now, beginning, or the cursor of an earlier line. The default is now or, with --as, the reader's
+    /// stored position
     #[arg(long, value_name = "now|beginning|CURSOR")]
     from: Option<String>,
-    /// Read under this name: the log is kept from what is printed on, and the next `watch` of this name goes on there
+    /// Read as this named reader. The server retains the log after the last printed change, and the next `watch` with
+    /// this name resumes there
     #[arg(long = "as", value_name = "NAME")]
     name: Option<String>,
-    /// For how long the log is kept while nothing reads under the name; 7d for a new one
+    /// How long the log is retained while the named reader is idle; 7d by default for a new reader
     #[arg(long, value_name = "DURATION", requires = "name")]
     ttl: Option<String>,
-    /// Also print a line when everything up to a time is complete
+    /// Also print resolved markers, which show that all changes up to a time have been delivered
     #[arg(long)]
     resolved: bool,
-    /// What a line looks like
+    /// The output format
     #[arg(long, value_enum, default_value = "json")]
     format: WatchFormat,
     #[command(flatten)]
     connection: Connection,
 }
 
-/// What a line of `watch` looks like.
+/// The output format of `watch`.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(super) enum WatchFormat {
     /// A JSON object for each change
     Json,
-    /// The key and its value as a row, as Debezium's unwrap transform makes them
+    /// A row with the key and its value, as produced by Debezium's unwrap transform
     Flat,
-    /// The row before and after, with its schema, as Debezium writes them
+    /// A Debezium envelope, with the schema and the row before and after the change
     Debezium,
 }
 
@@ -60,15 +62,15 @@ impl WatchFormat {
     }
 }
 
-/// What a line says beside the change.
+/// The fields of a line other than the change itself.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Told {
-    /// Where reading goes on behind it.
+    /// The cursor from which to resume after this line.
     pub(super) cursor: String,
-    /// It is no change, but says that everything up to it is complete.
+    /// Present if the line is a resolved marker rather than a change.
     pub(super) resolved: Option<IgnoredAny>,
-    /// It says why there are no more.
+    /// Present if the line reports the error that ended the stream.
     pub(super) error: Option<IgnoredAny>,
 }
 
@@ -80,12 +82,12 @@ pub(super) struct ChangeLines<'a> {
 }
 
 impl<'a> ChangeLines<'a> {
-    /// Opens a stream at a cursor, or at one of the words for a start.
+    /// Opens a stream at `from`, which is a cursor, `now` or `beginning`.
     pub(super) fn open(client: &'a Client, tree: &str, from: &str) -> Result<Self, CommandFailure> {
         Self::open_as(client, tree, Some(from), WatchFormat::Json, &[])
     }
 
-    /// The same with more parameters; without a start, it is the server's choice.
+    /// Opens a stream with additional query parameters. If `from` is `None`, the server chooses the start.
     fn open_as(
         client: &'a Client,
         tree: &str,
@@ -101,7 +103,7 @@ impl<'a> ChangeLines<'a> {
         Ok(Self { client, stream: Box::new(stream), text: Vec::new() })
     }
 
-    /// Waits for the next line that says something.
+    /// Waits for the next line, skipping empty keep-alive lines.
     pub(super) fn next(&mut self) -> Result<Told, CommandFailure> {
         loop {
             self.text.clear();
@@ -122,7 +124,7 @@ impl<'a> ChangeLines<'a> {
     }
 }
 
-/// Acknowledges what is printed.
+/// Acknowledges printed changes for a named reader.
 struct NamedReader<'a> {
     client: &'a Client,
     args: &'a WatchArgs,
@@ -132,7 +134,7 @@ struct NamedReader<'a> {
 }
 
 impl NamedReader<'_> {
-    /// Everything up to a cursor is printed. That is acknowledged once a second, and when nothing else is there to print.
+    /// Records that everything up to `cursor` is printed. Acknowledges once a second, or immediately if `is_all`.
     fn printed(&mut self, cursor: &str, is_all: bool) -> Result<(), CommandFailure> {
         if !is_all && self.told.is_some_and(|told| told.elapsed() < TELL_EVERY) {
             return Ok(());
@@ -144,7 +146,7 @@ impl NamedReader<'_> {
     }
 }
 
-/// Prints changes. A stream that breaks is opened again behind the last line, for as long as it takes.
+/// Prints changes. If the stream breaks, reconnects indefinitely and resumes after the last line.
 pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
     let mut reader = args.name.as_deref().map(|name| NamedReader { client: &client, args, name, told: None });
@@ -181,12 +183,12 @@ pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), Command
                 }
             },
         };
-        // Without a position, changes would be left out in between.
+        // Reconnecting without a cursor would miss changes.
         if !is_known || !broken.is_servers() {
             return Err(broken);
         }
         if tries == 0 {
-            broken.with("going on behind the last line as soon as it answers").report();
+            broken.with("will resume after the last line when the server responds").report();
         }
         wait(PAUSES[tries.min(PAUSES.len() - 1)]);
         tries += 1;

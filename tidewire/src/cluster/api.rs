@@ -17,7 +17,7 @@ use crate::frontend::site::Site;
 use crate::status::{Member, PeerSource, Status};
 
 impl Cluster {
-    /// Orders about trees and their streams.
+    /// Executes an admin command about trees or their streams.
     async fn carry_out_of_trees(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
             AdminCommand::StreamHome { tree, prefix, to } => {
@@ -44,11 +44,11 @@ impl Cluster {
                 let freed = self.delete_tree(&tree, force).await?;
                 Ok(json!({"tree": tree, "freed_bytes": freed}))
             }
-            _ => Err(Error::new(ErrorKind::NotFound, "this is no order about trees")),
+            _ => Err(Error::new(ErrorKind::NotFound, "not a command about trees")),
         }
     }
 
-    /// Orders about sinks and named readers.
+    /// Executes an admin command about sinks or named readers.
     async fn carry_out_of_sinks(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
             AdminCommand::Sink { name, tree, action } => {
@@ -90,7 +90,7 @@ impl Cluster {
                 let freed = self.remove_reader(&tree, &name).await?;
                 Ok(json!({"reader": name, "tree": tree, "freed_bytes": freed}))
             }
-            _ => Err(Error::new(ErrorKind::NotFound, "this is no order about sinks or readers")),
+            _ => Err(Error::new(ErrorKind::NotFound, "not a command about sinks or readers")),
         }
     }
 }
@@ -191,7 +191,7 @@ impl Site for Cluster {
     }
 }
 
-/// The settings of an order that cannot be.
+/// Returns the error for invalid tree settings in an admin command.
 fn unfit(tree: &str, error: &ConfigError) -> Error {
     let said: Vec<String> = error.problems().iter().map(ToString::to_string).collect();
     let at = if tree.is_empty() { String::new() } else { format!(" {tree}") };
@@ -199,13 +199,13 @@ fn unfit(tree: &str, error: &ConfigError) -> Error {
 }
 
 impl Cluster {
-    /// Whether a peer keeps the rules of the configuration.
+    /// Validates a peer against the rules of the configuration.
     fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
         let mut config = ClusterConfig::clone(&self.0.config());
         config.peers = vec![peer.clone()];
         let wrong = |error: ConfigError| {
             let named = |problem: &Problem| {
-                // Of "peers[0].url" the part that the order has, too.
+                // Shorten "peers[0].url" to "url", the name that the command uses.
                 let key = problem.key.rsplit('.').next().unwrap_or_default();
                 format!("{key}: {}", problem.message)
             };
@@ -222,8 +222,8 @@ impl Cluster {
             return Ok(());
         }
         let said = format!(
-            "peer {id} is listed in the configuration, which brings it back with the next start or reload: take it out of \
-             the file and send SIGHUP, which removes it; or remove it only until then, with until_restart"
+            "peer {id} is listed in the configuration and would return at the next start or reload; \
+             delete it from the file and send SIGHUP, or remove it temporarily with until_restart"
         );
         Err(Error::new(ErrorKind::Conflict, said))
     }

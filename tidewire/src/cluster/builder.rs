@@ -1,4 +1,4 @@
-//! [`ClusterBuilder`]: takes components, checks the configuration, and assembles a cluster.
+//! [`ClusterBuilder`], which opens a [`Cluster`] with custom components.
 
 use std::sync::Arc;
 
@@ -31,7 +31,43 @@ use super::sinks::Sinks;
 use super::trees::log_providers::LogProviders;
 use crate::config::{ClusterConfig, TlsSettings, Types};
 
-/// Assembles a cluster. Parts that are not given are the real ones: files, system clock, gRPC.
+/// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
+///
+/// Components that you do not replace use the defaults: the file system, the system clock and gRPC.
+///
+/// # Examples
+///
+/// Open a site with a wall clock that the program controls:
+///
+/// ```
+/// use std::sync::Arc;
+///
+/// use tidewire::plugin::WallClock;
+/// use tidewire::{Cluster, ClusterConfig};
+///
+/// #[derive(Debug)]
+/// struct FixedClock(u64);
+///
+/// impl WallClock for FixedClock {
+///     fn now_millis(&self) -> u64 {
+///         self.0
+///     }
+/// }
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// let mut config = ClusterConfig::new("eu-west", dir.path());
+/// config.listen.replication = "127.0.0.1:0".parse()?;
+/// let now = 1_800_000_000_000;
+/// let cluster = Cluster::builder(config).wall(Arc::new(FixedClock(now))).open().await?;
+///
+/// let version = cluster.tree("orders").await?.put("order-17", "paid").await?;
+/// assert_eq!(version.hlc.millis(), now);
+/// cluster.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
 pub struct ClusterBuilder {
     config: ClusterConfig,
     disk: Option<Arc<dyn Disk>>,
@@ -63,7 +99,9 @@ impl ClusterBuilder {
         }
     }
 
-    /// Keeps everything in memory and listens nowhere: for the tests of a program that embeds a cluster. Feature `testing`.
+    /// Keeps all data in memory and opens no sockets, for testing a program that embeds Tidewire.
+    ///
+    /// Requires the `testing` feature.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -81,7 +119,7 @@ impl ClusterBuilder {
     #[must_use]
     pub fn in_memory(mut self) -> Self {
         use crate::plugin::testing::{MemDisk, MemMeta, MemNetwork};
-        // Opening refuses an id that is none.
+        // An invalid id is reported by `open`.
         if let Ok(id) = ClusterId::new(&self.config.cluster.id) {
             self.transport
                 .get_or_insert_with(|| Arc::new(MemNetwork::new(&Random::from_seed(0)).endpoint(&id)));
@@ -89,65 +127,68 @@ impl ClusterBuilder {
         self.disk(Arc::new(MemDisk::new())).meta(Arc::new(MemMeta::default()))
     }
 
-    /// Where files are.
+    /// Sets the file system that stores the site's files.
     #[must_use]
     pub fn disk(mut self, disk: Arc<dyn Disk>) -> Self {
         self.disk = Some(disk);
         self
     }
 
-    /// Where positions, leases and the clock's ceiling are kept.
+    /// Sets the metadata store, which holds positions, leases and the clock's ceiling.
     #[must_use]
     pub fn meta(mut self, meta: Arc<dyn MetaStore>) -> Self {
         self.meta = Some(meta);
         self
     }
 
-    /// The time of day.
+    /// Sets the wall clock.
     #[must_use]
     pub fn wall(mut self, wall: Arc<dyn WallClock>) -> Self {
         self.wall = Some(wall);
         self
     }
 
-    /// How other clusters are reached, in the place of gRPC.
+    /// Sets the transport that connects to other sites, replacing gRPC.
     #[must_use]
     pub fn transport(mut self, transport: Arc<dyn Transport>) -> Self {
         self.transport = Some(transport);
         self
     }
 
-    /// The source of randomness.
+    /// Sets the source of randomness.
     #[must_use]
     pub fn random(mut self, random: Random) -> Self {
         self.random = Some(random);
         self
     }
 
-    /// Bounds that the configuration does not name. Instead of those that it does.
+    /// Sets all limits, including those that have no setting. They replace the limits in the configuration.
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> Self {
         self.limits = Some(limits);
         self
     }
 
-    /// No threads: everything runs as tasks of the current runtime, and a write takes up to this long. For simulation,
-    /// with a disk and metadata in memory.
+    /// Runs everything as tasks on the current runtime, without threads, and makes each commit take up to
+    /// `commit_latency`.
+    ///
+    /// This is intended for simulation, together with an in-memory disk and metadata store.
     #[must_use]
     pub fn simulated(mut self, commit_latency: std::time::Duration) -> Self {
         self.commit_latency = Some(commit_latency);
         self
     }
 
-    /// Where the logs of trees are; without it: in files below the data directory. A tree keeps the provider that it was
-    /// created with.
+    /// Sets the provider that stores the logs of trees. By default, logs are files in the data directory.
+    ///
+    /// A tree must always be opened with the provider that it was created with.
     #[must_use]
     pub fn log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
         self.log = Some(log);
         self
     }
 
-    /// What the names of types in the configuration stand for, beside those that are built in.
+    /// Sets the plugin types that the configuration can name, in addition to the built-in ones.
     #[cfg(all(feature = "server", feature = "grpc"))]
     #[must_use]
     pub(crate) fn types(mut self, types: Types) -> Self {
@@ -155,19 +196,25 @@ impl ClusterBuilder {
         self
     }
 
-    /// An operator confirms the clock as it is now, the versions that were given out before, and in this run those of
-    /// peers, however far ahead of the clock they are. For one start after a clock was wrong.
+    /// Confirms that the wall clock is correct, and accepts versions however far ahead of it they are.
+    ///
+    /// This covers the versions that this site issued earlier and, until the next start, those of its peers. Use it for
+    /// a single start after a clock was wrong.
     #[must_use]
     pub fn accept_clock(mut self, accept: bool) -> Self {
         self.accept_clock = accept;
         self
     }
 
-    /// Opens the cluster: replays its trees, then starts to receive, then to send. Dropping the future gives that up.
+    /// Opens the site: replays its trees, then starts receiving from peers, and then starts sending.
+    ///
+    /// Dropping the future cancels the operation.
     ///
     /// # Errors
-    /// `Invalid` for a configuration that cannot work, `Conflict` when the directory or an address is in use, `Corrupt`
-    /// when a log is damaged, `Refused` when something that is pinned has changed.
+    /// - `Invalid` if the configuration is invalid.
+    /// - `Conflict` if the data directory or an address is in use.
+    /// - `Corrupt` if a log is damaged.
+    /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed.
     pub async fn open(self) -> Result<Cluster, Error> {
         let mut types = self.types;
         self.log.into_iter().for_each(|log| types.add_log(log));
@@ -238,14 +285,14 @@ impl ClusterBuilder {
     }
 }
 
-/// The configuration, if it can work, and the log provider that it names.
+/// Validates the configuration, and returns it with the log provider that it names.
 fn checked(
     config: ClusterConfig,
     types: &Types,
 ) -> Result<(ClusterConfig, Option<Arc<dyn LogSource>>), Error> {
     let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
     let mut config = config.validate_with(types).map_err(|error| invalid(error.to_string()))?;
-    // Those that run, for the next reload.
+    // Record the running transports for comparison at the next reload.
     config.transports = config.named_transports();
     let log = types.log_source(&config.log).map_err(|error| invalid(error.to_string()))?;
     Ok((config, log))
@@ -287,7 +334,7 @@ fn default_transport(config: &ClusterConfig) -> Result<Option<Arc<dyn Transport>
     };
     let credentials = Arc::new(Credentials::read(TlsFiles { certificate, key, ca })?);
     if let Err(error) = credentials.check_issuer() {
-        tracing::warn!(%error, "the own certificate would not be accepted here, and perhaps not by peers");
+        tracing::warn!(%error, "this site's certificate does not verify against its own CA; peers may reject it");
     }
     let transport = transport.with_tls(credentials, config.listen.insecure_plaintext);
     Ok(Some(Arc::new(transport.renewing_after(max_connection_age.get()))))

@@ -1,4 +1,4 @@
-//! The data directory: locked by one process at a time, with a known format version, and bound to one cluster.
+//! The data directory. It is locked by one process at a time, has a layout version, and belongs to one site.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ const VERSION: &str = "1";
 /// An open data directory.
 pub(super) struct DataDirectory {
     pub(super) root: PathBuf,
-    /// It had no version before: nothing in it is known to belong together.
+    /// Whether the directory had no `VERSION` file, so that its contents are not known to belong together.
     fresh: bool,
     /// Held as long as the directory is used.
     _lock: DirLock,
@@ -26,15 +26,16 @@ fn io(what: &str, path: &Path, error: std::io::Error) -> Error {
 }
 
 impl DataDirectory {
-    /// Creates it if it is not there, locks it and checks its version; one that has none gets it with
+    /// Creates the directory if needed, locks it and checks its version. A new directory gets its version from
     /// [`pin_cluster`](Self::pin_cluster).
     pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path) -> Result<Self, Error> {
         disk.create_dir_all(root)
-            .map_err(|error| io("cannot be created; check path and rights", root, error))?;
+            .map_err(|error| io("cannot be created; check the path and permissions", root, error))?;
         match disk.keep_strangers_out(root) {
             Ok(false) => {}
             Ok(true) => {
-                tracing::warn!(data_dir = %root.display(), "every user could read the data directory: now its owner and group alone can");
+                tracing::warn!(data_dir = %root.display(),
+                    "the data directory was readable by every user; restricted it to its owner and group");
             }
             Err(error) => {
                 tracing::warn!(data_dir = %root.display(), %error, "every user can read the data directory")
@@ -44,7 +45,7 @@ impl DataDirectory {
             std::io::ErrorKind::WouldBlock => Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "data_dir {} is in use by another process; stop that one, or give this cluster a directory of its own",
+                    "data_dir {} is in use by another process; stop that process, or use another data_dir",
                     root.display()
                 ),
             ),
@@ -60,9 +61,10 @@ impl DataDirectory {
         Ok(Self { root: root.to_owned(), fresh, _lock: lock })
     }
 
-    /// Pins the cluster's name in the metadata, or compares it with the one that is pinned. Refuses empty metadata
-    /// beside existing trees: it is not theirs, and the positions of their consumers, their dead letters and the sealed
-    /// clusters would be lost.
+    /// Stores the site's id in the metadata, or checks it against the stored one.
+    ///
+    /// Fails if trees exist but the metadata is empty, because their consumer positions, dead letters and sealed sites
+    /// would be lost.
     pub(super) async fn pin_cluster(
         &self,
         disk: &Arc<dyn Disk>,
@@ -76,7 +78,8 @@ impl DataDirectory {
                 return Err(Error::new(
                     ErrorKind::Refused,
                     format!(
-                        "data_dir belongs to cluster {}, the configuration says {id}; a cluster's id never changes: set it back, or use another data_dir",
+                        "data_dir belongs to site {}, but the configuration says {id}; \
+                         cluster.id cannot change, so set it back or use another data_dir",
                         String::from_utf8_lossy(&pinned)
                     ),
                 ));
@@ -88,22 +91,26 @@ impl DataDirectory {
             return Err(Error::new(
                 ErrorKind::Corrupt,
                 format!(
-                    "data_dir {} has trees ({}), and its metadata (meta.redb) knows nothing of them: put the directory back whole from a copy; \
-                     or remove VERSION too, and it goes on without positions of sinks and peers, dead letters, added and sealed peers",
+                    "data_dir {} contains trees ({}) that are missing from its metadata (meta.redb); \
+                     restore the whole directory from a copy, or remove VERSION too to start without \
+                     the positions of sinks and peers, dead letters, and added and sealed peers",
                     self.root.display(),
                     trees.join(", ")
                 ),
             ));
         }
         if !trees.is_empty() {
-            tracing::warn!(data_dir = %self.root.display(), trees = trees.join(", "), "trees are taken over without metadata: positions of sinks and peers, dead letters, added and sealed peers begin anew");
+            tracing::warn!(data_dir = %self.root.display(), trees = trees.join(", "),
+                "adopting trees without metadata; the positions of sinks and peers, dead letters, \
+                 and added and sealed peers are reset");
         }
         let pin = MetaChange::put(KEY, Bytes::copy_from_slice(id.as_str().as_bytes()));
         meta.commit(vec![pin]).await?;
         self.mark(disk)
     }
 
-    /// Gives it its version. Not before the cluster is pinned: a start that is cut short is begun anew like the first one.
+    /// Writes the `VERSION` file. This must follow storing the id, so that an interrupted first start is repeated from
+    /// the beginning.
     fn mark(&self, disk: &Arc<dyn Disk>) -> Result<(), Error> {
         if !self.fresh {
             return Ok(());
@@ -137,15 +144,17 @@ fn check_version(root: &Path, found: &str) -> Result<(), Error> {
         return Ok(());
     }
     let root = root.display();
-    // Layouts are counted; anything else was not written by any Tidewire.
+    // Tidewire writes only numbers here, so anything else is damage.
     let (kind, said) = if found.parse::<u32>().is_ok() {
         let said = format!(
-            "data_dir {root} has layout {found}, this program knows layout {VERSION}; use the Tidewire that wrote it"
+            "data_dir {root} has layout {found}, but this program supports layout {VERSION}; \
+             use the version of Tidewire that wrote it"
         );
         (ErrorKind::Refused, said)
     } else {
         let said = format!(
-            "data_dir {root}: VERSION holds {:?}, which is no layout; put the directory back whole from a copy",
+            "data_dir {root}: VERSION contains {:?}, which is not a layout number; \
+             restore the whole directory from a copy",
             found.chars().take(32).collect::<String>()
         );
         (ErrorKind::Corrupt, said)

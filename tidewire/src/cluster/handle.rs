@@ -1,4 +1,4 @@
-//! [`Cluster`]: the handle of an open cluster.
+//! [`Cluster`], the handle to a running site.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ use crate::memory;
 /// How many trees are opened at once when a cluster starts.
 const OPEN_AT_ONCE: usize = 16;
 
-/// The metadata store, and whether closing it is our part.
+/// The metadata store, and whether the cluster must close it.
 pub(super) enum Meta {
     Given(Arc<dyn MetaStore>),
     Own(Arc<RedbMeta>),
@@ -85,9 +85,9 @@ pub(super) struct Inner {
     pub(super) tree_metrics: TreeMetrics,
     pub(super) trees: DashMap<String, Tree>,
     pub(super) opening: tokio::sync::Mutex<()>,
-    /// Where trees come from that the configuration does not list.
+    /// The source of each tree that the configuration does not list.
     pub(super) tree_roll: Mutex<TreeRegistry>,
-    /// The bounds of the logs of trees that have none of their own.
+    /// The default log bounds, for trees that set none.
     pub(super) log_bounds: Mutex<LogBounds>,
     pub(super) logs: LogProviders,
     pub(super) types: Types,
@@ -102,7 +102,8 @@ pub(super) struct Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         if !self.tasks.stop_token().is_cancelled() {
-            tracing::warn!(cluster = %self.id, "dropped without shutdown: nothing acknowledged is lost, the next start replays more");
+            tracing::warn!(cluster = %self.id,
+                "dropped without shutdown; no acknowledged write is lost, but the next start replays more of the log");
             for tree in &self.trees {
                 tree.abandon();
             }
@@ -111,12 +112,52 @@ impl Drop for Inner {
     }
 }
 
-/// An open cluster. Cheap to clone; all clones are the same cluster. Dropping the last one without
-/// [`shutdown`](Self::shutdown) loses nothing acknowledged, and the next start takes longer.
+/// A handle to a running site, with its trees, peers and sinks.
 ///
-/// **Cancellation.** Let calls that change peers, sinks or the configuration run to their end: one whose future is dropped
-/// may have done a part, and what it stored holds from the next start on. [`shutdown`](Self::shutdown) and
-/// [`abort`](Self::abort) can be called again when they were dropped. All others can be dropped at any time.
+/// Cloning is cheap, and all clones refer to the same site. Call [`shutdown`](Self::shutdown) when you are done.
+/// Dropping the last clone without it loses no acknowledged write, but makes the next start slower.
+///
+/// # Examples
+///
+/// Open two sites, and replicate a write from one to the other:
+///
+/// ```
+/// use tidewire::{Cluster, ClusterConfig, Event, Peer, Start};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// let open = async |id: &str| {
+///     let mut config = ClusterConfig::new(id, dir.path().join(id));
+///     config.listen.replication = ([127, 0, 0, 1], 0).into(); // any free port
+///     Cluster::open(config).await
+/// };
+/// let (eu, us) = (open("eu-west").await?, open("us-east").await?);
+/// let (eu_orders, us_orders) = (eu.tree("orders").await?, us.tree("orders").await?);
+///
+/// for (site, other) in [(&eu, &us), (&us, &eu)] {
+///     let address = other.replication_address().expect("the site listens");
+///     site.add_peer(Peer::new(other.id().as_str(), format!("http://{address}"))).await?;
+/// }
+///
+/// let version = eu_orders.put("order-17", "paid").await?;
+///
+/// // Wait for the write to arrive on the other site.
+/// let mut changes = us_orders.changes(Start::Beginning);
+/// while !matches!(changes.next().await?, Event::Change(_)) {}
+/// assert_eq!(us_orders.get("order-17").map(|found| found.version), Some(version));
+///
+/// eu.shutdown().await?;
+/// us.shutdown().await?;
+/// # Ok(())
+/// # }
+/// ```
+///
+/// # Cancel safety
+///
+/// Let methods that change peers, sinks or the configuration run to completion. If such a future is dropped, the change
+/// may be partly applied, and whatever it stored takes effect at the next start. [`shutdown`](Self::shutdown) and
+/// [`abort`](Self::abort) can be called again after being cancelled. All other methods are cancel safe.
 #[derive(Clone)]
 pub struct Cluster(pub(super) Arc<Inner>);
 
@@ -127,15 +168,15 @@ impl std::fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// Opens a cluster on files, with the system's clock and gRPC between clusters.
+    /// Opens a site with the default components: the file system, the system clock and gRPC.
     ///
     /// # Errors
-    /// As [`ClusterBuilder::open`].
+    /// See [`ClusterBuilder::open`].
     pub async fn open(config: ClusterConfig) -> Result<Self, Error> {
         Self::builder(config).open().await
     }
 
-    /// A builder, to give components of your own.
+    /// Returns a builder for opening a site with custom components.
     pub fn builder(config: ClusterConfig) -> ClusterBuilder {
         ClusterBuilder::new(config)
     }
@@ -159,7 +200,7 @@ impl Cluster {
             if !config.trees.iter().any(|tree| tree.name == name) {
                 tracing::warn!(
                     tree = name,
-                    "a tree on disk is not configured; its files stay, nothing serves it"
+                    "a tree on disk is not configured; it is not served, and its files are kept"
                 );
             }
         }
@@ -187,23 +228,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// The cluster's name.
+    /// Returns the site's id (`cluster.id`).
     pub fn id(&self) -> &ClusterId {
         &self.0.id
     }
 
-    /// The id of this run.
+    /// Returns the id of this run, which changes at every start.
     #[doc(hidden)]
     pub fn boot(&self) -> BootId {
         self.0.boot
     }
 
-    /// Where other clusters dial this one, if it listens.
+    /// Returns the address on which this site accepts links from peers, or `None` if it is not listening.
     pub fn replication_address(&self) -> Option<String> {
         self.0.links.address()
     }
 
-    /// The metrics of this cluster, with the gauges of its links brought up to date.
+    /// Updates the site's gauges and returns its metrics.
     pub fn metrics(&self) -> &Metrics {
         self.0.links.status();
         for tree in self.trees() {
@@ -220,22 +261,24 @@ impl Cluster {
         &self.0.metrics
     }
 
-    /// Fires when the cluster begins to stop.
+    /// Returns a token that is cancelled when the site starts to stop.
     pub fn stop_token(&self) -> CancellationToken {
         self.0.tasks.stop_token()
     }
 
-    /// The tasks that end with this cluster.
+    /// Returns the set of tasks that end when this site stops.
     #[doc(hidden)]
     pub fn tasks(&self) -> &Tasks {
         &self.0.tasks
     }
 
-    /// Opens a tree as it is configured, or creates it with the defaults.
+    /// Returns the tree called `name`, opening or creating it if necessary.
+    ///
+    /// The tree uses its settings from the configuration, or the defaults if it is not listed there.
     ///
     /// # Errors
-    /// `Invalid` for a name that cannot be, `Refused` when something that is pinned has changed, `Corrupt` when its log
-    /// is damaged.
+    /// Returns `Invalid` if the name is invalid, `Refused` if a setting that is fixed at creation has changed, and
+    /// `Corrupt` if the tree's log is damaged.
     pub async fn tree(&self, name: &str) -> Result<Tree, Error> {
         if let Some(tree) = self.find_tree(name) {
             return Ok(tree);
@@ -247,22 +290,22 @@ impl Cluster {
         Ok(tree)
     }
 
-    /// How long a write of another cluster waits for its dependencies, if not for ever.
+    /// Returns how long a remote write waits for its dependencies, or `None` if it waits indefinitely.
     fn apply_after(&self, tree: &Tree) -> Option<Duration> {
         let config = self.0.config();
         let settings = config.trees.iter().find(|settings| settings.name == tree.identity().tree.as_str())?;
         (settings.on_stall == config::OnStall::ApplyAfter).then(|| settings.apply_after.get())
     }
 
-    /// A tree that is open.
+    /// Returns the tree called `name` if it is open.
     pub fn find_tree(&self, name: &str) -> Option<Tree> {
         self.0.trees.get(name).map(|tree| tree.value().clone())
     }
 
-    /// Writes a snapshot of a tree that is open: the next start replays its log from there.
+    /// Writes a snapshot of an open tree, so that the next start replays only the log after it.
     ///
     /// # Errors
-    /// `NotFound` when no such tree is open, and as [`Tree::snapshot`].
+    /// Returns `NotFound` if the tree is not open. See also [`Tree::snapshot`].
     pub async fn snapshot(&self, tree: &str) -> Result<SnapshotReport, Error> {
         match self.find_tree(tree) {
             Some(tree) => tree.snapshot().await,
@@ -272,17 +315,17 @@ impl Cluster {
         }
     }
 
-    /// The trees that are open, by name.
+    /// Returns the open trees, sorted by name.
     pub fn trees(&self) -> Vec<Tree> {
         let mut trees: Vec<Tree> = self.0.trees.iter().map(|tree| tree.value().clone()).collect();
         trees.sort_by(|a, b| a.identity().tree.cmp(&b.identity().tree));
         trees
     }
 
-    /// Opens the trees of the configuration, some at once: what takes long is waiting for the disk.
+    /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
     async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
         let guard = self.0.opening.lock().await;
-        // As a list: with the iterator in it, the future of a caller could not go to another thread.
+        // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
         let opening: Vec<_> = config.trees.iter().map(|tree| self.open_alone(tree)).collect();
         let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
         drop(guard);
@@ -296,7 +339,7 @@ impl Cluster {
         tree
     }
 
-    /// Opens a tree while nobody else opens it.
+    /// Opens a tree. The caller must hold the `opening` lock.
     async fn open_alone(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
         if let Some(tree) = self.find_tree(&settings.name) {
             return Ok(tree);
@@ -345,11 +388,13 @@ impl Cluster {
         Ok(tree)
     }
 
-    /// Shuts down cleanly: takes no new writes, makes the pending ones durable, sends peers and sinks the rest of the
-    /// log as far as the drain budget allows, stores positions, and gives leases back.
+    /// Shuts the site down cleanly.
+    ///
+    /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
+    /// drain budget, stores their positions, and releases leases.
     ///
     /// # Errors
-    /// When the last positions could not be stored; nothing acknowledged is lost by that.
+    /// Fails if the final positions cannot be stored. No acknowledged write is lost in that case.
     pub async fn shutdown(&self) -> Result<(), Error> {
         let budget = self.0.limits.drain_budget;
         self.0.links.begin_stop();
@@ -365,7 +410,7 @@ impl Cluster {
         closed
     }
 
-    /// Stops where it stands, as a crash would, and waits until nothing touches the directory any more.
+    /// Stops the site immediately, as a crash would, and waits until nothing accesses the data directory.
     pub async fn abort(&self) {
         futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
         self.0.tasks.abort_and_join().await;

@@ -10,11 +10,11 @@ use crate::status::{
     TreeStatus, WaitsFor,
 };
 
-/// How long a write waits for others before that is a matter of health.
+/// How long a write may wait for its dependencies before the site reports itself as degraded.
 const STALLED_SECONDS: u64 = 60;
 
 impl Cluster {
-    /// Everything at one moment.
+    /// Returns the current status of the site, with its trees, peers, sinks and health.
     pub fn status(&self) -> Status {
         let peers = self.links();
         Status {
@@ -35,7 +35,8 @@ impl Cluster {
         }
     }
 
-    /// The links. While a restored copy of this site catches up, a log that went back is no matter for an operator.
+    /// Returns the status of the links. During catch-up after a restore, a log that went back is expected, so that
+    /// reason is replaced.
     fn links(&self) -> Vec<PeerStatus> {
         let mut links = self.0.links.status();
         if self.catching_up().is_some() {
@@ -43,8 +44,8 @@ impl Cluster {
                 if let Some(reason) = link.reason.as_mut().filter(|reason| reason.starts_with("LogWentBack"))
                 {
                     *reason = format!(
-                        "this site was restored from a backup, and asks {0} for its later writes; if {0} may not send here, \
-                         let it, or seal it out",
+                        "this site was restored from a backup and is requesting its later writes from {0}; \
+                         if {0} is not allowed to send here, allow it or seal it",
                         link.id
                     );
                 }
@@ -53,20 +54,20 @@ impl Cluster {
         links
     }
 
-    /// Whether it takes writes and everything works; if not, one reason for each thing that is wrong.
+    /// Checks that the site is ready: it accepts writes, and its sinks are working.
     ///
     /// # Errors
-    /// The reasons.
+    /// Returns one reason for each problem.
     pub fn readiness(&self) -> Result<(), Vec<String>> {
         let mut reasons = self.readiness_without_sinks().err().unwrap_or_default();
         reasons.extend(self.0.sinks.troubles());
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
-    /// The same of this cluster alone: where its sinks deliver to does not count.
+    /// Like [`readiness`](Self::readiness), but ignores sinks.
     ///
     /// # Errors
-    /// The reasons.
+    /// Returns one reason for each problem.
     pub fn readiness_without_sinks(&self) -> Result<(), Vec<String>> {
         let mut reasons: Vec<String> = self.stopping().into_iter().collect();
         reasons.extend(self.failures());
@@ -87,14 +88,18 @@ impl Cluster {
                 LogState::Repairing { cause } => format!("{cause}; the log is being repaired"),
                 LogState::Failed { cause, repairs, next_try } => {
                     let seconds = next_try.as_secs_f64().ceil();
-                    format!("{cause}; {repairs} repairs failed, the next one comes within {seconds} s")
+                    format!("{cause}; {repairs} repairs failed, next attempt within {seconds} s")
                 }
                 LogState::Broken { cause } => cause.to_string(),
             };
             Some(format!("tree {}: {said}", tree.identity().tree))
         });
-        let panics =
-            self.0.tasks.panics().into_iter().map(|panic| format!("a part panicked: {panic}; restart"));
+        let panics = self
+            .0
+            .tasks
+            .panics()
+            .into_iter()
+            .map(|panic| format!("a task panicked: {panic}; restart the node"));
         let clock = self.0.clock.doubt().map(|doubt| doubt.to_string());
         let memory = self.0.limits.memory.refuses(0);
         clock.into_iter().chain(logs).chain(memory).chain(panics).collect()
@@ -186,9 +191,10 @@ impl Cluster {
                 let WaitsFor { origin, hlc, from, .. } = held.waits_for;
                 let from: Vec<String> =
                     from.iter().map(|from| format!("{} is {}", from.peer, from.state.name())).collect();
-                let from = if from.is_empty() { "no peer brings them".to_owned() } else { from.join(", ") };
+                let from = if from.is_empty() { "no peer sends them".to_owned() } else { from.join(", ") };
                 stalls.push(format!(
-                    "tree {name}: {} bytes of {} have waited {seconds} s for writes of {origin} up to {hlc}: {from}",
+                    "tree {name}: {} bytes from {} have waited {seconds} s for writes from {origin} \
+                     up to {hlc}: {from}",
                     held.bytes, held.origin
                 ));
             }

@@ -1,7 +1,8 @@
-//! [`Cluster`]: one running site, with its trees, links and sinks. The library offers it, and the binary serves it.
+//! [`Cluster`], a running site with its trees, peers and sinks. The `tidewire` server is built on it.
 //!
-//! Opening takes these steps: lock the directory, open metadata and clock, replay the trees, then start the receiving
-//! side, then the sending side. Stopping goes the other way round: intake, drain, sync, cursors, close.
+//! Opening a site locks the data directory, opens the metadata and the clock, replays the trees, and then starts the
+//! receiving and the sending side of replication. Shutting down stops new writes, drains and syncs the pending ones,
+//! stores positions, and closes the files.
 
 #[cfg(feature = "server")]
 mod api;

@@ -12,34 +12,34 @@ use tokio::time::timeout;
 use super::handle::{Cluster, Inner};
 use crate::config::{ClusterConfig, Peer, TreeConfig, needs_restart};
 
-/// How long an order waits for another one.
+/// How long a settings change waits for another one to finish.
 const SETTINGS_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The result of a [reload](Cluster::reload): the changes by name, and the failures.
+/// The changes that [`Cluster::reload`] applied, and those that need a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reloaded {
-    /// Peers that were added.
+    /// The peers that were added.
     pub added: Vec<String>,
-    /// Peers that are exchanged with in another way now.
+    /// The peers whose settings changed.
     pub changed: Vec<String>,
-    /// Peers that are listed no more, and have ended.
+    /// The peers that were removed because the configuration does not list them.
     pub removed: Vec<String>,
-    /// Bytes of the logs that only such peers held.
+    /// The number of log bytes that were retained only for removed or changed peers.
     pub freed_bytes: u64,
-    /// Trees that were opened.
+    /// The trees that were opened.
     pub trees: Vec<String>,
-    /// Sinks that were started, or go on with other settings.
+    /// The sinks that were started or reconfigured, as `TREE/NAME`.
     pub sinks: Vec<String>,
-    /// Trees of which other keys are held now.
+    /// The trees whose `interest` changed.
     pub interests: Vec<String>,
-    /// Keys of other settings that hold at once.
+    /// The keys of other settings that took effect.
     pub settings: Vec<String>,
-    /// Keys whose change takes a restart; they go on as they were.
+    /// The keys of changed settings that need a restart. Their old values stay in effect.
     pub needs_restart: Vec<String>,
 }
 
 impl Reloaded {
-    /// Whether anything is different now.
+    /// Returns whether the reload applied any change.
     pub fn did_something(&self) -> bool {
         let Self { added, changed, removed, trees, sinks, interests, settings, .. } = self;
         [added, changed, removed, trees, sinks, interests, settings].iter().any(|names| !names.is_empty())
@@ -47,15 +47,23 @@ impl Reloaded {
 }
 
 impl Cluster {
-    /// Takes over what can change while it runs: the peers that the configuration lists, trees that are new in it,
-    /// sinks that are new or have other settings, transports that are new, which keys of a tree are held, the bounds of logs,
-    /// and how often the way of a tree to peers is measured. Everything else stays as it is, and is named in the answer. A
-    /// tree that is listed no more is served until the next start.
+    /// Applies a new configuration to the running site.
+    ///
+    /// These changes take effect immediately:
+    ///
+    /// - added, changed and removed peers
+    /// - new trees, new transports, and new or changed sinks
+    /// - the `interest` and `canary` settings of trees
+    /// - `wal_retention` and `wal_max_bytes`
+    ///
+    /// Other changes are not applied, and are listed in [`Reloaded::needs_restart`]. A tree that was removed from the
+    /// configuration is served until the next start.
     ///
     /// # Errors
-    /// `Invalid` for a configuration that breaks a rule: then nothing has changed. Otherwise as opening a tree, adding a peer
-    /// or a sink; what came before is done then, and the next reload goes on. `Conflict` for fewer keys of a tree while
-    /// something would be lost by it; everything else is done then.
+    /// - `Invalid` if the configuration is invalid. Nothing is changed.
+    /// - Any error from opening a tree or adding a peer or sink. The earlier changes stay applied, and the next reload
+    ///   continues with the rest.
+    /// - `Conflict` if narrowing a tree's `interest` would lose data. All other changes are applied.
     pub async fn reload(&self, config: ClusterConfig) -> Result<Reloaded, Error> {
         let mut config = config
             .validate_with(&self.0.types)
@@ -78,7 +86,7 @@ impl Cluster {
                 self.0.set_config(next.clone());
                 self.0.links.flows.know(tree);
                 if let Err(error) = self.tree(&tree.name).await {
-                    // It counts as new again when the file is mended.
+                    // The next reload must treat it as new again.
                     next.trees.pop();
                     self.0.set_config(next);
                     return Err(error);
@@ -128,7 +136,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes over the bounds of logs, and how often the ways to peers are measured.
+    /// Applies the log bounds and the latency probe intervals.
     async fn reload_flows(
         &self,
         wanted: &ClusterConfig,
@@ -137,7 +145,7 @@ impl Cluster {
     ) -> Result<(), Error> {
         {
             let mut bounds = self.0.log_bounds.lock();
-            // Those of a program may be others than the configuration says.
+            // Apply only changed values, because an embedding program may have set other limits than the configuration.
             if next.log.wal_retention != wanted.log.wal_retention {
                 bounds.wal_retention = wanted.log.wal_retention.get();
                 done.settings.push("log.wal_retention".to_owned());
@@ -172,7 +180,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Has each tree hold the keys that it is to hold now. A failure of one tree does not stop the others.
+    /// Applies each tree's interest. A failure in one tree does not stop the others.
     async fn reload_interests(
         &self,
         wanted: &[TreeConfig],
@@ -194,7 +202,7 @@ impl Cluster {
         first
     }
 
-    /// Runs to its end, also if the caller is gone: links are paused until it is done.
+    /// Applies a tree's interest. Runs to completion even if the caller is gone, because links are paused until then.
     pub(super) async fn hold(&self, tree: &TreeConfig) -> Result<bool, Error> {
         let interest = tree
             .interest()
@@ -211,9 +219,9 @@ impl Cluster {
     async fn reload_peers(&self, before: &[Peer], wanted: &[Peer], done: &mut Reloaded) -> Result<(), Error> {
         let links = &self.0.links;
         let listed = self.list_peers(before, wanted, done).await;
-        // Also after a change that failed: the links that ended for those before it are wanted.
+        // Reconnect even after a failure, because the earlier changes have closed links.
         links.connect(&self.0.random).await?;
-        // A peer that is sent less than before holds the logs of the rest no more.
+        // Release the logs of trees that a peer no longer receives.
         done.freed_bytes += links.release_unlisted().await?;
         listed
     }
@@ -251,7 +259,7 @@ impl Inner {
     /// Locks the settings for one change. Gives up with `Busy` after a second, because replacing a sink can take several.
     pub(super) async fn lock_settings(&self) -> Result<MutexGuard<'_, ()>, Error> {
         timeout(SETTINGS_LOCK_TIMEOUT, self.reloading.lock()).await.map_err(|_| {
-            Error::new(ErrorKind::Busy, "another change of the settings is at work; try again in a moment")
+            Error::new(ErrorKind::Busy, "another settings change is in progress; try again in a moment")
         })
     }
 

@@ -1,4 +1,4 @@
-//! In a build without Kafka the demo feeds no topic.
+//! The stub of the demo's Kafka topic, for builds without Kafka.
 
 use std::convert::Infallible;
 
@@ -7,7 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::verdict::TopicCheck;
 use crate::local::LocalSite;
 
-/// There is none.
+/// A topic that cannot be created.
 #[derive(Clone, Debug)]
 pub(super) struct Topic(Infallible);
 
@@ -15,7 +15,7 @@ impl Topic {
     pub(super) fn new(_brokers: &str) -> Result<Self, Error> {
         Err(Error::new(
             ErrorKind::Invalid,
-            "--kafka: this build has no Kafka; build it with the feature kafka",
+            "--kafka: this build has no Kafka support; rebuild with the kafka feature",
         ))
     }
 

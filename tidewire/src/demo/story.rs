@@ -23,7 +23,7 @@ pub(super) enum StoryEvent<'a> {
     GaveUp { waited: Duration },
 }
 
-/// Says what the demo is about to show.
+/// Returns the introduction to the demo.
 pub(super) fn introduction(dir: &Path) -> Vec<Paragraph> {
     vec![
         Paragraph::plain(

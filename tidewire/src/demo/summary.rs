@@ -1,4 +1,4 @@
-//! The closing text of the demo: what was measured, what was checked, and whether it passed.
+//! The closing text of the demo: the measurements, the checks, and the result.
 
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ pub(super) fn measured(figures: &Measurements) -> Vec<Paragraph> {
     );
     let rows =
         [("Replicated", replicated), ("Conflicts", conflicts), ("Delay", delay), ("Workload", workload)];
-    let mut paragraphs = vec![Paragraph::blank(), Paragraph::plain("What was measured")];
+    let mut paragraphs = vec![Paragraph::blank(), Paragraph::plain("Measurements")];
     paragraphs.extend(rows.map(|(name, text)| Paragraph::labelled(format!("  {name:<12}"), text)));
     paragraphs
 }
@@ -75,7 +75,7 @@ pub(super) fn verified(checks: &Checks) -> Vec<Paragraph> {
     };
     let mut paragraphs = vec![
         Paragraph::blank(),
-        Paragraph::plain("What was verified"),
+        Paragraph::plain("Checks"),
         check(checks.accepted == checks.total, accepted),
         check(checks.undelivered == 0, delivered),
         check(checks.same_data(), compared),
@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn passed_checks_show_the_checksum_of_each_site() {
         let expected = "
-What was verified
+Checks
   ok      The sites accepted 900 of 900 writes.
   ok      No write is waiting to be replicated.
   ok      All three sites hold the same keys and values:

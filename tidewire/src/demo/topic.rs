@@ -1,4 +1,4 @@
-//! The topic that the demo feeds: read back at the end, and compared with the tree.
+//! The Kafka topic that the demo writes to, and reads back at the end to compare it with the tree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,19 +18,19 @@ use crate::local::LocalSite;
 
 /// The name of the sink.
 const SINK: &str = "to-kafka";
-/// How long the brokers may take to answer one question.
+/// The timeout of one request to the brokers.
 const ANSWER: Duration = Duration::from_secs(10);
-/// Pauses of a tenth of a second without a message before reading is given up.
+/// The number of 100 ms polls without a message after which reading fails.
 const QUIET: u32 = 100;
 
-/// A topic of the demo's own.
+/// A Kafka topic created for this run of the demo.
 #[derive(Clone, Debug)]
 pub(super) struct Topic {
     brokers: String,
     name: String,
 }
 
-/// What a topic says.
+/// The contents of a topic.
 #[derive(Debug)]
 struct Contents {
     messages: u64,
@@ -39,10 +39,10 @@ struct Contents {
 }
 
 impl Topic {
-    /// A topic under a name that nothing has used.
+    /// Chooses a random, unused topic name.
     ///
     /// # Errors
-    /// In a build that has no Kafka.
+    /// Fails only in a build without Kafka.
     #[expect(clippy::unnecessary_wraps, reason = "a build without Kafka has nothing else to answer")]
     pub(super) fn new(brokers: &str) -> Result<Self, Error> {
         let name = format!("tidewire-demo-{:08x}", Random::from_os().below(1 << 32));
@@ -53,7 +53,7 @@ impl Topic {
         &self.name
     }
 
-    /// Feeds it from a site, from where the last sink of the site came to.
+    /// Adds a sink for the topic to a site. It resumes from the position of the site's previous sink.
     pub(super) async fn feed_from(&self, site: &LocalSite) -> Result<(), Error> {
         let (Some(cluster), Some(tree)) = (site.cluster(), site.tree()) else { return Ok(()) };
         let config = KafkaConfig::new(self.brokers.clone(), self.name.clone());
@@ -112,7 +112,7 @@ impl Topic {
         Ok(contents)
     }
 
-    /// Begins to read every partition, and says where those end that hold anything.
+    /// Starts reading every partition, and returns the end offsets of those that are not empty.
     fn ends(&self, consumer: &BaseConsumer) -> Result<BTreeMap<i32, i64>, KafkaError> {
         let metadata = consumer.fetch_metadata(Some(&self.name), ANSWER)?;
         let partitions = metadata.topics().iter().flat_map(|topic| topic.partitions());
@@ -126,7 +126,7 @@ impl Topic {
             all.add_partition_offset(&self.name, partition, Offset::Beginning)?;
         }
         consumer.assign(&all)?;
-        // Gone before the consumer is: one that is dropped while a list of it lives hangs.
+        // Drop the list before the consumer, which would otherwise hang when dropped.
         drop(all);
         Ok(ends)
     }

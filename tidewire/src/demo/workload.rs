@@ -1,4 +1,4 @@
-//! The writes of the demo: fixed by the seed, whatever happens to the sites meanwhile.
+//! The writes of the demo. They depend only on the random seed, not on what happens to the sites.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use bytes::Bytes;
 use tidewire_core::random::Random;
 use xxhash_rust::xxh3::Xxh3;
 
-/// Writes of each site.
+/// The number of writes per site.
 pub(super) const WRITES: u64 = 18_000;
-/// Between two writes of a site.
+/// The interval between two writes of a site.
 pub(super) const PACE: Duration = Duration::from_micros(500);
 /// Keys that all sites write to: few enough to cause conflicts.
 pub(super) const SHARED_KEYS: u64 = 3_000;

@@ -9,29 +9,29 @@ use super::quantile::{QuantileMethod, quantile};
 pub(crate) struct Latencies(Vec<f64>);
 
 impl Latencies {
-    /// Adds one.
+    /// Records a duration.
     pub(crate) fn record(&mut self, took: Duration) {
         self.0.push(took.as_nanos() as f64);
     }
 
-    /// Adds all of another.
+    /// Adds all durations of another set.
     pub(crate) fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
-    /// How many there are.
+    /// Returns the number of durations.
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// The smallest duration that at least this share of all does not exceed; zero without any.
+    /// Returns the smallest duration that at least `share` of the samples do not exceed, or zero if there are none.
     pub(crate) fn quantile(&mut self, share: f64) -> Duration {
         let nanos = quantile(&mut self.0, share, QuantileMethod::NearestRank);
         Duration::from_nanos(nanos.unwrap_or_default() as u64)
     }
 }
 
-/// Milliseconds with their fraction.
+/// Converts a duration to fractional milliseconds.
 pub(crate) fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1_000.0
 }

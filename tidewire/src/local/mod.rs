@@ -1,5 +1,5 @@
-//! Clusters in this process, for the demo and for measurements: real files in a temporary directory, real gRPC sockets
-//! on loopback, links that can be cut.
+//! In-process sites for the demo and the benchmarks. They use real files in a temporary directory, and gRPC links on
+//! loopback that can be cut.
 
 mod latencies;
 mod probes;

@@ -1,4 +1,4 @@
-//! [`Probes`]: writes of unique keys, with the time until other clusters show them.
+//! [`Probes`], which measures replication latency by writing unique keys and timing their arrival on other sites.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::latencies::Latencies;
 
-/// What all probe keys begin with.
+/// The prefix of all probe keys.
 pub(crate) const PREFIX: &str = "probe-";
 
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ struct Probe {
 pub(crate) struct Probes(Arc<Mutex<HashMap<Bytes, Probe>>>);
 
 impl Probes {
-    /// Writes a probe and notes when it was answered.
+    /// Writes a probe and records when it was acknowledged.
     pub(crate) async fn write(&self, tree: &Tree, key: &str, value: Bytes) -> Result<(), Error> {
         tree.put(key.to_owned(), value).await?;
         let now = Instant::now();
@@ -50,7 +50,7 @@ impl Probes {
                 let event = match event {
                     Ok(event) => event,
                     Err(error) => {
-                        tracing::error!(%error, "probes are not seen any more");
+                        tracing::error!(%error, "stopped watching for latency probes");
                         return;
                     }
                 };
@@ -64,7 +64,7 @@ impl Probes {
         });
     }
 
-    /// From the answer at the origin to the sight elsewhere, for every probe and every cluster that saw it.
+    /// Returns the time from acknowledgement to visibility, for every probe and every site that received it.
     pub(crate) fn commit_to_visible(&self) -> Latencies {
         let mut latencies = Latencies::default();
         for probe in self.0.lock().values() {

@@ -1,4 +1,4 @@
-//! [`Quartiles`]: the middle of a few measurements, and how far they spread.
+//! [`Quartiles`], the median and spread of a few measurements.
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ pub(crate) struct Quartiles {
 }
 
 impl Quartiles {
-    /// Of these values; all zero without any.
+    /// Computes the quartiles of the values. All are zero if there are no values.
     pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Self {
         let mut values: Vec<f64> = values.into_iter().collect();
         let middle = |samples: &mut [f64]| quantile(samples, 0.5, QuantileMethod::Linear);

@@ -1,4 +1,4 @@
-//! [`LocalSite`]: one cluster of this process that can be stopped hard and started again.
+//! [`LocalSite`], an in-process site that can be killed and restarted.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) struct LocalSite {
     name: &'static str,
     dir: PathBuf,
     consistency: Consistency,
-    /// Under which links speak TLS; None: without.
+    /// The TLS files for links, or `None` for plaintext.
     tls: Option<TlsFiles>,
     address: String,
     transport: CuttableTransport,
@@ -37,12 +37,12 @@ impl LocalSite {
         Self::start_with(name, dir, Consistency::default()).await
     }
 
-    /// The same, with links under TLS.
+    /// Starts a site whose links use TLS.
     pub(crate) async fn start_secured(name: &'static str, dir: &Path, tls: TlsFiles) -> Result<Self, Error> {
         Self::begin(name, dir, Consistency::default(), Some(tls)).await
     }
 
-    /// The same, with what foreign writes wait for.
+    /// Starts a site with the given consistency.
     pub(crate) async fn start_with(
         name: &'static str,
         dir: &Path,
@@ -79,7 +79,7 @@ impl LocalSite {
         let cluster = Cluster::builder(config).transport(Arc::new(self.transport.clone())).open().await?;
         self.address = cluster
             .replication_address()
-            .ok_or_else(|| Error::new(ErrorKind::Unavailable, "the cluster listens nowhere"))?;
+            .ok_or_else(|| Error::new(ErrorKind::Unavailable, "the site has no replication address"))?;
         self.tree = Some(cluster.tree(TREE).await?);
         self.cluster = Some(cluster);
         Ok(())
@@ -100,7 +100,7 @@ impl LocalSite {
         self.tree.as_ref()
     }
 
-    /// Sends to another site from now on.
+    /// Adds another site as a peer.
     pub(crate) async fn connect(&self, other: &Peer) -> Result<(), Error> {
         match &self.cluster {
             Some(cluster) => cluster.add_peer(other.clone()).await,
@@ -126,7 +126,7 @@ impl LocalSite {
         Ok(())
     }
 
-    /// Stops it where it stands.
+    /// Stops the site immediately, as a crash would.
     pub(crate) async fn kill(&mut self) {
         self.tree = None;
         if let Some(cluster) = self.cluster.take() {
@@ -170,6 +170,6 @@ pub(crate) fn runtime() -> Result<Runtime, Error> {
         .thread_keep_alive(Duration::from_secs(2))
         .build()
         .map_err(|error| {
-            Error::new(ErrorKind::Unavailable, "the runtime cannot be started").with_source(error)
+            Error::new(ErrorKind::Unavailable, "cannot start the async runtime").with_source(error)
         })
 }

@@ -21,55 +21,56 @@ use super::RESTORED;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 
-/// The trees that were seeded, and when their peers were greeted since.
+/// The trees that were seeded, with the time at which their peers were contacted again.
 type SeededTrees = BTreeMap<TreeName, Option<Instant>>;
 
-/// A peer that can be reached has answered by then.
+/// How long a reachable peer may take to respond.
 const ANSWER: Duration = Duration::from_secs(3);
-/// How often it is looked who was heard.
+/// The interval between checks of which peers have responded.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// What a restored cluster waits for; None: it was not restored, or has caught up.
+/// The reason a restored site blocks writes, or `None` if it was not restored or has caught up.
 #[derive(Debug, Default)]
 pub(in crate::cluster) struct RestoreState(Mutex<Option<String>>);
 
-/// Whom a tree waits for.
+/// The peers that a tree waits for.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct AwaitedPeers {
-    /// Peers that were not heard yet.
+    /// Peers that have not responded yet.
     unheard: BTreeSet<ClusterId>,
-    /// Peers that hold more of what was written here.
+    /// Peers that have writes from this site that the backup lacks.
     ahead: BTreeSet<ClusterId>,
 }
 
 impl Cluster {
-    /// Looks whether this is a restored copy that has not caught up. Before a tree is open, which may write by itself.
+    /// Checks whether this site was restored and has not caught up. Must run before any tree opens, because a tree may
+    /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
         if self.0.meta.store().get(RESTORED).await?.is_some() {
-            *self.0.restored.0.lock() = Some("looks for its peers".to_owned());
+            *self.0.restored.0.lock() = Some("contacting its peers".to_owned());
         }
         Ok(())
     }
 
-    /// Lets nobody write to a tree of a restored copy.
+    /// Blocks writes to `tree` if the site is catching up after a restore.
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
         if let Some(waits) = &*self.0.restored.0.lock() {
             tree.refuse_writes(Some(refusal(waits)));
         }
     }
 
-    /// One reason, while a restored copy takes no writes.
+    /// Returns the health reason while a restored site blocks writes.
     pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
         self.0.restored.0.lock().as_deref().map(refusal)
     }
 
-    /// Lets callers write once the peers have given back what is missing here.
+    /// Starts a task that unblocks writes once the missing ones have been recovered from peers.
     pub(in crate::cluster) fn catch_up(&self) {
         if self.0.restored.0.lock().is_none() {
             return;
         }
         tracing::warn!(
-            "this cluster was restored from a backup: it takes no writes until its peers were heard"
+            "this site was restored from a backup and accepts no writes until it has heard from its peers"
         );
         let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
         self.0.tasks.spawn("catch up after a restore", async move {
@@ -80,7 +81,7 @@ impl Cluster {
                     Ok(true) => return,
                     Ok(false) => {}
                     Err(error) => {
-                        tracing::warn!(%error, "what a restored copy lacks cannot be asked for, tried again")
+                        tracing::warn!(%error, "cannot catch up after the restore; retrying")
                     }
                 }
                 drop(cluster);
@@ -92,7 +93,7 @@ impl Cluster {
         });
     }
 
-    /// Asks peers for what is missing. True: nothing is.
+    /// Requests missing writes from peers. Returns `true` once nothing is missing.
     async fn look_who_is_missing(&self, seeded: &mut SeededTrees) -> Result<bool, Error> {
         let mut waits = Vec::new();
         for tree in self.trees() {
@@ -100,25 +101,26 @@ impl Cluster {
             let missing = self.0.links.missing_of(&name);
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
-                waits.push(format!("tree {name} waits for a snapshot of {from}"));
+                waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
                 seeded.insert(name, None);
             } else if let Some(greeted) =
                 seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < ANSWER))
             {
-                // What the peers have said was said before the snapshot.
+                // The peers' earlier responses predate the snapshot, so ask again.
                 if greeted.is_none() {
                     *greeted = Some(Instant::now());
                     self.0.links.greet_again(&name);
                 }
-                waits.push(format!("tree {name} greets its peers again"));
+                waits.push(format!("tree {name} is checking with its peers again"));
             } else if let Some(ahead) = missing.ahead.first() {
-                tracing::info!(tree = %name, peer = %ahead, "a peer holds later writes of this cluster than the backup: they are asked for");
+                tracing::info!(tree = %name, peer = %ahead,
+                    "a peer has writes from this site that are newer than the backup; requesting them");
                 tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
                 self.0.links.restart_links(&name);
-                waits.push(format!("tree {name} asks {ahead} for what it lacks"));
+                waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
             } else if let Some(unheard) = missing.unheard.first() {
                 waits.push(format!(
-                    "tree {name} has not heard {unheard}: start it, or seal it out if it is gone"
+                    "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
                 ));
             }
         }
@@ -130,13 +132,14 @@ impl Cluster {
         self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
         *self.0.restored.0.lock() = None;
         self.trees().iter().for_each(|tree| tree.refuse_writes(None));
-        tracing::info!("the restored cluster has caught up with its peers, and takes writes");
+        tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)
     }
 }
 
-/// Whether a shipper's reason says that the peer runs, and has no writes of the log here: another tree of this name, or none. One that
-/// has taken writes before may still have them in files that are not open.
+/// Returns whether a shipper's reason shows that the peer is running and has no writes from this log, because it has a
+/// different tree of this name or none. A peer that has received writes before may still have them in files that are
+/// not open.
 fn has_another_tree(peer: &ClusterId, reason: Option<&str>, has_taken_writes: bool) -> bool {
     let said = reason.and_then(|reason| reason.strip_prefix(peer.as_str())).unwrap_or_default();
     if said.starts_with(" refused (unknown_tree)") {
@@ -146,11 +149,11 @@ fn has_another_tree(peer: &ClusterId, reason: Option<&str>, has_taken_writes: bo
 }
 
 fn refusal(waits: &str) -> String {
-    format!("restored: this cluster was restored from a backup and takes no writes yet; {waits}")
+    format!("restored: this site was restored from a backup and accepts no writes yet; {waits}")
 }
 
 impl Links {
-    /// Has every shipper of a tree say hello now.
+    /// Makes every shipper of a tree repeat its handshake.
     fn greet_again(&self, tree: &TreeName) {
         let state = self.state.lock();
         let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
@@ -159,7 +162,7 @@ impl Links {
 
     fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {
         let (state, mut missing) = (self.state.lock(), AwaitedPeers::default());
-        // A program may list its peers after the start. The log is held for them by name until then.
+        // An embedding program may add its peers after the start. Until then, the log's consumers identify them.
         let held = state.trees.get(tree).map(|enrolled| enrolled.cursors.consumers()).unwrap_or_default();
         let peer_of = |consumer: &Consumer| ClusterId::new(consumer.name.strip_prefix(PEER)?).ok();
         let takers: BTreeSet<ClusterId> =

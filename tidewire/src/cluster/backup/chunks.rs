@@ -7,10 +7,10 @@ use xxhash_rust::xxh3::Xxh3;
 /// Bytes that are read at once.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// Hands `bytes` bytes, as `read` brings them from a position on, to `take`, and answers their xxh3-128.
+/// Reads `bytes` bytes with `read`, passes each chunk to `take`, and returns their xxh3-128 checksum.
 ///
 /// # Errors
-/// `UnexpectedEof` if there are fewer; else those of the two functions.
+/// Returns `UnexpectedEof` if the input is shorter, and any error of the two functions.
 pub(super) fn in_pieces(
     bytes: u64,
     read: impl Fn(&mut [u8], u64) -> io::Result<usize>,

@@ -1,4 +1,5 @@
-//! [`BackupList`]: the last file of a backup. It names all others with their lengths and checksums. Pure.
+//! [`BackupList`], the manifest that is written last and lists every file of a backup with its length and checksum.
+//! Does no I/O.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -12,7 +13,7 @@ const FIRST_LINE: &str = "tidewire backup 1";
 /// A file of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupFile {
-    /// Its place in the data directory, with slashes.
+    /// The file's path in the data directory, separated by slashes.
     pub(crate) place: String,
     /// Its number in the backup.
     pub(crate) number: u64,
@@ -23,13 +24,13 @@ pub(crate) struct BackupFile {
 }
 
 impl BackupFile {
-    /// Where it lies in a backup.
+    /// Returns the file's path in `backup`.
     pub(crate) fn path(&self, backup: &Path) -> PathBuf {
         path_of(backup, self.number)
     }
 }
 
-/// Where a file with a number lies in a backup.
+/// Returns the path of file `number` in `backup`.
 pub(super) fn path_of(backup: &Path, number: u64) -> PathBuf {
     backup.join("files").join(format!("{number:08}"))
 }
@@ -37,7 +38,7 @@ pub(super) fn path_of(backup: &Path, number: u64) -> PathBuf {
 /// All files of a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupList {
-    /// The cluster that it is of.
+    /// The id of the site that was backed up.
     pub(crate) cluster: String,
     /// When it was made, in milliseconds since 1970.
     pub(crate) written_ms: u64,
@@ -56,23 +57,23 @@ impl BackupList {
         text + &format!("end {sum:032x}\n")
     }
 
-    /// Reads a list.
+    /// Parses a list.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// Returns a description of the problem if the list is damaged or has another format.
     pub(crate) fn decode(text: &str) -> Result<Self, String> {
-        let end = text.rfind("end ").ok_or("it is cut off")?;
+        let end = text.rfind("end ").ok_or("the file is truncated")?;
         let (listed, last) = text.split_at(end);
         if last != format!("end {:032x}\n", xxh3_128(listed.as_bytes())) {
-            return Err("its checksum is wrong".to_owned());
+            return Err("checksum mismatch".to_owned());
         }
         let mut lines = listed.lines();
         if lines.next() != Some(FIRST_LINE) {
-            return Err("another version of Tidewire wrote it".to_owned());
+            return Err("the file was written by another version of Tidewire".to_owned());
         }
         let mut list = Self::default();
         for line in lines {
-            let unread = || format!("a line is not understood: {line}");
+            let unread = || format!("cannot parse this line: {line}");
             match line.split_once(' ').ok_or_else(unread)? {
                 ("cluster", id) => id.clone_into(&mut list.cluster),
                 ("written_ms", ms) => list.written_ms = ms.parse().map_err(|_| unread())?,
@@ -89,7 +90,7 @@ fn stored(line: &str) -> Option<BackupFile> {
     let (number, bytes) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
     let sum = u128::from_str_radix(words.next()?, 16).ok()?;
     let place = words.next()?.to_owned();
-    // A list may come from anywhere: no place leads out of the directory that is restored.
+    // The list is untrusted, so reject paths that lead out of the restored directory.
     let is_name = |name: &str| {
         let known = |c: char| c.is_ascii_alphanumeric() || "_.-".contains(c);
         name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(known)

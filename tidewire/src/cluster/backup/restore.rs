@@ -27,7 +27,7 @@ impl BackupList {
     pub(crate) fn read(disk: &dyn Disk, backup: &Path) -> Result<Self, Error> {
         let path = backup.join(LIST);
         let text = read_whole(disk, &path).map_err(|error| {
-            let said = format!("{}: there is no whole backup: {LIST} cannot be read", backup.display());
+            let said = format!("{}: no complete backup found: cannot read {LIST}", backup.display());
             Error::new(ErrorKind::NotFound, said).with_source(error)
         })?;
         Self::decode(&String::from_utf8_lossy(&text)).map_err(|what| damaged(&path, &what))
@@ -46,10 +46,10 @@ pub(crate) fn check(disk: &dyn Disk, backup: &Path, list: &BackupList) -> Result
     list.files.iter().try_for_each(|file| check_file(disk, backup, file))
 }
 
-/// Reads one of its files, and compares the checksum.
+/// Reads one file of a backup and verifies its checksum.
 ///
 /// # Errors
-/// As [`check`].
+/// Fails like [`check`].
 pub(super) fn check_file(disk: &dyn Disk, backup: &Path, file: &BackupFile) -> Result<(), Error> {
     read(disk, backup, file, |_, _| Ok(()))
 }
@@ -84,13 +84,13 @@ fn read(
     ))
 }
 
-/// Makes a data directory out of a backup. It appears under its name when it is whole.
+/// Creates a data directory from a backup. The directory gets its final name only once it is complete.
 ///
-/// Unless it is `alone`, a cluster that starts on it takes no writes until its peers have given back what it lacks.
+/// Unless `alone` is set, a site that starts on it accepts no writes until it has caught up with its peers.
 ///
 /// # Errors
-/// `Conflict` when there is something in the directory; `Corrupt` for a damaged backup; `Unavailable` when a file cannot be
-/// written.
+/// Returns `Conflict` if the directory is not empty, `Corrupt` if the backup is damaged, and `Unavailable` if a file
+/// cannot be written.
 pub(crate) async fn restore(
     disk: &dyn Disk,
     backup: &Path,
@@ -104,12 +104,12 @@ pub(crate) async fn restore(
     };
     let data_dir = std::path::absolute(data_dir).map_err(failed)?;
     if disk.exists(&data_dir).map_err(failed)? && !disk.list(&data_dir).map_err(failed)?.is_empty() {
-        let said = format!("{} is not empty: a backup is restored into a new directory", data_dir.display());
+        let said = format!("{} is not empty; restore the backup into a new directory", data_dir.display());
         return Err(Error::new(ErrorKind::Conflict, said));
     }
     let made = beside(&data_dir);
     if disk.exists(&made).map_err(failed)? {
-        // Of a restore that was cut short.
+        // Left over from an interrupted restore.
         std::fs::remove_dir_all(&made).map_err(failed)?;
     }
     disk.create_dir_all(&made).map_err(failed)?;
@@ -130,21 +130,21 @@ pub(crate) async fn restore(
     Ok(list)
 }
 
-/// The directory that is filled first.
+/// Returns the temporary directory that the restore writes to.
 fn beside(data_dir: &Path) -> PathBuf {
     let mut name = data_dir.file_name().unwrap_or_default().to_owned();
     name.push(".restoring");
     data_dir.with_file_name(name)
 }
 
-/// Finds out where the log of each tree ends. Sinks and readers may have positions beyond that, of what the backup lacks.
+/// Finds the end of each tree's log. Sinks and readers may have positions past it, in records that the backup lacks.
 fn settle_trees(made: &Path, list: &BackupList) -> Result<Vec<(TreeName, RestoredTree)>, Error> {
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let tree_of = |place: &str| Some(place.strip_prefix("trees/")?.split_once('/')?.0.to_owned());
     let trees: BTreeSet<String> = list.files.iter().filter_map(|file| tree_of(&file.place)).collect();
     let settled = trees.iter().map(|tree| {
         let restored = match settle_tree(&disk, &made.join("trees").join(tree)) {
-            // The server says at its start what to do. Until then no position counts.
+            // The server reports the damage when it starts. Until then, no position is valid.
             Err(error) if error.kind() == StorageErrorKind::Corrupt => {
                 RestoredTree { end: Lsn::ZERO, seeds: (SeedNumber::ZERO, SeedNumber::ZERO) }
             }
@@ -168,14 +168,14 @@ async fn restore_meta(
     alone: bool,
 ) -> Result<(), Error> {
     let stored = list.files.iter().find(|file| file.place == "META");
-    let stored = stored.ok_or_else(|| damaged(&backup.join(LIST), "it names no metadata"))?;
+    let stored = stored.ok_or_else(|| damaged(&backup.join(LIST), "the backup lists no metadata file"))?;
     let mut bytes = Vec::new();
     read(disk, backup, stored, |piece, _| {
         bytes.extend_from_slice(piece);
         Ok(())
     })?;
     let entries =
-        decode_meta(&bytes).ok_or_else(|| damaged(&stored.path(backup), "the metadata is cut off"))?;
+        decode_meta(&bytes).ok_or_else(|| damaged(&stored.path(backup), "the metadata is truncated"))?;
     let mut changes: Vec<MetaChange> =
         entries.iter().map(|(key, value)| MetaChange::put(key.clone(), value.clone())).collect();
     for (tree, restored) in trees {

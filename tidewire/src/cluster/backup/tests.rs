@@ -1,4 +1,4 @@
-//! Claims about what a backup holds, and when one is made.
+//! Tests for the contents of a backup, and for when a new one is started.
 
 use std::collections::BTreeMap;
 use std::io::IoSlice;

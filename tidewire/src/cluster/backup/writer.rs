@@ -23,15 +23,16 @@ use super::restore::check_file;
 use crate::cluster::handle::Cluster;
 use crate::cluster::trees::registry::note_key;
 
-/// A caller waits so long for an answer. A backup goes on, and the next call waits for the same one.
+/// How long a call waits for the result. The backup continues, and the next call waits for the same one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
-/// Positions must not lie behind the end of the log, so they are read before it; everything else is read later.
+/// The metadata prefixes that hold positions. They are read before the log, so that none is past its end. All other
+/// metadata is read afterwards.
 const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
 
-/// A backup that has ended is the answer for callers that ask again within this time. Later ones want another backup.
+/// How long the result of a finished backup is kept for a caller that polls again. A later call starts a new backup.
 const KEPT: Duration = Duration::from_secs(60);
 
-/// How a backup ended, and when; None: it is being made.
+/// The end time and result of a backup, or `None` while it is running.
 pub(super) type BackupOutcome = Arc<Latest<Option<(Instant, Result<Value, Error>)>>>;
 
 /// The backups that are being made, or ended a moment ago, by name.
@@ -39,7 +40,7 @@ pub(super) type BackupOutcome = Arc<Latest<Option<(Instant, Result<Value, Error>
 pub(in crate::cluster) struct BackupJobs(Mutex<BTreeMap<String, BackupOutcome>>);
 
 impl BackupJobs {
-    /// The outcome of a backup, and whether the caller has to begin it.
+    /// Returns the outcome of a backup, and whether the caller must start it.
     pub(super) fn join(&self, name: &str) -> (BackupOutcome, bool) {
         let mut backups = self.0.lock();
         backups.retain(|_, outcome| outcome.get().is_none_or(|(ended, _)| ended.elapsed() < KEPT));
@@ -51,7 +52,7 @@ impl BackupJobs {
         (outcome, true)
     }
 
-    /// A caller has the answer: the next one begins anew.
+    /// Discards an outcome that a caller has received, so that the next call starts a new backup.
     fn told(&self, name: &str, outcome: &BackupOutcome) {
         let mut backups = self.0.lock();
         if backups.get(name).is_some_and(|other| Arc::ptr_eq(other, outcome)) {
@@ -65,21 +66,21 @@ fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
 }
 
 impl Cluster {
-    /// Makes a backup of this name below `backup.dir`, or waits for the one that is being made. A second backup under the same
-    /// name copies only what is new, and takes the place of the first when it is whole.
+    /// Creates a backup called `name` under `backup.dir`, or waits for the one in progress.
     ///
-    /// The answer says `"done": false` if it takes longer than 20 s: ask again.
+    /// A later backup with the same name copies only new files, and replaces the earlier one once it is complete. If
+    /// the backup takes longer than 20 seconds, the result contains `"done": false`; call again to keep waiting.
     ///
     /// # Errors
-    /// `Invalid` without `backup.dir` or for a name that cannot be; `Unavailable` when it cannot be written, for instance
-    /// because the disk is full. The backup before stays whole then.
+    /// Returns `Invalid` if `backup.dir` is not set or the name is invalid, and `Unavailable` if the backup cannot be
+    /// written, for example because the disk is full. The previous backup stays intact.
     #[doc(hidden)]
     pub async fn backup(&self, name: &str) -> Result<Value, Error> {
         let Some(root) = self.0.config().backup.dir.clone() else {
-            let said = "backup.dir is not set: name the directory for backups in the configuration";
+            let said = "backup.dir is not set; set it to a directory for backups in the configuration";
             return Err(Error::new(ErrorKind::Invalid, said));
         };
-        // The rules for names of trees: no path.
+        // Apply the rules for tree names, so that the name cannot be a path.
         let name = TreeName::new(name)?.to_string();
         let (outcome, begins) = self.0.backups.join(&name);
         if begins {
@@ -87,7 +88,7 @@ impl Cluster {
             self.0.tasks.spawn(format!("backup {name}"), async move {
                 let made = cluster.write_backup(&path).await;
                 if let Err(error) = &made {
-                    tracing::error!(path = %path.display(), %error, "a backup failed; the one before it is whole");
+                    tracing::error!(path = %path.display(), %error, "backup failed; the previous backup is intact");
                 }
                 told.set(Some((Instant::now(), made)));
             });
@@ -113,8 +114,7 @@ impl Cluster {
     async fn write_backup(&self, path: &Path) -> Result<Value, Error> {
         let (disk, began) = (self.0.disk.clone(), Instant::now());
         if self.0.meta.store().get(RESTORED).await?.is_some() {
-            let said =
-                "this cluster was restored and has not caught up with its peers: back it up afterwards";
+            let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
         disk.create_dir_all(&path.join("files"))
@@ -159,11 +159,13 @@ impl Cluster {
         for tree in self.trees() {
             let before = writing.files.len();
             match self.copy_tree(&tree, writing).await {
-                // As it was when it was copied: one that is created or deleted later is not in the backup by name alone.
+                // Use the tree's record from the time of the copy, so that the backup never names a tree without its
+                // files.
                 Ok(note) => entries.extend(note),
                 Err(error) if self.serves(&tree) => return Err(error),
                 Err(error) => {
-                    tracing::info!(tree = %tree.identity().tree, %error, "a tree that is being created or deleted is left out of the backup");
+                    tracing::info!(tree = %tree.identity().tree, %error,
+                        "skipping a tree that is being created or deleted in the backup");
                     writing.files.truncate(before);
                 }
             }
@@ -187,7 +189,7 @@ impl Cluster {
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }
 
-    /// Copies the files of a tree. Answers the note about it, if there is one.
+    /// Copies the files of a tree. Returns the tree's metadata record, if it has one.
     async fn copy_tree(
         &self,
         tree: &Tree,
@@ -195,7 +197,7 @@ impl Cluster {
     ) -> Result<Option<(String, bytes::Bytes)>, Error> {
         let name = tree.identity().tree.clone();
         let consumers = self.0.links.consumers_of(name.as_str()).ok_or_else(Error::shutting_down)?;
-        // Nothing is trimmed meanwhile: the files of trimmed segments are written over.
+        // Block trimming during the copy, because the files of trimmed segments are reused.
         let _turn = consumers.collecting.lock().await;
         let key = note_key(name.as_str());
         let note = self.0.meta.store().get(&key).await?;
@@ -217,7 +219,7 @@ impl Cluster {
     }
 }
 
-/// Each key and value behind its length, four bytes little-endian.
+/// Encodes each key and value with a four-byte little-endian length prefix.
 fn encode_meta(entries: &[(String, bytes::Bytes)]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for part in entries.iter().flat_map(|(key, value)| [key.as_bytes(), value]) {
@@ -228,7 +230,7 @@ fn encode_meta(entries: &[(String, bytes::Bytes)]) -> Vec<u8> {
     encoded
 }
 
-/// The xxh3-128 of what counts of a file.
+/// Returns the xxh3-128 checksum of the part of a file that is backed up.
 fn sum_of(from: &CopiedFile) -> io::Result<u128> {
     in_pieces(from.bytes, |buffer, at| from.file.read_at(buffer, at), |_, _| Ok(()))
 }
@@ -238,7 +240,7 @@ fn sum_of(from: &CopiedFile) -> io::Result<u128> {
 pub(super) struct BackupWriter {
     disk: Option<Arc<dyn Disk>>,
     path: PathBuf,
-    /// The files of the backup before.
+    /// The files of the previous backup.
     before: BTreeMap<String, BackupFile>,
     next: u64,
     pub(super) files: Vec<BackupFile>,
@@ -272,8 +274,8 @@ impl BackupWriter {
         self.disk.as_ref().ok_or_else(Error::shutting_down)
     }
 
-    /// Takes a file over: from the backup before, if that has the same one and it is not damaged. Place and length do not tell:
-    /// the tree may have been put back to an older copy, or created anew.
+    /// Adds a file, reusing the previous backup's copy if it is identical and intact. Path and length are not enough to
+    /// tell, because the tree may have been restored or created again.
     pub(super) fn copy(&mut self, place: String, from: &CopiedFile) -> Result<(), Error> {
         let same = self.before.get(&place).filter(|before| from.is_fixed && before.bytes == from.bytes);
         if let Some(same) = same.filter(|same| sum_of(from).is_ok_and(|sum| sum == same.sum)).cloned() {
@@ -282,7 +284,9 @@ impl BackupWriter {
                     self.files.push(same);
                     return Ok(());
                 }
-                Err(error) => tracing::warn!(%error, "a file of the backup before is copied anew"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot reuse a file of the previous backup; copying it again")
+                }
             }
         }
         self.add(place, from.bytes, |buffer, at| from.file.read_at(buffer, at))
@@ -320,7 +324,7 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// Reads the files back that were written now, then names all in the list: from then on this is the backup.
+    /// Verifies the newly written files, then writes the list, which commits the backup.
     pub(super) fn finish(&self, list: &BackupList) -> Result<(), Error> {
         let disk = self.disk()?;
         let failed = |error| io_error("cannot be written", &self.path, error);
@@ -334,17 +338,17 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// Leaves the backup before as it was.
+    /// Removes the new files, leaving the previous backup intact.
     fn give_up(&self) {
         self.remove(self.new.iter().copied());
     }
 
-    /// What stays is removed after the next backup.
+    /// Removes files. Any that cannot be removed are retried after the next backup.
     fn remove(&self, numbers: impl Iterator<Item = u64>) {
         for number in numbers {
             let path = path_of(&self.path, number);
             if let Some(Err(error)) = self.disk.as_ref().map(|disk| disk.remove(&path)) {
-                tracing::debug!(path = %path.display(), %error, "a file of an older backup stays");
+                tracing::debug!(path = %path.display(), %error, "cannot remove an obsolete backup file");
             }
         }
     }

@@ -8,24 +8,26 @@ use crate::config::Peer;
 use crate::status::Member;
 
 impl Cluster {
-    /// Exchanges writes with another cluster from now on. Like a peer of the configuration it is listed by the program: as
-    /// long as this cluster is open, and again when the program says so again. If one of that name was
-    /// [kept](Self::keep_peer), this one takes its place.
+    /// Adds a peer and starts replicating with it.
+    ///
+    /// The peer is not stored: like one in the configuration, it must be added again after a restart. It replaces a
+    /// peer with the same id that was stored by [`keep_peer`](Self::keep_peer).
     ///
     /// # Errors
-    /// `Invalid` for a peer that cannot be, `Conflict` for one that is listed already.
+    /// Returns `Invalid` if the peer's settings are invalid, and `Conflict` if it is already listed in the
+    /// configuration or was added with this method.
     pub async fn add_peer(&self, peer: Peer) -> Result<(), Error> {
         let id = self.other(&peer)?;
         self.0.links.list(&id, peer).await?;
         self.0.links.connect(&self.0.random).await
     }
 
-    /// The same for a peer that is to be there after a restart too, until it is [removed](Self::remove_peer): it is kept in
-    /// the data directory.
+    /// Adds a peer and stores it in the data directory, so that it remains after a restart until it is
+    /// [removed](Self::remove_peer).
     ///
     /// # Errors
-    /// `Invalid` for a peer that cannot be, `Conflict` when there is one of that name, `Unavailable` when it cannot be
-    /// stored.
+    /// Returns `Invalid` if the peer's settings are invalid, `Conflict` if a peer with that id exists, and
+    /// `Unavailable` if it cannot be stored.
     pub async fn keep_peer(&self, peer: Peer) -> Result<(), Error> {
         let id = self.other(&peer)?;
         self.0.links.keep(&id, peer).await?;
@@ -37,68 +39,76 @@ impl Cluster {
         ClusterId::new(&peer.id)
     }
 
-    /// Ends the exchange with a peer and forgets it; one that the configuration lists comes back with the next start or
-    /// reload. Answers how many bytes of the logs only this peer held: the next [`gc`](Self::gc) trims them, as far as
-    /// they are in snapshots.
+    /// Stops replicating with a peer and removes it. A peer in the configuration returns at the next start or reload.
     ///
-    /// Its writes that are here stay, and other clusters that still receive some pass them on. [Seal](Self::seal_peer)
-    /// a cluster that is gone for good as well.
+    /// Returns the number of log bytes that were retained only for this peer. The next [`gc`](Self::gc) trims them if
+    /// snapshots cover them.
+    ///
+    /// The peer's writes that are already here remain, and other sites that still receive from it can forward more. If
+    /// the site is permanently gone, also [seal](Self::seal_peer) it.
     ///
     /// # Errors
-    /// `NotFound` when there is no such peer.
+    /// Returns `NotFound` if there is no such peer.
     pub async fn remove_peer(&self, id: &str) -> Result<u64, Error> {
         self.0.links.remove(&ClusterId::new(id)?).await
     }
 
-    /// Has the links with a peer rest, both ways, until it is [resumed](Self::resume_peer), also over restarts. The logs are
-    /// held for it meanwhile; status says how much.
+    /// Pauses replication with a peer in both directions until it is [resumed](Self::resume_peer), even across
+    /// restarts.
+    ///
+    /// The logs are retained for the peer in the meantime. [`status`](Self::status) shows how much.
     ///
     /// # Errors
-    /// `NotFound` when there is no such peer, `Conflict` for one that was sealed out, `Unavailable` when it cannot be stored.
+    /// Returns `NotFound` if there is no such peer, `Conflict` if it is sealed, and `Unavailable` if the change cannot
+    /// be stored.
     pub async fn pause_peer(&self, id: &str) -> Result<(), Error> {
         self.0.links.pause(&ClusterId::new(id)?).await
     }
 
-    /// Ends a pause, or lets a cluster return that was [sealed](Self::seal_peer) out. It gets the missing writes from
-    /// the log, or as a seed.
+    /// Resumes a paused peer, or allows a [sealed](Self::seal_peer) site to return.
+    ///
+    /// The peer receives the writes that it missed from the log, or in a seed.
     ///
     /// # Errors
-    /// `NotFound` when nothing is known of such a cluster, `Unavailable` when it cannot be stored.
+    /// Returns `NotFound` if the site is unknown, and `Unavailable` if the change cannot be stored.
     pub async fn resume_peer(&self, id: &str) -> Result<(), Error> {
         self.0.links.resume(&ClusterId::new(id)?).await?;
         self.0.links.connect(&self.0.random).await
     }
 
-    /// Drops the links with a peer, both ways, clears the refusals noted against it, and dials again at once.
+    /// Closes the links to and from a peer, clears its recorded refusals, and reconnects immediately.
     ///
     /// # Errors
-    /// `NotFound` when there is no such peer, `Conflict` for one that is paused or sealed.
+    /// Returns `NotFound` if there is no such peer, and `Conflict` if it is paused or sealed.
     pub async fn restart_peer(&self, id: &str) -> Result<(), Error> {
         self.0.links.restart(&ClusterId::new(id)?).await?;
         self.0.links.connect(&self.0.random).await
     }
 
-    /// Counts a cluster that is away, a peer or not, out of everything, also over restarts: the logs hold nothing for it,
-    /// nothing waits for its frontier, and nothing of it is taken until it is [resumed](Self::resume_peer). Answers how
-    /// many bytes of the logs only it held.
+    /// Seals a site that is gone, whether or not it is a peer. The seal is kept across restarts.
+    ///
+    /// Until the site is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its
+    /// writes are refused. Returns the number of log bytes that were retained only for it.
     ///
     /// # Errors
-    /// `NotFound` for a cluster that is not known here, `Conflict` for one that has a link to here, `Unavailable` when it
-    /// cannot be stored.
+    /// Returns `NotFound` if the site is unknown, `Conflict` if it is connected to this site, and `Unavailable` if the
+    /// seal cannot be stored.
     pub async fn seal_peer(&self, id: &str) -> Result<u64, Error> {
         self.0.links.seal(&ClusterId::new(id)?).await
     }
 
-    /// Every peer, listed or added at run time, with the orders about it.
+    /// Returns all configured and added peers, and whether each is paused or sealed.
     pub fn peers(&self) -> Vec<Member> {
         self.0.links.members()
     }
 
-    /// Releases what the logs hold for clusters that are not peers, or not sent to, at this moment: once all peers are
-    /// added after a start. Answers how many bytes only they held.
+    /// Releases the log that is retained for sites that are not peers, or that this site does not send to.
+    ///
+    /// Call this after a start, once all peers have been added. Returns the number of bytes that were retained only for
+    /// those sites.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the change cannot be stored.
     pub async fn release_unlisted_peers(&self) -> Result<u64, Error> {
         self.0.links.release_unlisted().await
     }

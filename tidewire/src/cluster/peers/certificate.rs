@@ -11,12 +11,13 @@ use tidewire_core::metrics::Metrics;
 use super::links::Links;
 use crate::config::{Peer, certificate_names, mistakable};
 
-/// From so long before on it is a matter of health.
+/// How long before its expiry a certificate is reported as a health problem.
 const WARN_SECONDS: u64 = 14 * DAY;
 const DAY: u64 = 24 * 3_600;
 
 impl Links {
-    /// Says to the receiving side, and to the shippers, what proves each peer. What proves one depends on the others.
+    /// Tells the receiving side and the shippers which certificate names identify each peer. The names of one peer
+    /// depend on the other peers.
     pub(super) fn expect_certificates(&self, server: &Server) {
         let (mut state, asks) = (self.state.lock(), self.certificate().is_some());
         let names = certificate_names(state.roll.peers().map(|(_, peer)| peer));
@@ -27,7 +28,7 @@ impl Links {
         }
     }
 
-    /// Checks that no certificate proves a new peer and another one.
+    /// Checks that no certificate could identify both `peer` and another peer.
     pub(super) fn check_names(&self, peer: &Peer) -> Result<(), Error> {
         let state = self.state.lock();
         let others = state.roll.peers().map(|(_, peer)| peer).filter(|other| other.id != peer.id);
@@ -45,12 +46,14 @@ impl Links {
         Some(expires_ms.saturating_sub(self.wall.now_millis()) / 1_000)
     }
 
-    /// What is wrong with the certificate.
+    /// Returns a health reason if the certificate has expired or expires soon.
     pub(in crate::cluster) fn certificate_trouble(&self) -> Option<String> {
         match self.valid_for_seconds()? {
-            0 => Some("the certificate of this cluster has expired: no peer takes a link with it; replace its files".into()),
+            0 => Some(
+                "this site's certificate has expired, so peers reject its links; replace its files".into(),
+            ),
             left if left < WARN_SECONDS => {
-                Some(format!("the certificate of this cluster expires in {} days: replace its files", left / DAY))
+                Some(format!("this site's certificate expires in {} days; replace its files", left / DAY))
             }
             _ => None,
         }
@@ -60,7 +63,7 @@ impl Links {
     pub(in crate::cluster) fn show_certificate(&self, metrics: &Metrics) {
         if let Some(left) = self.valid_for_seconds() {
             let (name, help) =
-                ("tidewire_certificate_expires_seconds", "How long the certificate for links is still valid");
+                ("tidewire_certificate_expires_seconds", "Seconds until the replication certificate expires");
             let gauge = metrics.gauges(name, help).get_or_create(&Vec::new()).clone();
             gauge.set(i64::try_from(left).unwrap_or(i64::MAX));
         }

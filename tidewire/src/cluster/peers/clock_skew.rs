@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::status::{Direction, PeerState, PeerStatus};
 
-/// Why this cluster is not ready, if the clocks are to blame and the one here is the likely culprit: what is written here
-/// is refused by more peers than take it, or nearly all peers are refused here. Of two clusters it is the one that is
-/// ahead, because its writes do not leave it.
+/// Returns a readiness reason if the local clock is the likely cause of refused links.
+///
+/// That is the case if more peers refuse this site's writes than accept them, or if this site refuses nearly all its
+/// peers. With two sites, the one whose clock is ahead is blamed, because its writes cannot leave it.
 pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<String> {
     let (mut refuse, mut refused, mut talk) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for link in links {
@@ -27,15 +28,18 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Stri
     let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(*peer)).count();
     if let Some(reason) = refuse.values().next().filter(|_| refuse.len() > agree) {
         let peers: Vec<&str> = refuse.keys().copied().collect();
-        return Some(format!("nothing that is written here reaches {}: {reason}", peers.join(", ")));
+        return Some(format!("this site's writes do not reach {}: {reason}", peers.join(", ")));
     }
     let names: Vec<&str> = refused.iter().copied().collect();
     (names.len() > agree + 1).then(|| {
-        format!("the clock here is behind those of {}, so their writes are refused: set it", names.join(", "))
+        format!(
+            "this site's clock is behind that of {}, so their writes are refused; correct the clock",
+            names.join(", ")
+        )
     })
 }
 
-/// Whose clock a refusal is about.
+/// Returns the site whose clock a refusal names.
 fn whose(reason: &str) -> Option<&str> {
     // A seed that is refused says "the clock of this cluster", and is no cluster's clock.
     let (name, rest) = reason.split_once("the clock of ")?.1.split_once(' ')?;
@@ -97,7 +101,7 @@ mod tests {
     #[test]
     fn who_refuses_all_others_is_behind() {
         let said = verdict(&[("b", false, true), ("c", false, true)]).expect("not ready");
-        assert!(said.contains("behind those of b, c"), "{said}");
+        assert!(said.contains("behind that of b, c"), "{said}");
     }
 
     #[test]

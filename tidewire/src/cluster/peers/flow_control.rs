@@ -28,7 +28,7 @@ impl FlowControl {
         flows
     }
 
-    /// Takes over the settings of a tree, before its links begin.
+    /// Applies a tree's settings. Must be called before its links start.
     pub(in crate::cluster) fn know(&self, tree: &TreeConfig) {
         let mut latency_probes = self.latency_probes.lock();
         match tree.canary.get() {
@@ -60,18 +60,18 @@ impl FlowControl {
     }
 }
 
-/// How old the newest moment is up to which each origin is complete here.
+/// The gauge of how far each origin's frontier is behind the local clock.
 pub(in crate::cluster) struct PeerFreshness(Family<Labels, Gauge>);
 
 impl PeerFreshness {
     pub(in crate::cluster) fn new(metrics: &Metrics) -> Self {
         Self(metrics.gauges(
             "tidewire_frontier_age_seconds",
-            "How long ago, by the clock here, the moment is up to which another origin is complete here",
+            "Age, by the local clock, of the timestamp up to which all writes of an origin are applied here",
         ))
     }
 
-    /// Shows a tree as it is now.
+    /// Updates the gauges of a tree.
     pub(in crate::cluster) fn show(&self, tree: &Tree, wall_millis: u64) {
         // Local writes are visible at once; their closed timestamp moves only on request.
         let own = tree.identity().origin();

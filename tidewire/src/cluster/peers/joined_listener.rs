@@ -6,8 +6,8 @@ use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::transport::{Link, Listener};
 use tokio::sync::mpsc;
 
-/// That of the cluster's own transport, and those that join it. Every link of the others has an identity, so that the rule of
-/// the first one about certificates concerns its own links alone.
+/// The default transport's listener, combined with those of named transports. Links from named transports always have
+/// an identity, so the default listener's certificate requirement affects only its own links.
 pub(super) struct JoinedListener {
     address: String,
     proves_identity: bool,
@@ -27,7 +27,7 @@ impl JoinedListener {
         self.open.push(listener);
     }
 
-    /// What the first of them accepts, and which one it is; or one that joins them.
+    /// Returns the next accepted link with its listener's index, or a new listener to add as `Err`.
     async fn next(&mut self) -> Result<(usize, Result<Link, LinkError>), Box<dyn Listener>> {
         let all = self.open.iter_mut().map(|listener| listener.accept());
         let accepted = async {
@@ -48,14 +48,14 @@ impl Listener for JoinedListener {
             match self.next().await {
                 Err(listener) => self.join(listener),
                 Ok((at, Ok(link))) => {
-                    // The next one has the next turn: a busy listener keeps nobody waiting.
+                    // Rotate, so that a busy listener cannot starve the others.
                     self.open.rotate_left(at + 1);
                     return Ok(link);
                 }
                 Ok((_, Err(error))) if self.open.len() == 1 => return Err(error),
                 Ok((at, Err(error))) => {
                     let address = self.open.remove(at).address();
-                    tracing::error!(address, %error, "no links are accepted there any more; restart the cluster");
+                    tracing::error!(address, %error, "a listener stopped accepting links; restart the node");
                 }
             }
         }

@@ -79,7 +79,7 @@ impl Links {
     }
 }
 
-/// Bytes of a log from where a peer needs it, by what is stored.
+/// Returns the number of log bytes after a peer's stored position.
 fn pinned(enrolled: &ReplicatedTree, peer: &ClusterId) -> u64 {
     let name = consumer(peer);
     let stored = enrolled.cursors.stored().into_iter().find(|(registered, _)| *registered == name);
@@ -89,7 +89,7 @@ fn pinned(enrolled: &ReplicatedTree, peer: &ClusterId) -> u64 {
 }
 
 fn send_status(peer: &ClusterId, tree: &TreeName, status: &ShipperStatus, pins: u64, now: u64) -> PeerStatus {
-    let paused = || format!("paused by the operator; {pins} bytes of the log are held for it");
+    let paused = || format!("paused by the operator; {pins} bytes of the log are retained for it");
     PeerStatus {
         id: peer.to_string(),
         tree: tree.to_string(),

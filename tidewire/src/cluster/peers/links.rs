@@ -30,7 +30,7 @@ use crate::cluster::trees::gc::window;
 use crate::cluster::trees::log_maintenance::{flush, hold, keep_collected, keep_cursors};
 use crate::config::Peer;
 
-/// How long a stopping cluster waits for peers to acknowledge what they have not yet.
+/// How long a stopping site waits for peers to acknowledge the remaining writes.
 const FAREWELL: Duration = Duration::from_secs(5);
 
 /// A tree that takes part in the exchange.
@@ -71,7 +71,7 @@ pub(in crate::cluster) struct LinksState {
     pub(in crate::cluster) shippers: BTreeMap<(ClusterId, TreeName), ShipperHandle>,
     /// The names that prove each peer, as they are now.
     pub(super) proofs: BTreeMap<ClusterId, Arc<Latest<CertificateNames>>>,
-    /// Whether every peer from before this start is on the roll.
+    /// Whether the registry contains every peer from before this start.
     pub(super) complete: bool,
     /// The names of all peers, for the answers to a Hello.
     names: Arc<Mutex<Vec<ClusterId>>>,
@@ -87,7 +87,7 @@ impl LinksState {
             enrolled.tree.declare_receivers(self.roll.receivers(name));
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
-        // Who is sealed out or paused has no link, and says nothing of the time.
+        // Sealed and paused peers have no link, so they cannot report their time.
         let speaking = self.roll.active().filter(|(.., paused)| !paused);
         let speaking: Vec<ClusterId> = speaking.map(|(id, ..)| id.clone()).collect();
         if let Some(clock) = self.clock.as_ref().filter(|_| self.complete) {
@@ -146,7 +146,7 @@ impl Links {
         }
     }
 
-    /// Peers are dialled by the addresses in their urls, which are looked at then.
+    /// Sets whether peers are dialled by their URLs, in which case the URLs are validated.
     pub(in crate::cluster) fn dialling_urls(self, dials_urls: bool) -> Self {
         Self { dials_urls, ..self }
     }
@@ -166,15 +166,15 @@ impl Links {
         Ok(())
     }
 
-    /// What the certificate of this cluster says; none on a transport without certificates.
+    /// Returns this site's certificate identity, or `None` if the transport has no certificates.
     pub(in crate::cluster) fn certificate(&self) -> Option<PeerIdentity> {
         self.transports.certificate()
     }
 
-    /// Brings the gauge of callers that are no peers yet up to date.
+    /// Updates the gauge of connections that are not yet admitted as a peer.
     pub(in crate::cluster) fn show_unknown(&self, metrics: &Metrics) {
         let unknown = self.transports.unknown_connections();
-        let help = "Connections on which no peer was let in, over all transports";
+        let help = "Connections not admitted as a peer, across all transports";
         let gauge = metrics.gauges("tidewire_unknown_connections", help).get_or_create(&Vec::new()).clone();
         gauge.set(i64::try_from(unknown).unwrap_or(i64::MAX));
     }
@@ -202,7 +202,7 @@ impl Links {
         let name = tree.identity().tree.clone();
         let log = tree.clone();
         let cursors = Arc::new(Registry::open(self.meta.clone(), &name).await?.over(move || window(&log)));
-        // Of all sinks, also those that do not start now: later the log is longer, and does not show what it lost.
+        // Check every sink, even those that do not start now. Once the log has grown, it no longer shows what it lost.
         for (consumer, _) in cursors.stored().iter().filter(|(consumer, _)| consumer.starts_with(SINK)) {
             cursors.check_history(consumer).await?;
         }
@@ -211,7 +211,7 @@ impl Links {
             return Ok(());
         }
         if tasks.stop_token().is_cancelled() {
-            return Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted at this moment")));
+            return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
         let settings = tidewire_applier::Settings {
@@ -306,7 +306,7 @@ impl Links {
         for (id, peer, paused) in state.roll.active().filter(|(_, peer, _)| peer.send) {
             let Some(transport) = self.transports.of(peer) else { continue };
             let Some(url) = &peer.url else {
-                let said = format!("peer {id} has no url to send to; give one, or set send = false");
+                let said = format!("peer {id} has no url to send to; set url, or set send = false");
                 return Err(Error::new(ErrorKind::Invalid, said));
             };
             let wanted = |name: &TreeName| {
@@ -326,7 +326,7 @@ impl Links {
         Ok(missing)
     }
 
-    /// Has every link into a tree begin anew.
+    /// Restarts every incoming link of a tree.
     pub(in crate::cluster) fn restart_links(&self, tree: &TreeName) {
         if let Some(server) = &*self.server.lock() {
             server.restart_links(tree);
@@ -400,7 +400,7 @@ impl Links {
     }
 }
 
-/// Registers the consumers of all these links: one transaction for each tree, for each takes a sync.
+/// Registers the consumers of these links in one transaction per tree, because each transaction costs a sync.
 async fn register(missing: &[PendingShipper]) -> Result<(), Error> {
     let mut trees: BTreeMap<&TreeName, (&Registry, Vec<String>)> = BTreeMap::new();
     for PendingShipper { peer, enrolled, .. } in missing {
@@ -413,7 +413,7 @@ async fn register(missing: &[PendingShipper]) -> Result<(), Error> {
     Ok(())
 }
 
-/// How names of peers begin among the consumers of a log.
+/// The prefix of a peer's name among the consumers of a log.
 pub(in crate::cluster) const PEER: &str = "peer ";
 
 /// The name of a peer among the consumers of a log.

@@ -51,7 +51,7 @@ struct NamedListener {
 impl Listener for NamedListener {
     async fn accept(&mut self) -> Result<Link, LinkError> {
         let link = self.inner.accept().await?;
-        // Where callers have to prove their names, the transport does not speak for them.
+        // If callers must authenticate, the transport's name is no substitute.
         let speaks = !self.inner.proves_identity();
         Ok(marked(link, speaks.then_some(&self.name)))
     }
@@ -69,7 +69,7 @@ impl Listener for NamedListener {
     }
 }
 
-/// A link on which this transport speaks for a far side without names; None: such a far side proves nothing.
+/// Labels a link with `transport` if its remote end is unauthenticated. With `None`, such a link proves no identity.
 fn marked(link: Link, transport: Option<&String>) -> Link {
     let unproven = PeerIdentity { transport: transport.cloned(), ..PeerIdentity::default() };
     Link { receiver: Box::new(MarkedReceiver { inner: link.receiver, unproven }), ..link }

@@ -20,9 +20,9 @@ use crate::status::{Member, PeerSource};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub(in crate::cluster) struct StoredPeer {
-    /// Its links rest until they are resumed.
+    /// Whether its links are paused.
     pub(in crate::cluster) paused: bool,
-    /// It counts no more, and nothing of it is taken.
+    /// Whether it is sealed, so that it is not waited for and its writes are refused.
     pub(super) sealed: bool,
     /// Added at run time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,7 +36,8 @@ pub(in crate::cluster) struct PeerEntry {
     pub(super) listed: Option<Peer>,
     /// The stored facts about it.
     pub(in crate::cluster) note: StoredPeer,
-    /// Why what is remembered cannot be, if so: nothing is exchanged with it, and nothing is given up that is held for it.
+    /// Why the stored settings are invalid, if they are. Nothing is replicated with such a peer, but logs are still
+    /// retained for it.
     pub(super) bad: Option<String>,
 }
 
@@ -46,7 +47,7 @@ impl PeerEntry {
         self.listed.as_ref().or(self.note.kept.as_ref()).filter(|_| self.bad.is_none())
     }
 
-    /// The same, unless it was sealed out.
+    /// Like [`peer`](Self::peer), but `None` if the site is sealed.
     pub(super) fn active(&self) -> Option<&Peer> {
         self.peer().filter(|_| !self.note.sealed)
     }
@@ -57,7 +58,7 @@ impl PeerEntry {
 pub(in crate::cluster) struct PeerRegistry(BTreeMap<ClusterId, PeerEntry>);
 
 impl PeerRegistry {
-    /// Reads what is remembered.
+    /// Loads the stored peers.
     ///
     /// # Errors
     /// When the metadata cannot be read.
@@ -70,18 +71,15 @@ impl PeerRegistry {
                 tracing::error!(key, "the metadata has a peer whose name is not valid; it is ignored");
                 continue;
             };
-            let unread = || {
-                format!(
-                    "what the metadata remembers as {key} cannot be read: was it written by a newer program?"
-                )
-            };
+            let unread =
+                || format!("cannot read the metadata entry {key}; a newer version may have written it");
             let bad = read.is_none().then(unread);
             roll.insert(id, PeerEntry { listed: None, note: read.unwrap_or_default(), bad });
         }
         Ok(Self(roll))
     }
 
-    /// Takes over what is remembered, beside what is listed already.
+    /// Merges the stored facts into the peers that are already listed.
     pub(super) fn remember(&mut self, remembered: Self) {
         for (id, entry) in remembered.0 {
             let known = self.0.entry(id).or_default();
@@ -89,7 +87,7 @@ impl PeerRegistry {
         }
     }
 
-    /// Sets aside what was kept and breaks a rule. Answers all that is set aside, and why.
+    /// Disables the stored peers that fail `check`. Returns all disabled peers with their reasons.
     pub(in crate::cluster) fn doubt(
         &mut self,
         check: impl Fn(&Peer) -> Result<(), Error>,
@@ -123,7 +121,7 @@ impl PeerRegistry {
         self.0.get(id).and_then(PeerEntry::peer).ok_or_else(|| {
             let names: Vec<&str> = self.peers().map(|(id, _)| id.as_str()).collect();
             let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-            Error::new(ErrorKind::NotFound, format!("there is no peer {id}; there are: {there}"))
+            Error::new(ErrorKind::NotFound, format!("there is no peer {id}; known peers: {there}"))
         })
     }
 
@@ -133,7 +131,7 @@ impl PeerRegistry {
         self.tidy(id);
     }
 
-    /// Takes over what is remembered of a cluster from now on.
+    /// Replaces the stored facts about a site in memory.
     pub(super) fn set_note(&mut self, id: &ClusterId, note: StoredPeer) {
         let entry = self.0.entry(id.clone()).or_default();
         (entry.note, entry.bad) = (note, None);
@@ -207,10 +205,10 @@ impl PeerRegistry {
 
 const PREFIX: &str = "peer/";
 
-/// Remembers a note, durably.
+/// Stores the facts about a site durably.
 ///
 /// # Errors
-/// When it cannot be stored; then what was remembered before still is.
+/// Fails if the metadata cannot be written. The previous facts then remain.
 pub(in crate::cluster) async fn store(
     meta: &Arc<dyn MetaStore>,
     id: &ClusterId,
@@ -221,7 +219,8 @@ pub(in crate::cluster) async fn store(
         MetaChange::delete(key)
     } else {
         let text = toml::to_string(note).map_err(|error| {
-            Error::new(ErrorKind::Invalid, format!("peer {id} cannot be remembered")).with_source(error)
+            Error::new(ErrorKind::Invalid, format!("cannot store the settings of peer {id}"))
+                .with_source(error)
         })?;
         MetaChange::put(key, text.into_bytes())
     };

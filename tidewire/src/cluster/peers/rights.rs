@@ -10,8 +10,8 @@ use super::links::Links;
 use crate::config::Peer;
 
 impl Links {
-    /// Tells the receiving side what peers may bring. Before any of them is let in, because that one may bring what the others
-    /// wrote.
+    /// Tells the receiving side which writes each peer may send. Must run before any of them is admitted, because one
+    /// peer may forward the writes of the others.
     pub(in crate::cluster) async fn grant(&self, peers: &[Peer]) -> Result<(), Error> {
         let Some(server) = self.server() else { return Ok(()) };
         for peer in peers {
@@ -20,7 +20,7 @@ impl Links {
         Ok(())
     }
 
-    /// Takes nothing that these clusters wrote: what they may do is not known.
+    /// Refuses all writes from these sites, because their rights are unknown.
     pub(super) async fn bar(&self, ids: &[ClusterId]) {
         let Some(server) = self.server() else { return };
         for id in ids {

@@ -17,12 +17,12 @@ use super::links::Links;
 use super::named_transport::NamedTransport;
 use crate::config::{ClusterConfig, Peer, Types};
 
-/// Listeners that may wait to be joined: each is taken at once.
+/// The capacity of the queue of new listeners, which is drained immediately.
 const JOINING: usize = 16;
 
 /// The transports of a cluster.
 pub(in crate::cluster) struct Transports {
-    /// That of peers that name none. None: there is none.
+    /// The default transport, if there is one.
     own: Option<Arc<dyn Transport>>,
     /// Those that the configuration names, by name.
     named: Mutex<BTreeMap<String, Arc<dyn Transport>>>,
@@ -32,10 +32,10 @@ pub(in crate::cluster) struct Transports {
 }
 
 impl Transports {
-    /// That of the cluster, and those that its configuration names. Nothing listens yet.
+    /// Creates the default transport and the configured ones, without listening yet.
     ///
     /// # Errors
-    /// `Invalid` when one is not known, or for wrong settings.
+    /// Returns `Invalid` if a transport is unknown or has invalid settings.
     pub(in crate::cluster) fn new(
         own: Option<Arc<dyn Transport>>,
         config: &ClusterConfig,
@@ -73,7 +73,7 @@ impl Transports {
     /// When it cannot listen, or the cluster stops.
     async fn start(&self, name: &str, transport: Arc<dyn Transport>) -> Result<(), Error> {
         let joining = self.joining.lock().clone();
-        let stops = || Error::new(ErrorKind::Unavailable, "this cluster takes no links now");
+        let stops = || Error::new(ErrorKind::Unavailable, "this site is not accepting links");
         let joining = joining.ok_or_else(stops)?;
         let transport = Arc::new(NamedTransport::new(name, transport));
         let listener = listen(name, &*transport).await?;
@@ -94,11 +94,11 @@ impl Transports {
     pub(super) fn missing(&self, peer: &Peer) -> Option<String> {
         let name = peer.transport.as_ref().filter(|name| !self.named.lock().contains_key(*name))?;
         Some(format!(
-            "transport: {name:?} does not run here; add [transports.{name}] to the configuration file, and send SIGHUP"
+            "transport: {name:?} is not running; add [transports.{name}] to the configuration file and send SIGHUP"
         ))
     }
 
-    /// What the certificate of this cluster says, on its own transport; none without certificates.
+    /// Returns this site's certificate identity on the default transport, if it has one.
     pub(in crate::cluster) fn certificate(&self) -> Option<PeerIdentity> {
         self.own.as_ref()?.identity()
     }
@@ -111,10 +111,10 @@ impl Transports {
 }
 
 impl Links {
-    /// Starts one more transport, and takes back the peers that were set aside for want of it.
+    /// Starts another transport, and enables the peers that were disabled because it was missing.
     ///
     /// # Errors
-    /// When it cannot listen, the cluster stops, or it cannot be stored that a peer is back.
+    /// Fails if the transport cannot listen, the site is stopping, or a peer cannot be stored.
     pub(in crate::cluster) async fn start_transport(
         &self,
         name: &str,
@@ -141,7 +141,7 @@ async fn listen(name: &str, transport: &dyn Transport) -> Result<Box<dyn Listene
     };
     let listener = transport.listen().await.map_err(refused)?;
     let proves_identity = listener.proves_identity();
-    tracing::info!(transport = name, address = listener.address(), proves_identity, "transport listens");
+    tracing::info!(transport = name, address = listener.address(), proves_identity, "transport listening");
     Ok(listener)
 }
 

@@ -19,14 +19,15 @@ use crate::config::Peer;
 use crate::status::Member;
 
 impl Links {
-    /// Takes over what is remembered of peers. Those of `listed` are about to be listed: what was kept of them is
-    /// forgotten, the list counts.
+    /// Loads the stored peers. The peers in `listed` replace stored peers with the same id.
     pub(in crate::cluster) async fn recall(&self, listed: &[Peer]) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         let mut roll = PeerRegistry::read(self.meta.as_ref()).await?;
         let doubtful = roll.doubt(|peer| self.check_peer(peer));
         for (id, why) in &doubtful {
-            tracing::error!(peer = %id, why, "a peer that was added at run time breaks a rule of the configuration; nothing is exchanged with it, and logs are still kept for it: remove it, and add it again");
+            tracing::error!(peer = %id, why,
+                "a peer that was added at run time has invalid settings; nothing is replicated with it, \
+                 and logs are still retained for it; remove it and add it again");
         }
         self.state.lock().roll.remember(roll.clone());
         let ids = listed.iter().map(|peer| ClusterId::new(&peer.id)).collect::<Result<BTreeSet<_>, _>>()?;
@@ -49,25 +50,22 @@ impl Links {
         Ok(())
     }
 
-    /// The roll is complete from now on: it has every cluster that the metadata and the configuration know. Trees learn
-    /// their members only then. With a member missing, they would remove tombstones that its older writes still have to
-    /// meet.
+    /// Marks the registry as containing every site from the metadata and the configuration. Trees learn their members
+    /// only then: with a member missing, they would remove tombstones that are still needed against its older writes.
     pub(in crate::cluster) fn complete_roll(&self) {
         let mut state = self.state.lock();
         state.complete = true;
         state.declare();
     }
 
-    /// Whether a peer can be at all.
+    /// Validates a peer's settings.
     ///
     /// # Errors
-    /// `Invalid`, with every rule that it breaks.
+    /// Returns `Invalid` with every problem found.
     pub(in crate::cluster) fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
         let mut problems = peer.problems(&self.id, self.dials_urls);
         if self.dials_urls && peer.uses_tls() && self.certificate().is_none() {
-            problems.push(
-                "url: asks for TLS, and this cluster has no certificate; set the files of [tls]".to_owned(),
-            );
+            problems.push("url: requires TLS, but this site has no certificate; configure [tls]".to_owned());
         }
         problems.extend(self.transports.missing(peer));
         if problems.is_empty() {
@@ -81,8 +79,8 @@ impl Links {
         let state = self.state.lock();
         let said = |(id, why): (&ClusterId, &str)| {
             format!(
-                "peer {id} was added at run time and is not valid: {why}; nothing is exchanged with it, and logs are still kept for it: \
-                 remove it (tidewire peers remove {id}), and add it again"
+                "peer {id} was added at run time and is not valid: {why}; nothing is replicated with it, and logs \
+                 are still retained for it; remove it (tidewire peers remove {id}) and add it again"
             )
         };
         state.roll.doubtful().map(said).collect()
@@ -97,7 +95,7 @@ impl Links {
         self.check_room(id)?;
         self.check_peer(&peer)?;
         if self.entry(id).is_some_and(|entry| entry.listed.is_some()) {
-            let said = format!("peer {id} is there already; remove it first");
+            let said = format!("peer {id} already exists; remove it first");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.forget_kept(id).await?;
@@ -130,7 +128,7 @@ impl Links {
         self.check_room(id)?;
         self.check_peer(&peer)?;
         if self.demand_peer(id).is_ok() {
-            let said = format!("peer {id} is there already; remove it first");
+            let said = format!("peer {id} already exists; remove it first");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.check_names(&peer)?;
@@ -140,10 +138,10 @@ impl Links {
         self.let_in(id).await
     }
 
-    /// Ends the exchange with a peer, and forgets it unless it was sealed. Answers how many bytes of logs only it held.
+    /// Stops replicating with a peer and removes it, keeping any seal. Returns the log bytes retained only for it.
     ///
     /// # Errors
-    /// `NotFound` when nothing is known or held for such a peer.
+    /// Returns `NotFound` if the peer is unknown and no log is retained for it.
     pub(in crate::cluster) async fn remove(&self, id: &ClusterId) -> Result<u64, Error> {
         let _one = self.changing.lock().await;
         let holds = |enrolled: &ReplicatedTree| {
@@ -165,14 +163,14 @@ impl Links {
         }
         let freed = self.release_all(id).await?;
         self.withdraw_seeds().await?;
-        tracing::info!(peer = %id, bytes = freed, "peer removed; these bytes of the log are no longer held for it");
+        tracing::info!(peer = %id, bytes = freed, "peer removed; released the log that was retained for it");
         Ok(freed)
     }
 
-    /// Has the links with a peer rest, both ways, until they are resumed, also over restarts. Its holds stay.
+    /// Pauses a peer's links in both directions, durably. The logs are still retained for it.
     ///
     /// # Errors
-    /// `NotFound` when there is no such peer, `Conflict` for one that was sealed out.
+    /// Returns `NotFound` if there is no such peer, and `Conflict` if it is sealed.
     pub(in crate::cluster) async fn pause(&self, id: &ClusterId) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         self.active_peer(id)?;
@@ -183,14 +181,14 @@ impl Links {
         if let Some(server) = self.server() {
             server.pause(id);
         }
-        tracing::info!(peer = %id, "peer paused; the log is held for it until it is resumed, removed or sealed");
+        tracing::info!(peer = %id, "peer paused; the log is retained for it until it is resumed, removed or sealed");
         Ok(())
     }
 
-    /// Ends a pause, and lets return who was sealed out.
+    /// Resumes a paused or sealed site.
     ///
     /// # Errors
-    /// `NotFound` when nothing is known of such a cluster.
+    /// Returns `NotFound` if the site is unknown.
     pub(in crate::cluster) async fn resume(&self, id: &ClusterId) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         let entry = self.entry(id);
@@ -199,7 +197,7 @@ impl Links {
             self.demand_peer(id)?;
         }
         if sealed {
-            // Before anything of it is taken: what it wrote may be covered here and lacking.
+            // Before accepting its writes: the frontier here may cover writes of it that never arrived.
             for enrolled in self.enrolled() {
                 enrolled.tree.let_return(id).await?;
             }
@@ -217,10 +215,10 @@ impl Links {
         Ok(())
     }
 
-    /// Drops the links with a peer, both ways, and what was noted against it; both are begun anew.
+    /// Restarts a peer's links in both directions and clears its recorded refusals.
     ///
     /// # Errors
-    /// `NotFound` when there is no such peer, `Conflict` for one that is paused or sealed.
+    /// Returns `NotFound` if there is no such peer, and `Conflict` if it is paused or sealed.
     pub(in crate::cluster) async fn restart(&self, id: &ClusterId) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         self.active_peer(id)?;
@@ -235,15 +233,14 @@ impl Links {
         Ok(())
     }
 
-    /// Counts a cluster that is away out of everything: nothing is held or waited for on its account, and nothing of it is
-    /// taken, until it is resumed. Answers how many bytes of logs only it held.
+    /// Seals a site. Returns the log bytes retained only for it.
     ///
     /// # Errors
-    /// `NotFound` for a cluster that is not known here, `Conflict` for one that has a link to here, `Invalid` for this one.
+    /// Returns `NotFound` if it is unknown, `Conflict` if it is connected, and `Invalid` if it is this site.
     pub(super) async fn seal(&self, id: &ClusterId) -> Result<u64, Error> {
         let _one = self.changing.lock().await;
         if *id == self.id {
-            let said = format!("{id} is this cluster itself; a cluster is sealed by the others");
+            let said = format!("{id} is this site itself; seal it on the other sites");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
         let knows = |enrolled: &ReplicatedTree| enrolled.tree.origins().iter().any(|(name, _)| name == id);
@@ -253,7 +250,8 @@ impl Links {
         }
         if self.server().is_some_and(|server| server.is_live(id)) {
             let said = format!(
-                "{id} is not away, it has a link to here now: stop it first; to end the exchange alone, remove the peer"
+                "cannot seal {id} while it is connected to this site; stop it first, \
+                 or remove the peer if you only want to stop replicating with it"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
@@ -275,11 +273,12 @@ impl Links {
         self.end_shippers(id).await;
         let freed = self.release_all(id).await?;
         self.withdraw_seeds().await?;
-        tracing::warn!(peer = %id, bytes = freed, "sealed out: nothing is held for it, and nothing of it is taken until it is resumed");
+        tracing::warn!(peer = %id, bytes = freed,
+            "site sealed; no log is retained for it, and its writes are refused until it is resumed");
         Ok(freed)
     }
 
-    /// Releases what is held for clusters that are sent to no more. Answers how many bytes of logs only they held.
+    /// Releases the log retained for sites that are not sent to. Returns the bytes retained only for them.
     pub(in crate::cluster) async fn release_unlisted(&self) -> Result<u64, Error> {
         let _one = self.changing.lock().await;
         let mut freed = 0;
@@ -293,7 +292,8 @@ impl Links {
                     continue;
                 }
                 let bytes = release(&enrolled.tree, &enrolled.cursors, &known.name).await?;
-                tracing::info!(consumer = known.name, %tree, bytes, "peer is not listed any more; these bytes of the log are no longer held for it");
+                tracing::info!(consumer = known.name, %tree, bytes,
+                    "peer is no longer listed; released the log that was retained for it");
                 freed += bytes;
             }
         }
@@ -301,7 +301,7 @@ impl Links {
         Ok(freed)
     }
 
-    /// Starts what is missing.
+    /// Starts the shippers that are not running yet.
     pub(in crate::cluster) async fn connect(&self, random: &Random) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         self.start_missing(random).await
@@ -336,7 +336,7 @@ impl Links {
     fn active_peer(&self, id: &ClusterId) -> Result<(), Error> {
         self.demand_peer(id)?;
         if self.note(id).sealed {
-            let said = format!("peer {id} was sealed out; resume lets it return");
+            let said = format!("peer {id} is sealed; resume it to let it return");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         Ok(())
@@ -368,15 +368,17 @@ impl Links {
         if note.kept.is_none() {
             return Ok(());
         }
-        tracing::info!(peer = %id, "the configuration lists this peer now, and replaces the settings that were added at run time");
+        tracing::info!(peer = %id,
+            "the configuration lists this peer, which replaces the settings added at run time");
         self.remember(id, StoredPeer { kept: None, ..note }).await
     }
 
-    /// Opens the door for a peer as the roll has it.
+    /// Admits a peer on the receiving side, according to its registry entry.
     pub(super) async fn let_in(&self, id: &ClusterId) -> Result<(), Error> {
         let Some(entry) = self.entry(id) else { return Ok(()) };
         let Some(peer) = entry.active() else {
-            tracing::warn!(peer = %id, "the peer is sealed out, or its stored settings are not valid: nothing is exchanged with it");
+            tracing::warn!(peer = %id,
+                "the peer is sealed or its stored settings are invalid; nothing is replicated with it");
             return Ok(());
         };
         self.grant(std::slice::from_ref(peer)).await?;
@@ -408,7 +410,7 @@ impl Links {
         }
     }
 
-    /// Waits no more for seeds that were ordered from clusters with which the tree is not exchanged any more.
+    /// Cancels seeds that were requested from sites that no longer replicate the tree here.
     async fn withdraw_seeds(&self) -> Result<(), Error> {
         for ReplicatedTree { tree, .. } in self.enrolled() {
             let name = &tree.identity().tree;
@@ -417,7 +419,7 @@ impl Links {
             let from = tree.seed_wish().and_then(|wish| wish.from);
             if let Some(from) = from.filter(|from| !gives(from)) {
                 tree.withdraw_seed(&from).await?;
-                tracing::warn!(tree = %name, peer = %from, "the snapshot that was to come from this peer is not waited for any more");
+                tracing::warn!(tree = %name, peer = %from, "no longer waiting for a snapshot from this peer");
             }
         }
         Ok(())
@@ -426,7 +428,7 @@ impl Links {
     async fn release_all(&self, id: &ClusterId) -> Result<u64, Error> {
         let mut freed = 0;
         for enrolled in self.enrolled() {
-            // A pass of the collector that is going on counts on those that it has found.
+            // A running garbage collection pass relies on the consumers that it found.
             let _turn = enrolled.collecting.lock().await;
             freed += release(&enrolled.tree, &enrolled.cursors, &consumer(id)).await?;
         }

@@ -14,19 +14,22 @@ use crate::cluster::handle::Cluster;
 use crate::config::{self, SinkConfig};
 
 impl Cluster {
-    /// Feeds a destination from a tree from now on: from its stored position, or from the beginning of what the log
-    /// retains when it has never run. The name is what the position is kept under, over restarts.
+    /// Starts delivering the changes of `tree` to `sink`.
+    ///
+    /// The sink's position is stored under `name` and kept across restarts. The sink resumes from that position, or
+    /// starts at the beginning of the retained log if it has never run. See [`plugin`](crate::plugin) for how to
+    /// implement a sink.
     ///
     /// # Errors
-    /// `Invalid` for a name that cannot be, `Conflict` for a sink that is there already.
+    /// Returns `Invalid` if a name is invalid, and `Conflict` if the sink already exists.
     pub async fn add_sink(&self, tree: &str, name: &str, sink: impl Sink + 'static) -> Result<(), Error> {
         self.add_sink_with(tree, name, sink, SinkOptions::default()).await
     }
 
-    /// The same with other options than the defaults.
+    /// Like [`add_sink`](Self::add_sink), but with custom options.
     ///
     /// # Errors
-    /// As [`add_sink`](Self::add_sink).
+    /// See [`add_sink`](Self::add_sink).
     pub async fn add_sink_with(
         &self,
         tree: &str,
@@ -44,7 +47,7 @@ impl Cluster {
         self.0.sinks.add(&self.0.random, (&tree, cursors), name, Box::new(sink), options).await
     }
 
-    /// Carries out an order about a sink to its end, also if the caller is gone meanwhile: nothing is left half done.
+    /// Runs a sink command to completion even if the caller is gone, so that it is never left half done.
     async fn see_through<T: Send + 'static, W: Future<Output = Result<T, Error>> + Send + 'static>(
         &self,
         doing: &str,
@@ -62,17 +65,19 @@ impl Cluster {
         Ok((self.find_tree(tree.as_str()).ok_or_else(nothing)?, self.0.links.cursors(tree)?))
     }
 
-    /// Held by a pass of the collector, which counts on the sinks that it has found.
+    /// Returns the lock that a garbage collection pass holds while it relies on the set of consumers.
     pub(in crate::cluster) fn collecting(&self, tree: &Tree) -> Arc<tokio::sync::Mutex<()>> {
         let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
         consumers.map(|consumers| consumers.collecting).unwrap_or_default()
     }
 
-    /// Ends a sink and frees what it holds: its hold on the log, its position, its dead letters. Also one that is
-    /// registered from an earlier run and not there any more. Answers how many bytes of the log only it held.
+    /// Stops a sink, deletes its position and dead letters, and releases the log that was retained for it.
+    ///
+    /// This also removes a sink that is registered from an earlier run but is not running. Returns the number of log
+    /// bytes that were retained only for this sink.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub async fn remove_sink(&self, tree: &str, name: &str) -> Result<u64, Error> {
         self.see_through("removing", (tree, name), async move |cluster, tree, name| {
             let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
@@ -83,10 +88,11 @@ impl Cluster {
         .await
     }
 
-    /// Stops a sink after what is in flight, until it is resumed, also over restarts. It keeps its hold on the log.
+    /// Pauses a sink once its in-flight changes are delivered. It stays paused until it is resumed, even across
+    /// restarts, and the log is retained for it.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub async fn pause_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.see_through("pausing", (tree, name), async move |cluster, tree, name| {
             cluster.0.sinks.pause(&tree, &name).await
@@ -94,10 +100,10 @@ impl Cluster {
         .await
     }
 
-    /// Ends a pause.
+    /// Resumes a paused sink.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub async fn resume_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.see_through("resuming", (tree, name), async move |cluster, tree, name| {
             cluster.0.sinks.resume(&tree, &name).await
@@ -105,20 +111,22 @@ impl Cluster {
         .await
     }
 
-    /// Has a sink begin anew at once, also one that is halted, or waits for its destination. A paused one stays paused.
+    /// Restarts a sink immediately, even if it is halted or waiting for its destination. A paused sink stays paused.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub fn restart_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.0.sinks.restart(&TreeName::new(tree)?, &SinkName::new(name)?)
     }
 
-    /// Lets a sink begin somewhere else, whatever its position was and to whichever destination it belonged. From
-    /// `Start::Beginning` it delivers all that the tree holds, then the log, and deletes at the destination what the tree
-    /// does not have, if that can list its keys. Otherwise it takes the destination as it is.
+    /// Moves a sink to another position, regardless of its stored position and of the destination that it belonged to.
+    ///
+    /// With `Start::Beginning`, the sink delivers the tree's whole contents and then follows the log. If the
+    /// destination can list its keys, those that the tree does not have are deleted there. With any other start, the
+    /// destination's contents are left as they are.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink; `Conflict` for a cursor that the log does not hold.
+    /// Returns `NotFound` if there is no such sink, and `Conflict` if the log does not contain the cursor.
     pub async fn reset_sink(&self, tree: &str, name: &str, to: Start) -> Result<(), Error> {
         self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
             let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
@@ -137,15 +145,16 @@ impl Cluster {
         .await
     }
 
-    /// Lets a sink go on at its position with the destination as it is now, though it is another one than before.
+    /// Accepts that a sink's destination has changed. The sink resumes from its position and takes the new destination
+    /// as it is.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub async fn accept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.see_through("accepting the destination of", (tree, name), async move |cluster, tree, name| {
             let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
             let accepts = async {
-                // What another destination keeps as the position of this sink does not count any more.
+                // Invalidate any position that another destination has stored for this sink.
                 let begun = StoredSink { unseen: true, ..StoredSink::begun(&cluster.0.random) };
                 let StoredSink { resnapshot, emptied, .. } = cursors.sink(&consumer).unwrap_or_default();
                 let accepted = StoredSink { resnapshot, emptied, ..begun };
@@ -156,26 +165,26 @@ impl Cluster {
         .await
     }
 
-    /// The records that a sink's destination does not take, in the order of the log.
+    /// Returns the records that a sink's destination rejected, in log order.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink.
+    /// Returns `NotFound` if there is no such sink.
     pub async fn dead_letters(&self, tree: &str, name: &str) -> Result<Vec<DeadLetter>, Error> {
         self.0.sinks.dead_letters(&TreeName::new(tree)?, &SinkName::new(name)?).await
     }
 
-    /// Gives up a record that a sink's destination does not take: it is never delivered.
+    /// Discards one of a sink's dead letters. The record is never delivered.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink; `Unavailable` when it cannot be stored.
+    /// Returns `NotFound` if there is no such sink, and `Unavailable` if the change cannot be stored.
     pub async fn drop_dead_letter(&self, tree: &str, name: &str, letter: &DeadLetter) -> Result<(), Error> {
         self.0.sinks.drop_letter(&TreeName::new(tree)?, &SinkName::new(name)?, letter).await
     }
 
-    /// The tree of the sink of this name, where there is only one.
+    /// Returns the name of the only tree that has a sink called `name`.
     ///
     /// # Errors
-    /// `NotFound` when there is none, `Conflict` when several trees have one.
+    /// Returns `NotFound` if no tree has one, and `Conflict` if several do.
     #[doc(hidden)]
     pub fn tree_of_sink(&self, name: &str) -> Result<String, Error> {
         let trees = self.0.sinks.named(&SinkName::new(name)?);
@@ -184,13 +193,13 @@ impl Cluster {
             [] => Err(Error::new(ErrorKind::NotFound, format!("there is no sink {name}"))),
             trees => {
                 let names: Vec<String> = trees.iter().map(ToString::to_string).collect();
-                let said = format!("trees {} have a sink {name} each; say which", names.join(", "));
+                let said = format!("trees {} each have a sink {name}; specify the tree", names.join(", "));
                 Err(Error::new(ErrorKind::Conflict, said))
             }
         }
     }
 
-    /// Starts what `[[sinks]]` lists, and names what is registered and not listed.
+    /// Starts the configured and stored sinks, and warns about registered sinks that are not running.
     pub(in crate::cluster) async fn start_sinks(&self) -> Result<(), Error> {
         for sink in &self.0.config().sinks {
             self.forget_kept_sink(&sink.tree, &sink.name).await?;
@@ -204,7 +213,8 @@ impl Cluster {
                 tracing::warn!(
                     tree = %name,
                     sink,
-                    "a sink of an earlier run is not there and holds the log: add it again, or `tidewire sinks remove`"
+                    "a sink from an earlier run is not running but still holds the log; \
+                     add it again, or run `tidewire sinks remove`"
                 );
             }
         }
@@ -216,8 +226,8 @@ impl Cluster {
         self.add_sink_with(&sink.tree, &sink.name, built, options).await
     }
 
-    /// Runs a sink with the settings that it has now, which `store` makes durable. It goes on at its position. If anything
-    /// fails, it goes on with those that it had.
+    /// Restarts a sink at its position with new settings, which `store` makes durable. On failure, the sink continues
+    /// with its old settings.
     pub(super) async fn replace_sink(
         &self,
         sink: &SinkConfig,

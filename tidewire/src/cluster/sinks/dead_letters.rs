@@ -28,8 +28,9 @@ impl Cluster {
         let find = |dot: &str| {
             let found = letters.iter().find(|letter| dot_text(names.as_ref(), letter) == dot);
             found.ok_or_else(|| {
-                let said =
-                    format!("nothing of sink {name} is parked as {dot}; see `tidewire dead-letters list {tree} --sink {name}`");
+                let said = format!(
+                    "sink {name} has no dead letter {dot}; see `tidewire dead-letters list {tree} --sink {name}`"
+                );
                 Error::new(ErrorKind::NotFound, said)
             })
         };
@@ -54,7 +55,7 @@ impl Cluster {
                     tree,
                     sink = name,
                     dot,
-                    "a dead letter was dropped: this record is never delivered"
+                    "dead letter dropped; this record will never be delivered"
                 );
                 Ok(json!({"dot": dot, "dropped": 1}))
             }

@@ -29,15 +29,28 @@ use self::registry::kept_key;
 use super::trees::gc::release;
 use crate::status::{Lag, SinkStatus};
 
-/// How long a stopping cluster waits for destinations to take what is in the log.
+/// How long a stopping site waits for sinks to deliver the rest of the log.
 const FAREWELL: Duration = Duration::from_secs(5);
 
-/// Options of a sink of the library, beside its own settings.
+/// Options for [`Cluster::add_sink_with`](crate::Cluster::add_sink_with).
+///
+/// # Examples
+///
+/// ```
+/// use tidewire::plugin::OnPoison;
+/// use tidewire::{SinkOptions, Start};
+///
+/// // Deliver only new changes, and turn rejected records into dead letters.
+/// let mut options = SinkOptions::default();
+/// options.settings.start = Start::Now;
+/// options.settings.pump.on_poison = OnPoison::DeadLetter;
+/// assert_eq!(options.dead_letter_bytes, 16 * 1024 * 1024);
+/// ```
 #[derive(Clone, Debug)]
 pub struct SinkOptions {
-    /// How it is run: where it starts, what becomes of a record that is never taken, bounds and waits.
+    /// Where the sink starts, how it handles rejected records, and its limits and delays.
     pub settings: SinkSettings,
-    /// Bytes that its dead letters may take. Default 16 MiB.
+    /// The maximum total size of the sink's dead letters, in bytes. The default is 16 MiB.
     pub dead_letter_bytes: u64,
 }
 
@@ -49,7 +62,7 @@ impl Default for SinkOptions {
 
 type SinkKey = (TreeName, SinkName);
 
-/// Has a sink go on that is paused for a moment, also when the caller is gone.
+/// Resumes a temporarily paused sink when dropped, even if the caller was cancelled.
 struct ResumeOnDrop(Option<SinkHandle>);
 
 impl Drop for ResumeOnDrop {
@@ -65,7 +78,7 @@ pub(super) struct Sinks {
     wall: Arc<dyn WallClock>,
     metrics: SinkMetrics,
     running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
-    /// Those that were added by an order and cannot be started: type and reason.
+    /// The type and error of each stored sink that could not be started.
     unstarted: Mutex<BTreeMap<SinkKey, (String, String)>>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
@@ -80,7 +93,7 @@ impl Sinks {
         metrics: &Metrics,
     ) -> Self {
         Self {
-            // The lock of the data directory keeps other processes out: who held a lease before is gone.
+            // The data directory's lock keeps other processes out, so any earlier lease holder is gone.
             leases: Leases::new(meta.clone(), boot, Others::Gone, lease_ttl),
             meta,
             wall,
@@ -102,7 +115,7 @@ impl Sinks {
         let _one = self.changing.lock().await;
         let place = (tree.identity().tree.clone(), SinkName::new(name)?);
         if self.running.lock().contains_key(&place) {
-            let said = format!("sink {name} of tree {} is there already; remove it first", place.0);
+            let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let (runner, paused) = self.prepare(random, (tree, cursors), &place, options).await?;
@@ -110,8 +123,8 @@ impl Sinks {
         Ok(())
     }
 
-    /// Runs a sink with other settings, which `store` makes durable. It goes on at its position. If anything fails, the one
-    /// that was there goes on.
+    /// Restarts a sink at its position with new settings, which `store` makes durable. On failure, the old sink
+    /// continues.
     pub(super) async fn replace(
         &self,
         random: &Random,
@@ -153,7 +166,8 @@ impl Sinks {
         let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);
         let gone = letters.forget_behind(incarnation, end).await?;
         if gone > 0 {
-            tracing::warn!(tree = %place.0, sink = %place.1, gone, "the log went back, and dead letters behind its end are forgotten");
+            tracing::warn!(tree = %place.0, sink = %place.1, gone,
+                "the log went back; discarded the dead letters past its end");
         }
         let paused = self.meta.get(&paused_key(place)).await?.is_some();
         // Before the sink is visible: from here on the log keeps the entries that it needs.
@@ -180,8 +194,8 @@ impl Sinks {
         self.running.lock().insert(place, handle);
     }
 
-    /// Ends a sink, and frees what it holds: its position, its dead letters. Also one that is registered and does not run.
-    /// Answers how many bytes of the log only it held.
+    /// Removes a running or registered sink with its position and dead letters. Returns the log bytes retained only for
+    /// it.
     pub(super) async fn remove(
         &self,
         tree: &Tree,
@@ -196,7 +210,8 @@ impl Sinks {
         if handle.is_none() && !is_registered && !self.unstarted.lock().contains_key(&place) {
             return Err(self.nothing(&place.0, name));
         }
-        // First of all: with its settings and without its position it would deliver everything again after a crash.
+        // Delete the settings first. With settings but no position, the sink would deliver everything again after a
+        // crash.
         let kept = kept_key(place.0.as_str(), place.1.as_str());
         self.meta.commit(vec![MetaChange::delete(kept)]).await?;
         self.unstarted.lock().remove(&place);
@@ -220,7 +235,7 @@ impl Sinks {
         running.keys().filter(|(of, _)| of == tree).map(|(_, sink)| sink.clone()).collect()
     }
 
-    /// Ends every sink of a tree that is deleted; what is stored of them goes with the tree.
+    /// Stops every sink of a deleted tree. Their metadata is removed with the tree's.
     pub(super) async fn end_all(&self, tree: &TreeName) {
         let _one = self.changing.lock().await;
         for name in self.of_tree(tree) {
@@ -250,7 +265,7 @@ impl Sinks {
         Ok(())
     }
 
-    /// Changes what is stored of a sink while it does not run.
+    /// Pauses a sink while `change` updates its stored state.
     pub(super) async fn while_paused(
         &self,
         tree: &TreeName,
@@ -265,7 +280,7 @@ impl Sinks {
         change.await
     }
 
-    /// Has a sink begin anew at once. A paused one stays paused.
+    /// Restarts a sink immediately. A paused sink stays paused.
     pub(super) fn restart(&self, tree: &TreeName, name: &SinkName) -> Result<(), Error> {
         let handle = self.handle(tree, name)?;
         if handle.status().state != SinkState::Paused {
@@ -274,7 +289,7 @@ impl Sinks {
         Ok(())
     }
 
-    /// The places of every sink of this name.
+    /// Returns the trees that have a sink called `name`.
     pub(super) fn named(&self, name: &SinkName) -> Vec<TreeName> {
         let (running, unstarted) = (self.running.lock(), self.unstarted.lock());
         let all = running.keys().chain(unstarted.keys());
@@ -291,7 +306,7 @@ impl Sinks {
         handle.dead_letters().list().await
     }
 
-    /// Gives up one of them.
+    /// Discards one dead letter of a sink.
     pub(super) async fn drop_letter(
         &self,
         tree: &TreeName,
@@ -310,7 +325,10 @@ impl Sinks {
         let running = self.running.lock();
         let names: Vec<String> = running.keys().map(|(tree, sink)| format!("{sink} of {tree}")).collect();
         let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        Error::new(ErrorKind::NotFound, format!("there is no sink {name} of tree {tree}; there are: {there}"))
+        Error::new(
+            ErrorKind::NotFound,
+            format!("there is no sink {name} of tree {tree}; known sinks: {there}"),
+        )
     }
 
     /// Delivers the rest of the log as far as destinations take it within a budget, then closes every sink cleanly.
@@ -342,7 +360,7 @@ impl Sinks {
         all
     }
 
-    /// Shows what is handed over and not durable.
+    /// Updates the gauges of bytes that were sent to destinations but are not durable yet.
     pub(super) fn show_buffers(&self, buffers: &BufferMetrics) {
         for ((tree, name), handle) in &*self.running.lock() {
             let status = handle.status();
@@ -371,7 +389,7 @@ impl Sinks {
         troubles
     }
 
-    /// Shows a sink that was added by an order and cannot be started.
+    /// Records a stored sink that could not be started, so that the status shows it.
     pub(super) fn show_unstarted(&self, tree: TreeName, name: SinkName, kind: &str, reason: String) {
         self.unstarted.lock().insert((tree, name), (kind.to_owned(), reason));
     }

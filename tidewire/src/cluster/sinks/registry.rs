@@ -15,7 +15,7 @@ use crate::config::{ClusterConfig, SinkConfig};
 
 const PREFIX: &str = "sink/";
 
-/// The key of what is stored of a sink that was added by an order.
+/// Returns the metadata key of a sink that was added at run time.
 pub(super) fn kept_key(tree: &str, name: &str) -> String {
     format!("{PREFIX}{tree}/{name}")
 }
@@ -51,22 +51,21 @@ impl Cluster {
         Ok(())
     }
 
-    /// The configuration lists a sink from now on, whether or not it was added by an order before.
+    /// Deletes a sink's stored settings, if any, because the configuration lists it.
     pub(super) async fn forget_kept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         let (meta, key) = (self.0.meta.store(), kept_key(tree, name));
         if meta.get(&key).await?.is_some() {
             tracing::info!(
                 tree,
                 sink = name,
-                "the configuration lists this sink now, and replaces the settings that were given at run time"
+                "the configuration lists this sink, which replaces the settings given at run time"
             );
             meta.commit(vec![MetaChange::delete(key)]).await?;
         }
         Ok(())
     }
 
-    /// Starts what was added by orders before this start. One that cannot be started holds its part of the log, and stops
-    /// nothing else.
+    /// Starts the stored sinks. One that cannot start still holds the log, but does not affect the others.
     pub(super) async fn recall_sinks(&self) -> Result<(), Error> {
         for (key, value) in self.0.meta.store().list(PREFIX).await? {
             let (place, sink) = (&key[PREFIX.len()..], stored(&value));
@@ -75,13 +74,14 @@ impl Cluster {
                 None => Err(Error::new(ErrorKind::Corrupt, "its settings cannot be read")),
             };
             let Err(error) = started else { continue };
-            tracing::error!(sink = place, %error, "a sink that was added by command is not started; change or remove it");
+            tracing::error!(sink = place, %error,
+                "cannot start a sink that was added at run time; change or remove it");
             let names = place
                 .split_once('/')
                 .and_then(|(tree, name)| Some((TreeName::new(tree).ok()?, SinkName::new(name).ok()?)));
             if let Some((tree, name)) = names {
                 let kind = sink.as_ref().map_or("unknown", |sink| sink.kind.as_str());
-                let reason = format!("it is not started: {error}; change or remove it");
+                let reason = format!("cannot start: {error}; change or remove it");
                 self.0.sinks.show_unstarted(tree, name, kind, reason);
             }
         }
@@ -93,7 +93,7 @@ fn stored(bytes: &[u8]) -> Option<SinkConfig> {
     toml::from_str(std::str::from_utf8(bytes).ok()?).ok()
 }
 
-/// Orders, which come over HTTP.
+/// The admin commands, which arrive over HTTP.
 #[cfg(feature = "server")]
 mod orders {
     use std::collections::BTreeMap;
@@ -104,7 +104,7 @@ mod orders {
     use crate::config::{ConfigError, sink_of, sink_with, with_secrets};
 
     impl Cluster {
-        /// Adds a sink, also for after a restart.
+        /// Adds a sink and stores it across restarts.
         pub(in crate::cluster) async fn keep_sink(
             &self,
             settings: BTreeMap<String, Value>,
@@ -120,15 +120,15 @@ mod orders {
             let whole = self.checked(&sink)?;
             if self.sink_is_there(&sink) {
                 let said =
-                    format!("sink {} of tree {} is there already; change or remove it", sink.name, sink.tree);
+                    format!("sink {} of tree {} already exists; change or remove it", sink.name, sink.tree);
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
             self.store_kept(&sink).await?;
             if let Err(error) = self.start_sink(&whole).await {
                 let key = kept_key(&sink.tree, &sink.name);
                 if self.0.meta.store().commit(vec![MetaChange::delete(key)]).await.is_err() {
-                    // The next start finds it: it must not come out of nowhere.
-                    let reason = format!("it is not started: {error}; change or remove it");
+                    // The sink stays stored and will start next time, so show it in the status.
+                    let reason = format!("cannot start: {error}; change or remove it");
                     let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
                     self.0.sinks.show_unstarted(tree, name, &sink.kind, reason);
                 }
@@ -138,7 +138,7 @@ mod orders {
             Ok(sink)
         }
 
-        /// Gives a sink that was added by an order other settings.
+        /// Changes the settings of a sink that was added at run time.
         pub(in crate::cluster) async fn change_sink(
             &self,
             tree: &str,
@@ -147,7 +147,7 @@ mod orders {
         ) -> Result<(), Error> {
             let (cluster, tree, name) = (self.clone(), tree.to_owned(), name.to_owned());
             let what = format!("changing sink {name}");
-            // To its end, also if the caller is gone: between two runs the sink does not exist.
+            // Run to completion even if the caller is gone, because the sink does not exist between its two runs.
             let work = async move { cluster.change_now(&tree, &name, settings).await };
             self.0.tasks.finish(what, work).await
         }
@@ -163,14 +163,15 @@ mod orders {
             let Some(kept) = kept else {
                 self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)?;
                 let said = format!(
-                    "sink {name} of tree {tree} was not added by command: change it in the configuration file and send SIGHUP"
+                    "sink {name} of tree {tree} was not added with `sinks add`; \
+                     change it in the configuration file and send SIGHUP"
                 );
                 return Err(Error::new(ErrorKind::Conflict, said));
             };
             let kept = stored(&kept).ok_or_else(|| {
                 Error::new(
                     ErrorKind::Corrupt,
-                    format!("the settings of sink {name} cannot be read: remove it"),
+                    format!("the settings of sink {name} cannot be read; remove the sink"),
                 )
             })?;
             let sink = sink_with(&kept, settings).map_err(|error| unfit(name, &error))?;
@@ -189,7 +190,7 @@ mod orders {
             running.iter().any(|known| known.tree == sink.tree && known.name == sink.name)
         }
 
-        /// The sink with the paths of its files, if it keeps the rules of the configuration beside those that are listed.
+        /// Validates a sink together with the configured ones, and returns it with the paths of its secrets resolved.
         fn checked(&self, sink: &SinkConfig) -> Result<SinkConfig, Error> {
             self.0.types.check_order(sink)?;
             let mut config = ClusterConfig::clone(&self.0.config());
@@ -209,7 +210,7 @@ mod orders {
 
         async fn store_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
             let text = toml::to_string(sink).map_err(|error| {
-                Error::new(ErrorKind::Invalid, format!("sink {} cannot be remembered", sink.name))
+                Error::new(ErrorKind::Invalid, format!("cannot store the settings of sink {}", sink.name))
                     .with_source(error)
             })?;
             let put = MetaChange::put(kept_key(&sink.tree, &sink.name), text.into_bytes());
@@ -226,7 +227,7 @@ mod orders {
 
 #[cfg(not(feature = "server"))]
 impl Cluster {
-    /// Without orders there are none to recall.
+    /// Starts a stored sink without validation, since this build has no admin commands.
     async fn start_kept(&self, sink: &SinkConfig) -> Result<(), Error> {
         self.start_sink(sink).await
     }

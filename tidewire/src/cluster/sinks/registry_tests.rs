@@ -133,7 +133,7 @@ async fn a_stored_sink_that_cannot_start_stops_nothing_else_and_the_status_says_
     for (name, said) in [("other", "of a plugin"), ("broken", "cannot be read")] {
         let sink = sinks.iter().find(|sink| sink.name == name).expect("it is shown");
         let reason = sink.reason.as_deref().unwrap_or_default();
-        assert!(sink.state == "halted" && reason.contains("it is not started"), "{sink:?}");
+        assert!(sink.state == "halted" && reason.contains("cannot start"), "{sink:?}");
         assert!(reason.contains(said) && reason.contains("change or remove it"), "{sink:?}");
         bench.cluster.remove_sink("t", name).await.expect("removed");
     }

@@ -9,14 +9,21 @@ use tidewire_core::tree::{LogView, Tree};
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
-    /// Sends a sink's destination the present state of some keys once more, deletes included, and answers how many. They
-    /// come as rows of the state between two batches, so an old value never comes after a newer one; a key that the sink is
-    /// yet to get from the log is left to that. Of several keys, those are not sent that were deleted and forgotten since.
-    /// Ready when the destination has made them durable. Dropping the future ends it after what is sent.
+    /// Delivers the current state of `keys` to a sink again, including deletes, and returns the number of keys sent.
+    ///
+    /// The keys are sent as snapshot rows between two batches, so an older value never follows a newer one. A key with
+    /// a pending change in the log is left to that change. When resending several keys, deleted keys whose tombstones
+    /// were removed are not sent.
+    ///
+    /// The future completes when the destination has made the keys durable. Dropping it stops the resend after the keys
+    /// that were already sent.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink; `Conflict` when it does not deliver at present, or its destination refuses one
-    /// of the keys; `Unavailable` when the destination takes none for 30 s. Some of the keys may have been sent then.
+    /// - `NotFound` if there is no such sink.
+    /// - `Conflict` if the sink is not delivering, or its destination rejects one of the keys.
+    /// - `Unavailable` if the destination accepts no key for 30 seconds.
+    ///
+    /// Some keys may have been sent before the error.
     pub async fn resend_sink(&self, tree: &str, name: &str, keys: KeyRange) -> Result<u64, Error> {
         let handle = self.sink_handle(tree, name)?;
         let (mut sent, mut left) = (0, Some(keys));
@@ -28,12 +35,13 @@ impl Cluster {
         Ok(sent)
     }
 
-    /// Makes the record at which a sink is halted a dead letter, and lets the sink go on behind it. `dot` names the record,
-    /// as the status of the sink does.
+    /// Turns the record at which a sink is halted into a dead letter, and resumes the sink after it.
+    ///
+    /// `dot` identifies the record, as shown in the sink's status.
     ///
     /// # Errors
-    /// `NotFound` when there is no such sink; `Conflict` when it is not halted at that record; `TooLarge` when there is no room
-    /// among its dead letters.
+    /// Returns `NotFound` if there is no such sink, `Conflict` if it is not halted at that record, and `TooLarge` if
+    /// its dead letters are full.
     pub async fn skip_sink_record(&self, tree: &str, name: &str, dot: &str) -> Result<(), Error> {
         let handle = self.sink_handle(tree, name)?;
         let of = self.find_tree(tree);
@@ -49,17 +57,19 @@ impl Cluster {
             tree,
             sink = name,
             dot,
-            "a record is skipped by order; it is a dead letter of this sink"
+            "record skipped by command and stored as a dead letter of this sink"
         );
         Ok(())
     }
 
-    /// Delivers what the key of a dead letter holds now, and gives the record up; of a range delete, what the keys of that
-    /// range hold. Answers how many keys were sent.
+    /// Delivers the current state of a dead letter's key, then discards the dead letter. Returns the number of keys
+    /// sent.
+    ///
+    /// For a range delete, all keys in the range are delivered.
     ///
     /// # Errors
-    /// As [`resend_sink`](Self::resend_sink), and `Conflict` for a range delete whose keys the tree has forgotten; then the
-    /// dead letter stays.
+    /// Fails like [`resend_sink`](Self::resend_sink), and with `Conflict` for a range delete whose tombstones were
+    /// removed. The dead letter is kept on failure.
     pub async fn replay_dead_letter(
         &self,
         tree: &str,
@@ -76,10 +86,10 @@ impl Cluster {
             letter.end_key.is_some() && reaped.is_some_and(|reaped| letter.version.hlc <= reaped)
         };
         let sent = if forgets(letter) { 0 } else { self.resend_sink(tree, name, keys).await? };
-        // Also if that came about meanwhile.
+        // The tombstones may also have been removed during the resend.
         if forgets(letter) {
-            let said = "the tree has forgotten which keys this range delete removed: delete the range anew, which the sink \
-                        gets as a change, then drop this dead letter";
+            let said = "the tree no longer knows which keys this range delete removed; delete the range again, \
+                        so that the sink receives it as a change, then drop this dead letter";
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.drop_dead_letter(tree, name, letter).await?;
@@ -90,7 +100,7 @@ impl Cluster {
         self.0.sinks.handle(&TreeName::new(tree)?, &SinkName::new(name)?)
     }
 
-    /// The tree that an order names, or else that of the only sink of this name.
+    /// Returns `tree`, or else the only tree that has a sink called `name`.
     #[cfg(feature = "server")]
     pub(in crate::cluster) fn tree_or_that_of_sink(
         &self,
@@ -100,7 +110,7 @@ impl Cluster {
         tree.map_or_else(|| self.tree_of_sink(name), Ok)
     }
 
-    /// Sends as many keys as go at once, and says where to go on.
+    /// Resends one page of keys, and returns the key to continue after.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn resend_as_json(
         &self,
@@ -124,7 +134,7 @@ fn of_sink(name: &str, error: &Error) -> Error {
     Error::new(error.kind(), format!("sink {name}: {error}"))
 }
 
-/// The identity of a record, as people name it.
+/// Formats a record's id as `ORIGIN/PARTITION/OFFSET`.
 pub(in crate::cluster) fn dot_text(tree: Option<&Tree>, letter: &DeadLetter) -> String {
     let tag = letter.dot.origin;
     let origin = tree.map_or_else(|| tag.to_string(), |tree| tree.origin_name(tag));

@@ -10,19 +10,45 @@ use crate::config::{ClusterConfig, Problem, TreeConfig};
 use crate::status::{TreeMember, TreeSource};
 
 impl Cluster {
-    /// Creates a tree that is there after a restart too, until it is [deleted](Self::delete_tree): its settings are kept in the
-    /// data directory. Links with peers that exchange it begin at once. Files that a tree of this name left here are taken
-    /// over.
+    /// Creates a tree and stores its settings in the data directory, so that it remains after a restart until it is
+    /// [deleted](Self::delete_tree).
+    ///
+    /// Replication with the peers that have this tree starts immediately. If the data directory already contains files
+    /// of a tree with this name, they are adopted.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use tidewire::config::{Consistency, TreeConfig};
+    /// use tidewire::{Cluster, ClusterConfig};
+    ///
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let dir = tempfile::tempdir()?;
+    /// # let mut config = ClusterConfig::new("eu-west", dir.path());
+    /// # config.listen.replication = "127.0.0.1:0".parse()?;
+    /// let cluster = Cluster::open(config).await?;
+    ///
+    /// let mut settings = TreeConfig::new("sessions");
+    /// settings.consistency = Consistency::Eventual;
+    /// cluster.create_tree(settings).await?;
+    /// assert!(cluster.find_tree("sessions").is_some());
+    /// # cluster.shutdown().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
     ///
     /// # Errors
-    /// `Invalid` for settings that cannot be, `Conflict` when the configuration lists it or it was created before, `Refused`
-    /// when files of that name have other pinned settings, `Unavailable` when it cannot be stored, `Busy` while another change of
-    /// the settings takes long.
+    /// - `Invalid` if the settings are invalid.
+    /// - `Conflict` if the configuration lists the tree, or it was already created.
+    /// - `Refused` if existing files differ in a setting that is fixed at creation.
+    /// - `Unavailable` if the settings cannot be stored.
+    /// - `Busy` if another settings change takes too long.
     pub async fn create_tree(&self, settings: TreeConfig) -> Result<Tree, Error> {
         let _one = self.0.lock_settings().await?;
         let name = settings.name.clone();
         if self.0.source_of(&name) != TreeSource::None {
-            let said = format!("tree {name} is there already; change it with `tidewire trees set`");
+            let said = format!("tree {name} already exists; change it with `tidewire trees set`");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.check_tree(&settings)?;
@@ -58,13 +84,20 @@ impl Cluster {
         Ok(tree)
     }
 
-    /// Changes the settings of a tree that was [created](Self::create_tree) at run time, for good. The bounds of its log, its
-    /// `interest` and `canary` hold at once; answers the names of those that hold from the next start on.
+    /// Permanently changes the settings of a tree that was [created](Self::create_tree) at run time.
+    ///
+    /// `wal_retention`, `wal_max_bytes`, `interest` and `canary` take effect immediately. Returns the names of the
+    /// changed settings that take effect at the next start.
     ///
     /// # Errors
-    /// `NotFound` without such a tree, `Conflict` for one that the configuration lists: change it there and
-    /// [reload](Self::reload); `Conflict` also, unless `force` is set, for an `interest` that removes keys from this cluster. `Refused` for another value of what is pinned. `Invalid` for settings that cannot be, `Busy` while another change takes long. As
-    /// [`reload`](Self::reload) for `interest`; everything else is done then.
+    /// - `NotFound` if there is no such tree.
+    /// - `Conflict` if the configuration lists the tree. Change it there and [reload](Self::reload).
+    /// - `Conflict` if the new `interest` would remove keys from this site and `force` is not set.
+    /// - `Refused` if a setting that is fixed at creation would change.
+    /// - `Invalid` if the settings are invalid.
+    /// - `Busy` if another settings change takes too long.
+    ///
+    /// Applying `interest` can also fail as in [`reload`](Self::reload). All other changes are applied in that case.
     pub async fn set_tree(&self, settings: TreeConfig, force: bool) -> Result<Vec<String>, Error> {
         let _one = self.0.lock_settings().await?;
         let before = self.tree_settings(&settings.name)?;
@@ -89,7 +122,7 @@ impl Cluster {
         Ok(before.waits_for_restart(&settings))
     }
 
-    /// The settings of a tree that an order may change.
+    /// Returns the settings of a tree, provided that an admin command may change them.
     pub(crate) fn tree_settings(&self, name: &str) -> Result<TreeConfig, Error> {
         let config = self.0.config();
         let known = config.trees.iter().find(|tree| tree.name == name);
@@ -98,13 +131,15 @@ impl Cluster {
             (TreeSource::Listed, _) => Err(Error::new(
                 ErrorKind::Conflict,
                 format!(
-                    "tree {name} is listed in the configuration: change it there and send SIGHUP; its wal_retention, \
-                     wal_max_bytes, interest and canary hold at once"
+                    "tree {name} is listed in the configuration; change it there and send SIGHUP, which applies \
+                     wal_retention, wal_max_bytes, interest and canary immediately"
                 ),
             )),
             _ if self.find_tree(name).is_some() => Err(Error::new(
                 ErrorKind::Conflict,
-                format!("tree {name} is open and not kept: `tidewire trees create {name}` keeps it"),
+                format!(
+                    "tree {name} is open but has no stored settings; run `tidewire trees create {name}` first"
+                ),
             )),
             _ => Err(self.no_tree(name)),
         }
@@ -115,11 +150,11 @@ impl Cluster {
         let there = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         Error::new(
             ErrorKind::NotFound,
-            format!("there is no tree {name} on {}; there are: {there}", self.id()),
+            format!("there is no tree {name} on {}; known trees: {there}", self.id()),
         )
     }
 
-    /// Every tree that is open or has files here, with where it comes from.
+    /// Returns every tree that is open or has files on this site, with the source of its settings.
     pub fn tree_members(&self) -> Vec<TreeMember> {
         let config = self.0.config();
         let open = self.trees().into_iter().map(|tree| tree.identity().tree.to_string());
@@ -135,7 +170,7 @@ impl Cluster {
         names.into_iter().map(member).collect()
     }
 
-    /// Whether a tree keeps the rules of the configuration.
+    /// Validates a tree against the rules of the configuration.
     fn check_tree(&self, tree: &TreeConfig) -> Result<(), Error> {
         let mut config = ClusterConfig::clone(&self.0.config());
         config.trees.retain(|known| known.name != tree.name);
@@ -153,14 +188,14 @@ impl Cluster {
     }
 }
 
-/// Refuses another value of what a tree was created with.
+/// Rejects a change to a setting that is fixed at creation.
 fn check_pinned(tree: &Tree, wanted: &TreeConfig) -> Result<(), Error> {
     let (name, pinned) = (&wanted.name, tree.identity().partitions);
     if wanted.partitions == pinned {
         return Ok(());
     }
     let said = format!(
-        "partitions of tree {name} is {pinned} for as long as the tree exists, not {}; delete the tree and create it anew",
+        "partitions of tree {name} is fixed at {pinned} and cannot change to {}; delete the tree and create it again",
         wanted.partitions
     );
     Err(Error::new(ErrorKind::Refused, said))
@@ -173,8 +208,9 @@ fn check_kept(tree: &Tree, wanted: &Interest) -> Result<(), Error> {
         return Ok(());
     }
     let said = format!(
-        "interest of tree {name}: every key and stream but {wanted} would be removed from this cluster at once, and is lost if no \
-         peer holds it; if that is meant: tidewire trees set {name} interest=... --force (force=true)"
+        "interest of tree {name}: every key and stream outside {wanted} would be removed from this site \
+         immediately, and lost if no peer has it; to confirm, run: \
+         tidewire trees set {name} interest=... --force (force=true)"
     );
     Err(Error::new(ErrorKind::Conflict, said))
 }

@@ -53,7 +53,7 @@ fn dot_text(tree: &Tree, dot: Dot) -> String {
 fn find(tree: &Tree, name: &str) -> Result<Letter, Error> {
     let mut letters = tree.dead_letters().into_iter();
     letters.find(|letter| dot_text(tree, letter.dot()) == name).ok_or_else(|| {
-        let said = format!("nothing is parked as {name}; see `tidewire dead-letters list`");
+        let said = format!("there is no dead letter {name}; see `tidewire dead-letters list`");
         Error::new(ErrorKind::NotFound, said)
     })
 }

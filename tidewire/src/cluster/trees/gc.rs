@@ -9,12 +9,14 @@ use crate::cluster::handle::Cluster;
 use crate::status::{PinnedBy, ReaderStatus};
 
 impl Cluster {
-    /// One pass over the log of a tree: trims entries that no consumer and no recovery needs, and reports the result
-    /// and who holds the rest. A dry run changes nothing and reports the expected result.
+    /// Runs one garbage collection pass on a tree, trimming the log records that neither a consumer nor recovery needs.
+    ///
+    /// The report shows what was removed and what holds the rest. With `dry_run`, nothing is changed and the report
+    /// shows the expected result.
     ///
     /// # Errors
-    /// `NotFound` for a tree that is not open. `Unavailable` or `Corrupt` when the positions of consumers cannot be
-    /// stored or read, or the log cannot be trimmed: then nothing is removed.
+    /// Returns `NotFound` if the tree is not open. Returns `Unavailable` or `Corrupt` if the positions of consumers
+    /// cannot be stored or read, or the log cannot be trimmed. Nothing is removed in that case.
     pub async fn gc(&self, tree: &str, dry_run: bool) -> Result<GcReport, Error> {
         let consumers = self.0.links.consumers_of(tree).ok_or_else(|| {
             Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.id()))
@@ -24,7 +26,7 @@ impl Cluster {
         gc::collect(&consumers.tree, &consumers.registry, options).await
     }
 
-    /// One reason for each log that is over its bound of bytes.
+    /// Returns a health reason for each log that exceeds `wal_max_bytes`.
     pub(in crate::cluster) fn alarms(&self) -> Vec<String> {
         let over = self.trees().into_iter().filter_map(|tree| {
             let name = tree.identity().tree.to_string();
@@ -32,7 +34,7 @@ impl Cluster {
                 self.0.links.consumers_of(&name).filter(|consumers| consumers.pressure.is_high())?;
             let (retained, bound) = (tree.bounds().retained_bytes, consumers.bounds.wal_max_bytes);
             let held = self.pinned_by(&tree).map_or_else(String::new, |pin| {
-                format!("; {} holds {} of them: mend or remove it", pin.consumer, pin.bytes)
+                format!("; {} holds {} of them; fix or remove it", pin.consumer, pin.bytes)
             });
             Some(format!(
                 "tree {name}: its log retains {retained} bytes, more than wal_max_bytes = {bound}{held}"
@@ -75,7 +77,7 @@ impl Cluster {
         statuses.collect()
     }
 
-    /// The consumer that keeps most of a tree's log from going.
+    /// Returns the consumer that retains the most of a tree's log.
     pub(in crate::cluster) fn pinned_by(&self, tree: &Tree) -> Option<PinnedBy> {
         let consumers = self.0.links.consumers_of(tree.identity().tree.as_str())?;
         let retention = of_consumers(tree, consumers.registry.consumers());
@@ -85,14 +87,14 @@ impl Cluster {
     }
 }
 
-/// Where positions of a tree's log can be.
+/// Returns the range of valid positions in a tree's log.
 pub(in crate::cluster) fn window(tree: &Tree) -> Window {
     let bounds = tree.bounds();
-    // Acknowledged is what was read, and read is what is applied.
+    // Consumers acknowledge only what they have read, and read only what is applied.
     Window { incarnation: tree.identity().incarnation, floor: bounds.first, head: tree.end().lsn }
 }
 
-/// Forgets a consumer, and answers how many bytes of the log only it held.
+/// Removes a consumer and returns the number of log bytes that were retained only for it.
 pub(in crate::cluster) async fn release(
     tree: &Tree,
     registry: &Registry,

@@ -9,11 +9,11 @@ use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::Links;
 
 impl Links {
-    /// Has a tree hold these keys from now on; says whether it held others before. Its links rest meanwhile, both ways,
-    /// and begin anew with the new keys: both sides had agreed on the old ones.
+    /// Sets a tree's interest and returns whether it changed. The tree's links are closed and then reopened, because
+    /// both sides had agreed on the old interest.
     ///
     /// # Errors
-    /// As [`Applier::hold`](tidewire_applier::Applier::hold); the links begin anew in any case.
+    /// Fails like [`Applier::hold`](tidewire_applier::Applier::hold). The links are reopened in any case.
     pub(in crate::cluster) async fn hold(
         &self,
         tree: &TreeName,
@@ -21,9 +21,10 @@ impl Links {
         random: &Random,
     ) -> Result<bool, Error> {
         let _one = self.changing.lock().await;
-        let enrolled = self.state.lock().trees.get(tree).cloned().ok_or_else(|| {
-            Error::new(ErrorKind::NotFound, format!("tree {tree} does not take part in the exchange"))
-        })?;
+        let enrolled =
+            self.state.lock().trees.get(tree).cloned().ok_or_else(|| {
+                Error::new(ErrorKind::NotFound, format!("tree {tree} is not being replicated"))
+            })?;
         if enrolled.tree.interest() == interest {
             return Ok(false);
         }
@@ -43,7 +44,7 @@ impl Cluster {
         dropping
             .map(|tree| {
                 let (name, held) = (&tree.identity().tree, tree.interest());
-                format!("tree {name}: only {held} is held from now on, other keys are being dropped; its links rest until then")
+                format!("tree {name}: keys outside {held} are being dropped; its links are paused until that is done")
             })
             .collect()
     }

@@ -33,7 +33,7 @@ pub(in crate::cluster) fn keep_cursors(tasks: &Tasks, tree: &TreeName, cursors: 
 /// Stores positions now; a failure is logged, and the next call stores them.
 pub(in crate::cluster) async fn flush(tree: &TreeName, cursors: &Registry) {
     if let Err(error) = cursors.flush().await {
-        tracing::warn!(%tree, %error, "positions of consumers are not stored; tried again in a second");
+        tracing::warn!(%tree, %error, "cannot store the positions of consumers; retrying in a second");
     }
 }
 

@@ -41,11 +41,10 @@ impl LogProviders {
         self.pinned.lock().keys().cloned().collect()
     }
 
-    /// Where the log of a tree is, or will be; `files` is where it would be in files.
+    /// Returns the provider of a tree's log. `files` is the default provider.
     ///
     /// # Errors
-    /// `Refused` when the tree was created with another provider than the configured one; that of the provider when it
-    /// cannot be asked for the log.
+    /// Returns `Refused` if the tree was created with another provider, or the provider's error if the lookup fails.
     pub(in crate::cluster) async fn source(
         &self,
         tree: &TreeName,
@@ -65,9 +64,10 @@ impl LogProviders {
             }
             None => {}
         }
-        // One that does not answer may have a wrong address: the tree is not bound to it.
+        // An unreachable provider may have a wrong address, so check it before binding the tree to it.
         wanted.find(tree).await?;
-        // Before there is a log: a crash in between leaves nothing that another provider could miss.
+        // Record the provider before the log exists, so that a crash cannot leave a log that another provider would
+        // miss.
         let name = wanted.name().to_owned();
         self.meta.commit(vec![MetaChange::put(key(tree.as_str()), name.clone().into_bytes())]).await?;
         self.pinned.lock().insert(tree.to_string(), name);
@@ -82,7 +82,8 @@ impl LogProviders {
         let Some(pinned) = self.pinned.lock().get(tree).cloned() else { return Ok(()) };
         let Some(source) = self.configured.as_ref().filter(|source| source.name() == pinned) else {
             let said = format!(
-                "tree {tree} is deleted, and its log provider {pinned:?} is not configured, which has its log: start once with it"
+                "tree {tree} is deleted, but its log remains with the log provider {pinned:?}, \
+                 which is not configured; start once with that provider"
             );
             return Err(Error::new(ErrorKind::Unavailable, said));
         };
@@ -99,7 +100,8 @@ fn key(tree: &str) -> String {
 
 fn refused(tree: &TreeName, pinned: &str, wanted: &str) -> Error {
     let said = format!(
-        "tree {tree}: its log was created by the log provider {pinned:?}, and the configuration says {wanted:?}; set log.provider = {pinned:?}"
+        "tree {tree}: its log was created by the log provider {pinned:?}, but the configuration says {wanted:?}; \
+         set log.provider = {pinned:?}"
     );
     Error::new(ErrorKind::Refused, said)
 }

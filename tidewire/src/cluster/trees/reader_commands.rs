@@ -6,13 +6,13 @@ use tidewire_core::error::{Error, ErrorKind};
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
-    /// Every reader, with what it holds of the log.
+    /// Returns every named reader with the amount of log retained for it.
     pub(in crate::cluster) fn readers_as_json(&self) -> Value {
         let readers: Vec<_> = self.trees().iter().flat_map(|tree| self.reader_statuses(tree)).collect();
         json!({"readers": readers})
     }
 
-    /// The tree that an order names, or else that of the only reader of this name.
+    /// Returns `tree`, or else the only tree that has a reader called `name`.
     pub(in crate::cluster) fn tree_or_that_of_reader(
         &self,
         tree: Option<String>,
@@ -27,7 +27,7 @@ impl Cluster {
             [tree] => Ok(tree.clone()),
             [] => Err(Error::new(ErrorKind::NotFound, format!("there is no reader {name}"))),
             trees => {
-                let said = format!("trees {} have a reader {name} each; say which", trees.join(", "));
+                let said = format!("trees {} each have a reader {name}; specify the tree", trees.join(", "));
                 Err(Error::new(ErrorKind::Conflict, said))
             }
         }

@@ -11,20 +11,20 @@ use tidewire_core::tree::Tree;
 use super::gc::release;
 use crate::cluster::handle::Cluster;
 
-/// The wait after an end that failed.
+/// The delay before retrying a failed expiry.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Ends readers of one tree.
+/// Expires the named readers of one tree.
 struct ReaderExpiry {
     tree: Tree,
     readers: Arc<Readers>,
     cursors: Arc<Registry>,
-    /// Held by a pass of the collector, which counts on the consumers that it has found.
+    /// Held by a garbage collection pass, which relies on the consumers that it found.
     collecting: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ReaderExpiry {
-    /// Other readers are held up only once the collector has ended its pass.
+    /// Expires a reader. Waits for garbage collection first, so that other readers are not blocked in the meantime.
     async fn end(&self, name: &ReaderName) -> Result<Option<u64>, Error> {
         let _turn = self.collecting.lock().await;
         let consumer = consumer_of_reader(name);
@@ -39,7 +39,7 @@ impl ReaderExpiry {
 }
 
 impl Cluster {
-    /// Keeps the log of a tree for its named readers, and ends those that are silent for too long.
+    /// Retains a tree's log for its named readers, and expires those that are idle for too long.
     pub(in crate::cluster) async fn keep_readers(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.clone();
         let cursors = self.0.links.cursors(&name)?;
@@ -47,8 +47,7 @@ impl Cluster {
         if !tree.know_readers(&readers) {
             return Ok(());
         }
-        let help =
-            "Named readers that were silent for their time to live: the log is not kept for them any more";
+        let help = "Named readers that expired after being idle for their time to live";
         let ended = self.0.metrics.counters("tidewire_readers_fell_off", help);
         let ended = ended.get_or_create(&vec![("tree", name.to_string())]).clone();
         let keeper = ReaderExpiry { tree: tree.clone(), readers, cursors, collecting: self.collecting(tree) };
@@ -62,11 +61,13 @@ impl Cluster {
                 match keeper.end(&reader).await {
                     Ok(Some(bytes)) => {
                         ended.inc();
-                        tracing::warn!(tree = %name, %reader, bytes, "a reader was silent for its time to live; the log is not kept for it any more");
+                        tracing::warn!(tree = %name, %reader, bytes,
+                            "a reader was idle for its time to live; the log is no longer retained for it");
                     }
                     Ok(None) => {}
                     Err(error) => {
-                        tracing::warn!(tree = %name, %reader, %error, "a reader whose time to live is over still holds the log; tried again in a moment");
+                        tracing::warn!(tree = %name, %reader, %error,
+                            "cannot release the log of an expired reader; retrying shortly");
                         tokio::select! { biased;
                             () = stop.cancelled() => return,
                             () = tokio::time::sleep(AGAIN) => {}
@@ -78,7 +79,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// The named readers of changes, with their trees.
+    /// Returns all named readers, each with the name of its tree.
     pub fn readers(&self) -> Vec<(String, ReaderInfo)> {
         let of = |tree: &Tree| {
             let name = tree.identity().tree.to_string();
@@ -87,10 +88,11 @@ impl Cluster {
         self.trees().iter().flat_map(of).collect()
     }
 
-    /// Forgets a named reader, and keeps the log for it no more. Answers how many bytes of the log only it held.
+    /// Removes a named reader and stops retaining the log for it. Returns the number of log bytes that were retained
+    /// only for this reader.
     ///
     /// # Errors
-    /// `NotFound` when there is no such reader.
+    /// Returns `NotFound` if there is no such reader.
     pub async fn remove_reader(&self, tree: &str, name: &str) -> Result<u64, Error> {
         let name = ReaderName::new(name)?;
         let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));

@@ -23,7 +23,7 @@ const PREFIX: &str = "tree/";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub(in crate::cluster) struct StoredTree {
-    /// It is being deleted: whatever is left of it has to go before anything else happens to its name.
+    /// Whether the tree is being deleted. Its remains must be removed before the name is used again.
     pub(super) deleting: bool,
     /// Created at run time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -35,29 +35,29 @@ pub(in crate::cluster) struct StoredTree {
 pub(in crate::cluster) struct TreeRegistry {
     /// Created at run time.
     pub(in crate::cluster) kept: BTreeSet<String>,
-    /// The configuration listed them when the cluster started, and does no more.
+    /// Trees that were removed from the configuration since the start.
     pub(in crate::cluster) unlisted: BTreeSet<String>,
     /// The files of each open tree as it sees them.
     pub(in crate::cluster) disks: BTreeMap<String, Arc<FencedDisk>>,
 }
 
 impl TreeRegistry {
-    /// Knows nothing of a tree any more.
+    /// Removes a tree from the registry.
     pub(in crate::cluster) fn forget(&mut self, tree: &str) {
         self.kept.remove(tree);
         self.unlisted.remove(tree);
     }
 }
 
-/// The key of what is stored of a tree.
+/// Returns the metadata key of a tree.
 pub(in crate::cluster) fn note_key(tree: &str) -> String {
     format!("{PREFIX}{tree}")
 }
 
-/// Remembers a note, durably.
+/// Stores the facts about a tree durably.
 ///
 /// # Errors
-/// When it cannot be stored; then what was remembered before still is.
+/// Fails if the metadata cannot be written. The previous facts then remain.
 pub(in crate::cluster) async fn store(
     meta: &Arc<dyn MetaStore>,
     tree: &str,
@@ -67,7 +67,8 @@ pub(in crate::cluster) async fn store(
         MetaChange::delete(note_key(tree))
     } else {
         let text = toml::to_string(note).map_err(|error| {
-            Error::new(ErrorKind::Invalid, format!("tree {tree} cannot be remembered")).with_source(error)
+            Error::new(ErrorKind::Invalid, format!("cannot store the settings of tree {tree}"))
+                .with_source(error)
         })?;
         MetaChange::put(note_key(tree), text.into_bytes())
     };
@@ -75,7 +76,7 @@ pub(in crate::cluster) async fn store(
 }
 
 impl Cluster {
-    /// Removes what is left of a deleted tree of this name: a new one must not be taken for it.
+    /// Removes the remains of a deleted tree with this name, so that a new tree does not inherit them.
     pub(in crate::cluster) async fn finish_removal(&self, name: &str) -> Result<(), Error> {
         let Some(note) = self.0.meta.store().get(&note_key(name)).await? else { return Ok(()) };
         let note = std::str::from_utf8(&note).ok().and_then(|text| toml::from_str::<StoredTree>(text).ok());
@@ -85,7 +86,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Finishes what a crash left of deleted trees, and adds those that were created at run time to the configuration.
+    /// Completes interrupted deletions, and adds the trees created at run time to the configuration.
     pub(in crate::cluster) async fn recall_trees(&self) -> Result<(), Error> {
         let listed = self.0.config();
         for (key, value) in self.0.meta.store().list(PREFIX).await? {
@@ -96,15 +97,16 @@ impl Cluster {
                 None => {
                     tracing::error!(
                         tree = name,
-                        "the metadata has settings of a tree that cannot be read: was it written by a newer program? Its files stay, nothing serves it"
+                        "cannot read the stored settings of a tree, which a newer version may have written; \
+                         the tree is not served, and its files are kept"
                     );
                 }
                 Some(StoredTree { deleting: true, .. }) => {
-                    // Who opens a tree of this name tries it again before.
+                    // Opening a tree with this name retries the removal first.
                     match self.remove_remains(name).await {
-                        Ok(()) => tracing::info!(tree = name, "the deletion of a tree is finished"),
+                        Ok(()) => tracing::info!(tree = name, "finished deleting a tree"),
                         Err(error) => {
-                            tracing::error!(tree = name, %error, "the deletion of a tree is not finished");
+                            tracing::error!(tree = name, %error, "cannot finish deleting a tree");
                         }
                     }
                 }
@@ -124,11 +126,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// The list counts from now on.
+    /// Deletes a tree's stored settings, because the configuration lists it.
     pub(in crate::cluster) async fn forget_kept_tree(&self, name: &str) -> Result<(), Error> {
         tracing::info!(
             tree = name,
-            "the configuration lists this tree now, and replaces the settings that were given at run time"
+            "the configuration lists this tree, which replaces the settings given at run time"
         );
         store(&self.0.meta.store(), name, &StoredTree::default()).await?;
         self.0.tree_roll.lock().kept.remove(name);
@@ -171,7 +173,7 @@ impl Inner {
         }
     }
 
-    /// Has every log keep to its bounds as they are configured now.
+    /// Applies the configured bounds to every log.
     pub(in crate::cluster) fn bound_logs(&self) {
         for enrolled in self.links.enrolled() {
             let wanted = self.log_bounds_of(enrolled.tree.identity().tree.as_str());

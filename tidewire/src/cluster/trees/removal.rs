@@ -20,17 +20,22 @@ use crate::config::TreeConfig;
 use crate::status::TreeSource;
 
 impl Cluster {
-    /// Deletes a tree with its files, its sinks, and what is stored of it; also one that is not open and has files here.
-    /// Peers keep what they have. A tree that is created under this name later has another log, and peers know the two apart.
-    /// Answers how many bytes its log occupied.
+    /// Deletes a tree with its files, sinks and metadata, and returns the number of bytes that its log occupied.
+    ///
+    /// This also works for a tree that has files but is not open. Peers keep their copies. A tree that is later created
+    /// with the same name has a new log incarnation, so peers can tell the two apart.
     ///
     /// # Errors
-    /// `NotFound` without such a tree; `Conflict` for one that the configuration lists, and, unless `force` is set, while it has
-    /// a sink or a peer lacks some of its log; `Unavailable` when that cannot be stored, `Busy` while another change takes long: then it is still there. If files
-    /// cannot be removed, the next start or another call finishes it.
+    /// - `NotFound` if there is no such tree.
+    /// - `Conflict` if the configuration lists the tree.
+    /// - `Conflict` if the tree has a sink or a peer lacks part of its log, unless `force` is set.
+    /// - `Unavailable` if the deletion cannot be recorded, or `Busy` if another settings change takes too long. The
+    ///   tree still exists in both cases.
+    ///
+    /// If files cannot be removed, the next start or another call finishes the deletion.
     pub async fn delete_tree(&self, name: &str, force: bool) -> Result<u64, Error> {
         let (cluster, tree) = (self.clone(), TreeName::new(name)?);
-        // To its end, also if the caller is gone.
+        // Run to completion even if the caller is gone.
         let work = async move { cluster.delete(&tree, force).await };
         self.0.tasks.finish(format!("deleting tree {name}"), work).await
     }
@@ -40,7 +45,8 @@ impl Cluster {
         let text = name.as_str();
         if self.0.source_of(text) == TreeSource::Listed {
             let said = format!(
-                "tree {name} is listed in the configuration, which would create it anew: take it out of the file, send SIGHUP, then delete it"
+                "tree {name} is listed in the configuration, which would create it again; \
+                 remove it from the file, send SIGHUP, then delete it"
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
@@ -52,7 +58,8 @@ impl Cluster {
         let needs = self.needs_of(name).await?;
         if !force && !needs.is_empty() {
             let said = format!(
-                "tree {name} is still needed: {}; wait for them or remove them, or delete it all the same with --force (force=true)",
+                "tree {name} is still needed: {}; wait for them or remove them, \
+                 or delete it anyway with --force (force=true)",
                 needs.join(", ")
             );
             return Err(Error::new(ErrorKind::Conflict, said));
@@ -78,7 +85,7 @@ impl Cluster {
         Ok(self.0.meta.store().get(&note_key(tree)).await?.is_some())
     }
 
-    /// Ends everything that works with an open tree. Answers how many bytes its log occupies.
+    /// Stops everything that uses an open tree. Returns the size of its log in bytes.
     async fn end_tree(&self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
         let bytes = tree.bounds().physical_bytes;
         self.0.sinks.end_all(name).await;
@@ -96,13 +103,14 @@ impl Cluster {
         Ok(bytes)
     }
 
-    /// Removes the files of a deleted tree, then everything that is stored of it, and the note about that last.
+    /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
     pub(super) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
         let (disk, tasks, dir) = (self.0.disk.clone(), self.0.tasks.clone(), self.0.directory.tree(name));
         let shown = dir.display().to_string();
         self.0.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {
             let said = format!(
-                "tree {name} is deleted, and {shown} cannot be removed; the next start tries again, or another `trees delete`"
+                "tree {name} is deleted, but {shown} cannot be removed; \
+                 run `trees delete` again, or the next start will retry"
             );
             Error::new(ErrorKind::Unavailable, said).with_source(error)
         })?;
@@ -173,7 +181,7 @@ impl Links {
         }
     }
 
-    /// Has the way of a tree to its peers measured as it is configured now.
+    /// Restarts a tree's shippers with its new latency probe interval.
     pub(in crate::cluster) async fn probe(
         &self,
         settings: &TreeConfig,

@@ -7,15 +7,16 @@ use tidewire_core::tree::{SeedWish, Tree};
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
-    /// Has a tree, or every tree that the peer exchanges, seeded from a peer: the peer sends a snapshot of it, which is
-    /// joined with what is here by version, and then goes on with its log. Kept over restarts until it is done. Answers
-    /// the trees.
+    /// Requests a seed from `peer` for one tree, or for every tree that the peer sends here. Returns the trees' names.
     ///
-    /// After a log was restored from an older copy, this brings back the writes that its peers have. Writes made on the
-    /// copy since are written anew.
+    /// The peer sends a snapshot, which is merged with the local data by version, and then continues with its log. The
+    /// request is kept across restarts until it is fulfilled.
+    ///
+    /// After a log was restored from an older copy, this recovers the writes that the peer has. Writes made on the copy
+    /// since the restore are written again.
     ///
     /// # Errors
-    /// `NotFound` for a peer or a tree that is not there; `Unavailable` when the order cannot be stored.
+    /// Returns `NotFound` if there is no such peer or tree, and `Unavailable` if the request cannot be stored.
     pub async fn reseed(&self, peer: &str, tree: Option<&str>) -> Result<Vec<String>, Error> {
         let id = ClusterId::new(peer)?;
         let mut trees = Vec::new();
@@ -35,19 +36,19 @@ impl Cluster {
             tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;
             let name: &TreeName = &tree.identity().tree;
             self.0.links.restart_links(name);
-            tracing::info!(tree = %name, peer = %id, "a snapshot is asked for");
+            tracing::info!(tree = %name, peer = %id, "requested a snapshot");
             names.push(name.to_string());
         }
         Ok(names)
     }
 
-    /// One reason for each tree that is being seeded, or is to be: what it shows is not yet what its peers have.
+    /// Returns a health reason for each tree that is receiving or awaiting a seed, and so lags behind its peers.
     pub(in crate::cluster) fn seeding(&self) -> Vec<String> {
         let reasons = self.trees().into_iter().filter_map(|tree| {
             let name = &tree.identity().tree;
             if let Some((peer, bytes)) = self.0.links.seed_of(name) {
                 return Some(format!(
-                    "tree {name}: reseeding, {bytes} bytes of a snapshot of {peer} have come"
+                    "tree {name}: reseeding, received {bytes} bytes of a snapshot from {peer}"
                 ));
             }
             tree.seed_wish().map(|wish| self.waits_for_seed(&tree, &wish))
@@ -55,12 +56,12 @@ impl Cluster {
         self.catching_up().into_iter().chain(reasons).collect()
     }
 
-    /// Why a tree still waits for a seed: the peer that is to give it, the peers that cannot, and the writes that
-    /// givers lack themselves.
+    /// Explains why a tree still waits for a seed: the requested peer, the peers that cannot provide one, and the
+    /// writes that the providers lack themselves.
     fn waits_for_seed(&self, tree: &Tree, wish: &SeedWish) -> String {
         let name = &tree.identity().tree;
         let from = wish.from.as_ref().map_or_else(|| "a peer".to_owned(), ToString::to_string);
-        let mut said = format!("tree {name}: reseeding, waits for {from} to send a snapshot");
+        let mut said = format!("tree {name}: reseeding, waiting for {from} to send a snapshot");
         let (unfit, others) = self.0.links.unfit_givers(name);
         if !unfit.is_empty() {
             said += &format!("; {}", unfit.join("; "));
@@ -68,8 +69,8 @@ impl Cluster {
         if !unfit.is_empty() && others == 0 {
             let held = tree.interest();
             said += &format!(
-                "; no peer is left that could: add one that holds {held}, or let one of these hold them, or hold fewer keys here \
-                 (interest of the tree)"
+                "; no remaining peer can send one: add a peer that holds {held}, widen the interest of one of \
+                 these peers, or narrow this tree's interest"
             );
         }
         let now = self.0.clock.wall_millis();

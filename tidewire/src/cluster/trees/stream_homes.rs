@@ -8,24 +8,26 @@ use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
 
-/// Streams that are looked at in one step.
+/// The number of streams to list at a time.
 const STEP: usize = 100;
-/// Items that are shown.
+/// The maximum number of rolled-back items to return.
 #[cfg(feature = "server")]
 const SHOWN: usize = 1_000;
 
 impl Cluster {
-    /// Gives the streams whose paths begin so, and whose home is here, to another cluster. Returns their paths. Where it fails, those
-    /// before have moved: do it again.
+    /// Makes site `to` the home of the streams whose path starts with `prefix` and whose home is this site. Returns
+    /// their paths.
+    ///
+    /// If this fails partway, the streams that were already moved stay moved. Call it again to move the rest.
     ///
     /// # Errors
-    /// `NotFound` for a tree or a cluster that is not there; `Refused` for one that does not get the tree from here. Else as
-    /// [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
+    /// Returns `NotFound` if there is no such tree or site, and `Refused` if this site does not send the tree to `to`.
+    /// See also [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
     pub async fn move_streams(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
         let (tree, to) = (self.tree_of_streams(tree)?, ClusterId::new(to)?);
         if to != *self.id() && !self.0.links.sends(&to, &tree.identity().tree) {
             let said = format!(
-                "{to} gets no writes of tree {} from here: its streams cannot move there",
+                "cannot move streams to {to}: this site does not send tree {} there",
                 tree.identity().tree
             );
             return Err(Error::new(ErrorKind::Refused, said));
@@ -38,12 +40,12 @@ impl Cluster {
         Ok(streams)
     }
 
-    /// Makes this cluster the home of the streams whose paths begin so, and whose home was [sealed](Self::seal_peer) out. Returns
-    /// their paths.
+    /// Makes this site the home of the streams whose path starts with `prefix` and whose home is
+    /// [sealed](Self::seal_peer). Returns their paths.
     ///
     /// # Errors
-    /// `NotFound` for a tree that is not there; `Conflict` for a stream whose home may still take appends. Else as
-    /// [`Stream::take_over`](tidewire_core::tree::Stream::take_over).
+    /// Returns `NotFound` if there is no such tree, and `Conflict` if a stream's home may still accept appends. See
+    /// also [`Stream::take_over`](tidewire_core::tree::Stream::take_over).
     pub async fn take_streams_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
         let (tree, own) = (self.tree_of_streams(tree)?, self.id().as_str());
         let is_wanted = |home: &str| {
@@ -51,7 +53,8 @@ impl Cluster {
                 return Ok(home != own);
             }
             let said = format!(
-                "{home} may still take appends: move its streams there, or seal it if it is gone for good (tidewire peers seal {home})"
+                "{home} may still accept appends; run `tidewire streams move` on that site, \
+                 or seal it if it is permanently gone (tidewire peers seal {home})"
             );
             Err(Error::new(ErrorKind::Conflict, said))
         };
@@ -62,7 +65,8 @@ impl Cluster {
         Ok(streams)
     }
 
-    /// The items of a stream that do not count, because another home took over without them. They are appended again if asked.
+    /// Returns the items that were rolled back because another home took over without them, and optionally appends them
+    /// again.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn left_out_items(
         &self,

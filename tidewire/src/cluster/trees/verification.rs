@@ -10,7 +10,7 @@ use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::peers::links::Links;
 
 impl Cluster {
-    /// Lets a tree find those of its peers, and peers ask for it.
+    /// Lets a tree be compared with its peers' copies, in both directions.
     pub(in crate::cluster) fn let_compare(&self, tree: &Tree) {
         let (cluster, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
         tree.declare_replicas(move |peer| running(&cluster)?.links.replica(peer, &name));
@@ -30,14 +30,16 @@ fn running(cluster: &Weak<Inner>) -> Result<Arc<Inner>, Error> {
 }
 
 impl Links {
-    /// The tree of a peer, as the link to it reaches it.
+    /// Returns a handle to a peer's copy of a tree, reached over the link to that peer.
     fn replica(&self, peer: &str, tree: &TreeName) -> Result<Arc<dyn Replica>, Error> {
         let id = ClusterId::new(peer)?;
         let state = self.state.lock();
         state.roll.peer(&id)?;
         let shipper = state.shippers.get(&(id, tree.clone()));
         let said = || {
-            format!("tree {tree} is not sent to {peer} from here; if it comes from there, compare on {peer}")
+            format!(
+                "tree {tree} is not sent to {peer}; if that site sends it here, run the comparison on {peer}"
+            )
         };
         Ok(shipper.ok_or_else(|| Error::new(ErrorKind::NotFound, said()))?.replica())
     }
@@ -58,7 +60,7 @@ impl Links {
             return Ok(());
         }
         let said = format!(
-            "{peer} may not read tree {tree} on {}: change its rights there, or let it return",
+            "{peer} may not read tree {tree} on {}: change its rights there, or resume it if it is sealed",
             self.id
         );
         Err(Error::new(ErrorKind::Refused, said))

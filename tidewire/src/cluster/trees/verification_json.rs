@@ -12,7 +12,7 @@ use tidewire_core::tree::{KeyDifference, Tree, Verified};
 use crate::cluster::handle::Cluster;
 
 impl Cluster {
-    /// The answer to an order to compare.
+    /// Compares a tree with a peer's copy and returns the result as JSON.
     pub(in crate::cluster) async fn verify_as_json(&self, tree: &str, peer: &str) -> Result<Value, Error> {
         let there_is_none = || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.id()));
         let open = self.find_tree(tree).ok_or_else(there_is_none)?;
