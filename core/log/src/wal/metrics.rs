@@ -8,7 +8,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 
-/// The families of all logs of a cluster.
+/// The metric families shared by all logs of a site.
 #[derive(Clone, Debug)]
 pub struct WalMetrics {
     committed: Family<Labels, Counter>,
@@ -51,32 +51,35 @@ impl WalMetrics {
             failed: metrics.counters("tidewire_failed_groups", "Groups that could not be made durable"),
             failed_records: metrics.counters(
                 "tidewire_failed_records",
-                "Records of groups that could not be made durable: their positions are not given out again",
+                "Records in groups that could not be made durable; their positions are not reused",
             ),
-            late: metrics
-                .counters("tidewire_late_groups", "Answers of the log provider that came after the deadline"),
-            repairs: metrics.counters(
-                "tidewire_wal_repairs",
-                "How often the end of a log was to be made consistent after a failure",
+            late: metrics.counters(
+                "tidewire_late_groups",
+                "Responses of the log provider that arrived after the deadline",
             ),
-            failed_repairs: metrics.counters("tidewire_wal_failed_repairs", "How often that failed"),
+            repairs: metrics
+                .counters("tidewire_wal_repairs", "Attempts to repair the end of a log after a failure"),
+            failed_repairs: metrics
+                .counters("tidewire_wal_failed_repairs", "Failed attempts to repair the end of a log"),
             latched: metrics.gauges("tidewire_wal_failing", "1 while the writes of a tree fail"),
             groups: metrics.counters("tidewire_committed_groups", "Groups made durable, each with one sync"),
-            commit: metrics
-                .seconds("tidewire_commit_seconds", "From a write's place in the log to its answer"),
+            commit: metrics.seconds(
+                "tidewire_commit_seconds",
+                "Time from assigning a write its log position to acknowledging it",
+            ),
             wait: metrics.seconds(
                 "tidewire_commit_wait_seconds",
-                "From the first record of a group until it is written",
+                "Time from the first record of a group until its write starts",
             ),
-            flush: metrics.seconds("tidewire_flush_seconds", "Write and sync of one group"),
+            flush: metrics.seconds("tidewire_flush_seconds", "Time to write and sync one group"),
             apply: metrics.seconds(
                 "tidewire_commit_apply_seconds",
-                "From the sync of a group until it is applied to the state",
+                "Time from the sync of a group until it is applied to the state",
             ),
         }
     }
 
-    /// Says nothing any more of whether the log of a deleted tree fails. Its counters stay.
+    /// Removes the failure gauge of a deleted tree. Its counters remain.
     pub fn forget(&self, tree: &TreeName) {
         self.latched.remove(&vec![("tree", tree.to_string())]);
     }

@@ -1,11 +1,11 @@
-//! The write-ahead log of a tree. A write is safe once it is durable here.
+//! The write-ahead log of a tree. A write is safe once it is durable in this log.
 //!
-//! [`Writer`] assigns positions, collects writes into groups, and has the groups made durable in order. [`WalStorage`]
-//! stores them. There is one log per tree: all partitions share one writer, one sync and one sequence of positions.
-//! [`LogSource`] finds and opens it.
-//! Only the tree writes the log; only the feed and the tree's recovery read it.
+//! [`Writer`] assigns positions, collects writes into groups, and commits the groups in order. [`WalStorage`] stores
+//! them, and [`LogSource`] finds and opens the log. Each tree has one log, so all of its partitions share one writer,
+//! one sync and one sequence of positions. Only the tree writes to the log, and only the feed and the tree's recovery
+//! read it.
 //!
-//! A provider of your own passes `log_source_conformance` (feature `test-util`), which takes three lines.
+//! To test your own log provider, run `log_source_conformance` on it (feature `test-util`).
 
 mod commit;
 pub mod file;

@@ -1,4 +1,4 @@
-//! How writers share syncs, on real threads and files.
+//! Tests of how writers share syncs, on real threads and files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

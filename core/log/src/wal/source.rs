@@ -1,4 +1,4 @@
-//! [`LogSource`]: where the logs of trees are. It finds the log of a tree, opens or creates it, and removes it.
+//! [`LogSource`], which finds, opens, creates and removes the logs of trees.
 
 use std::sync::Arc;
 
@@ -9,25 +9,27 @@ use crate::error::StorageError;
 use crate::id::{GroupSequence, Lsn, TreeName};
 use crate::record::Group;
 
-/// Called with each group of a log that is asked for, in order.
+/// A callback that receives each replayed group of a log, in order.
 pub type Visitor = Box<dyn FnMut(&Arc<Group>) + Send>;
 
-/// A log that is there and not open.
+/// A description of an existing log, obtained without opening it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundLog {
-    /// Its identity, with every origin that was enrolled.
+    /// The identity of the log, including every enrolled origin.
     pub identity: LogIdentity,
-    /// False when the place for its groups is not there: they are lost, or a crash cut its creation short. A log that was
-    /// never written to, or was trimmed whole, has its place. A provider that stores identity and groups together answers
-    /// true.
+    /// Whether the storage for the log's groups exists.
+    ///
+    /// This is `false` if the groups are lost or a crash interrupted the log's creation. It is `true` for a log that
+    /// was never written to or was trimmed completely. A provider that stores the identity together with the groups
+    /// always reports `true`.
     pub has_groups: bool,
 }
 
 /// An open log.
 pub struct LogStart {
-    /// The log.
+    /// The storage of the log.
     pub storage: Arc<dyn WalStorage>,
-    /// Its identity, which counts from now on. Of a log whose groups are not there it may be a new one.
+    /// The identity of the opened log. It may be a new one if the log's groups were missing.
     pub identity: LogIdentity,
     /// The position after the last record.
     pub next_lsn: Lsn,
@@ -46,46 +48,80 @@ impl std::fmt::Debug for LogStart {
     }
 }
 
-/// Where the logs of trees are.
+/// A provider of logs, which finds, opens, creates and removes the log of each tree.
 ///
-/// An implementer keeps these duties, which the suite `log_source_conformance` runs as tests, besides those of
-/// [`WalStorage`]:
+/// Implementations must follow the rules of [`WalStorage`] and the ones below, which the `log_source_conformance` suite
+/// tests:
 ///
-/// - **What was answered is there after a restart**, with the same bytes, positions and numbers. What `open` has shown stays,
-///   whatever happens next: what may only be in a cache is made durable before.
-/// - **A trim holds**: `bounds().first` and `trimmed_end` go on after a restart, and so do positions, if all was trimmed.
-/// - **The identity is durable** before `open` returns, and each origin before `enroll` does.
-/// - **One process writes a log.** The data directory is locked, but a log that other machines reach needs a lease or an epoch
-///   of its own: after a second `open`, or a `remove`, each append through the first one fails.
+/// - **Acknowledged groups survive a restart**, with the same bytes, positions and numbers. Groups that `open` replays
+///   must also never disappear, so any that may only be in a cache must be made durable first.
+/// - **Trims survive a restart.** `bounds().first` and `trimmed_end` keep their values, and positions continue even if
+///   the whole log was trimmed.
+/// - **The identity is durable** before `open` returns, and each origin is durable before `enroll` returns.
+/// - **Only one process writes to a log.** The data directory is locked, but a log that other machines can reach needs
+///   its own lease or epoch. After a second `open` or a `remove`, every append through the first handle must fail.
 ///
-/// Snapshots of a tree stay in its directory. Back up both together: a log that begins above the newest snapshot, or ends
-/// below it, is refused.
+/// The snapshots of a tree stay in its directory. Back up the log and the snapshots together, because a log that starts
+/// after the newest snapshot, or ends before it, is rejected.
+///
+/// # Examples
+/// ```
+/// use std::sync::Arc;
+/// use tidewire_core_log::id::{ClusterId, Incarnation, Lsn, TreeName};
+/// use tidewire_core_log::tasks::{Tasks, Threads};
+/// use tidewire_core_log::wal::{LogIdentity, LogSource, file::FileSource};
+/// use tidewire_core_log::{disk::RealDisk, limits::Limits, record::MergeMode};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let dir = tempfile::tempdir()?;
+/// let source = FileSource::new(Arc::new(RealDisk), dir.path(), Limits::default(), Tasks::new(Threads::Spawn));
+/// let tree = TreeName::new("orders")?;
+/// assert!(source.find(&tree).await?.is_none());
+///
+/// let identity = LogIdentity {
+///     incarnation: Incarnation::new(1),
+///     cluster: ClusterId::new("eu-west")?,
+///     tree: tree.clone(),
+///     partitions: 8,
+///     merge: MergeMode::LastWriterWins,
+///     origins: Default::default(),
+/// };
+/// let log = source.open(identity, Lsn::ZERO, Box::new(|_group| {})).await?;
+/// assert_eq!(log.storage.bounds().records, 0);
+/// assert!(source.find(&tree).await?.is_some());
+/// # Ok(())
+/// # }
+/// ```
 #[async_trait]
 pub trait LogSource: Send + Sync + 'static {
-    /// The name of the provider, as the configuration has it: `files`. It is pinned for each tree.
+    /// Returns the provider's name in the configuration, such as `files`. A tree's provider cannot be changed later.
     fn name(&self) -> &str;
 
-    /// Where the log of a tree is, for people: a directory, or an address and a table.
+    /// Returns a human-readable location of the tree's log, such as a directory, or an address and a table.
     fn location(&self, tree: &TreeName) -> String;
 
-    /// Looks for the log of a tree, without reading its groups. None: it was never created, or it was removed.
+    /// Looks up the log of `tree` without reading its groups. Returns `None` if the log was never created or has been
+    /// removed.
     ///
     /// # Errors
-    /// `Corrupt` when its identity cannot be read; `Io` when that is not known.
+    /// Returns `Corrupt` if the identity is damaged, and `Io` if the lookup itself fails.
     async fn find(&self, tree: &TreeName) -> Result<Option<FoundLog>, StorageError>;
 
-    /// Opens the log of the tree that `new` names, or creates it with this identity, and shows `visit` every group that reaches
-    /// beyond `from`, in order: what lies below is known from a snapshot. The tree has compared the identity before. If the
-    /// future is dropped, another call opens the log.
+    /// Opens the log of the tree named in `new`, or creates it with that identity.
+    ///
+    /// Calls `visit` in order for every group that ends after `from`. The caller restores earlier data from a snapshot,
+    /// and has already compared the identities. If the future is dropped, a later call must still be able to open the
+    /// log.
     ///
     /// # Errors
-    /// `Corrupt` when something before the end of the log is damaged, `Unsupported` when it cannot store what the identity
-    /// says.
+    /// Returns `Corrupt` if data before the end of the log is damaged, and `Unsupported` if the provider cannot store a
+    /// log with this identity.
     async fn open(&self, new: LogIdentity, from: Lsn, visit: Visitor) -> Result<LogStart, StorageError>;
 
-    /// Removes the log of a deleted tree, if it is there. Repeating it finishes what was cut short.
+    /// Removes the log of a deleted tree, if it exists. Calling this again completes an interrupted removal.
     ///
     /// # Errors
-    /// When something is left; it is called again with the next start.
+    /// Fails if any part of the log remains. The removal is then retried at the next start.
     async fn remove(&self, tree: &TreeName) -> Result<(), StorageError>;
 }

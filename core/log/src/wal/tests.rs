@@ -1,4 +1,4 @@
-//! Claims about writer and committer over providers that do what a test says.
+//! Tests of the writer and the committer, using providers that the test controls.
 
 mod rig;
 mod threaded;

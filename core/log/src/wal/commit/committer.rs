@@ -1,7 +1,7 @@
-//! [`Committer`]: takes the pending group, has it made durable, applies groups in order, and answers their writers.
+//! [`Committer`], which makes the pending group durable, applies groups in order, and notifies their writers.
 //!
-//! [`WriterState`] decides the next step, and this file executes it. As many groups are in flight as the provider
-//! takes. They are applied and answered in the order of their numbers, whatever the order of the provider's answers.
+//! [`WriterState`] decides the next step, and this file executes it. The provider determines how many groups may be in
+//! flight. Groups are applied and acknowledged in sequence order, even if the provider completes them out of order.
 
 use std::sync::Arc;
 
@@ -16,15 +16,15 @@ use super::writer::WriterShared;
 use crate::error::StorageError;
 use crate::wal::provider::completion::Completion;
 
-/// From so many writers of a group on, a task wakes them while the committer writes the next group: a wake from outside the
-/// runtime takes a lock and often a system call. Measured alone: 1.07 times the puts of 256 writers.
+/// The number of writers from which a task wakes them while the committer writes the next group. A wake from outside
+/// the runtime takes a lock and often a system call. Measured in isolation: 1.07 times the put rate with 256 writers.
 const MANY_WRITERS: usize = 16;
 
 /// The committing end of a writer, for one shift.
 pub(super) struct Committer {
     shared: Arc<WriterShared>,
     shift: u64,
-    /// It works in the thread of a caller, who waits for one group and not for the next.
+    /// Whether it runs on the thread of a caller, who waits for only one group.
     lent: bool,
 }
 
@@ -78,11 +78,11 @@ impl Committer {
         self.shared.changed.notify_waiters();
     }
 
-    /// Does one thing; says whether there may be more.
+    /// Executes one step. Returns `true` if there may be more work.
     fn step(&self) -> bool {
         let step = self.next_step();
         if let Step::Append(..) | Step::AppendBeside(..) = step {
-            // The next group has room for who waits for some.
+            // Wake the writers that are waiting for space in the next group.
             self.shared.changed.notify_waiters();
         }
         match step {
@@ -132,7 +132,7 @@ impl Committer {
             }
             sent
         };
-        // Others can get a place again.
+        // Other writes can be assigned positions again.
         shared.changed.notify_waiters();
         if let Some((group, done)) = sent {
             shared.storage.append(group, done);
@@ -169,18 +169,26 @@ impl Committer {
         let tries = state.failure.as_ref().map(|failure| failure.failed());
         drop(state);
         match answer {
-            Ok(()) => tracing::info!(tree = %shared.tree, %next, "the log works again"),
+            Ok(()) => {
+                tracing::info!(tree = %shared.tree, %next, "the log is repaired and accepts writes again")
+            }
             Err(error) => {
                 shared.metrics.failed_repairs.inc();
-                tracing::warn!(tree = %shared.tree, %next, tries, %error, "the log is not repaired yet; tried again by itself");
+                tracing::warn!(
+                    tree = %shared.tree,
+                    %next,
+                    tries,
+                    %error,
+                    "cannot repair the log yet; retrying automatically"
+                );
             }
         }
         waiting.tell(&cause);
         shared.changed.notify_waiters();
     }
 
-    /// Waits a moment for all who write, if that is more than one and one of them has come: then one sync serves all. It
-    /// leaves the processor to them.
+    /// Waits briefly for the other concurrent writers once the first has arrived, so that one sync serves them all.
+    /// Yields the processor while it waits.
     fn wait_for_company(&self) {
         let started = Instant::now();
         while self.shared.expects_more(started) {
@@ -194,7 +202,7 @@ impl Committer {
 }
 
 impl WriterShared {
-    /// Where the provider's answer to an append goes, which was made beside the committer or by it.
+    /// Returns the completion for an append. `beside` means that the append runs in parallel with the committer.
     pub(super) fn answered(self: &Arc<Self>, attempt: u64, beside: bool) -> Completion {
         let shared = self.clone();
         Completion::new(move |answer| {
@@ -213,11 +221,15 @@ impl WriterShared {
             }
             drop(state);
             shared.metrics.late.inc();
-            tracing::warn!(tree = %shared.tree, ok, "a group given up on was answered late; it stays invisible");
+            tracing::warn!(
+                tree = %shared.tree,
+                ok,
+                "the log provider responded after a group was abandoned; the group stays invisible"
+            );
         })
     }
 
-    /// Where the provider's answer to a repair goes.
+    /// Returns the completion for a repair.
     pub(super) fn reconciled(self: &Arc<Self>, attempt: u64) -> Completion {
         let shared = self.clone();
         Completion::new(move |answer| {

@@ -1,5 +1,5 @@
-//! [`CommitterSlot`]: which committer is at work. There is one at a time, and one that hangs in the provider is
-//! replaced.
+//! [`CommitterSlot`], which ensures that one committer is active at a time, and replaces one that hangs in the
+//! provider.
 
 /// Committers that may hang in a provider before the log stops sending more after them: each costs a thread.
 const MAX_STUCK: usize = 2;
@@ -12,7 +12,7 @@ pub(super) struct CommitterSlot {
     on: bool,
     calling: bool,
     stuck: usize,
-    /// A thread beside the committer is in the provider.
+    /// Whether a thread other than the committer is inside the provider.
     aside: bool,
 }
 
@@ -32,7 +32,8 @@ impl CommitterSlot {
         self.calling = true;
     }
 
-    /// A committer is back at the state. False: it was relieved meanwhile, and leaves without touching anything.
+    /// Called when a committer locks the state again. Returns `false` if it has been replaced and must exit without
+    /// changes.
     pub(super) fn resume(&mut self, shift: u64) -> bool {
         if shift != self.shift {
             self.stuck = self.stuck.saturating_sub(1);
@@ -56,28 +57,28 @@ impl CommitterSlot {
         }
     }
 
-    /// A thread goes into the provider beside the committer.
+    /// Records that a thread calls the provider in parallel with the committer.
     pub(super) fn step_aside(&mut self) {
         self.aside = true;
     }
 
-    /// Its answer is there, however late.
+    /// Records that the parallel call has completed, however late.
     pub(super) fn step_back(&mut self) {
         self.aside = false;
     }
 
-    /// Whether one is there.
+    /// Returns `true` if a parallel call is inside the provider.
     pub(super) fn is_aside(&self) -> bool {
         self.aside
     }
 
-    /// Frees the slot for good: no committer works any more.
+    /// Frees the slot permanently and invalidates the active committer.
     pub(super) fn dismiss(&mut self) {
         self.shift += 1;
         (self.calling, self.on) = (false, false);
     }
 
-    /// Whether so many hang already that another call would only add to them.
+    /// Returns `true` if too many calls are hanging to start another one.
     pub(super) fn is_exhausted(&self) -> bool {
         self.stuck + usize::from(self.aside) >= MAX_STUCK
     }

@@ -1,4 +1,4 @@
-//! [`LogFailure`]: why writes fail. [`Repair`]: makes the end of the log consistent, so that writes work again.
+//! [`LogFailure`], the reason why writes fail, and [`Repair`], which makes the end of the log consistent again.
 
 use std::time::Duration;
 
@@ -9,41 +9,40 @@ use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::GroupSequence;
 use crate::wal::provider::outcome::StorageOutcome;
 
-/// How long after a failed repair a write has the next one tried.
+/// The time after a failed repair from which a write triggers another attempt.
 const WRITE_PAUSE: Duration = Duration::from_millis(500);
-/// How long after the first failed repair the log tries by itself; twice as long after each further one.
+/// The delay before the first automatic retry of a repair. It doubles after each failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 /// The longest of these pauses.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
-/// Whether a log takes writes.
+/// The health of a log, which determines whether it accepts writes.
 #[derive(Clone, Debug)]
 pub enum LogState {
-    /// It does.
+    /// The log accepts writes.
     Working,
-    /// A group failed, and the end of the log is being made consistent. Writes fail at once meanwhile.
+    /// A group failed, and the end of the log is being repaired. Meanwhile, writes fail immediately.
     Repairing {
         /// The cause.
         cause: Error,
     },
-    /// That failed as well. It is tried again, with the next write or by itself.
+    /// The repair failed. It is retried on the next write or after a delay.
     Failed {
         /// The cause.
         cause: Error,
-        /// How many tries have failed.
+        /// The number of failed repair attempts.
         repairs: u32,
-        /// How long until the log tries by itself.
+        /// The time until the next automatic attempt.
         next_try: Duration,
     },
-    /// A part has panicked: only a restart helps.
+    /// A component panicked. Only a restart recovers the log.
     Broken {
         /// The cause.
         cause: Error,
     },
 }
 
-/// Why a write failed, in the words for each of two writers: of one whose write did not happen, and of one whose write may
-/// have happened.
+/// The errors for a failure: one for writes that did not happen, and one for writes that may have happened.
 #[derive(Clone, Debug)]
 pub(super) struct FailureCause {
     pub(super) undone: Error,
@@ -55,12 +54,15 @@ impl FailureCause {
     pub(super) fn storage(error: &StorageError) -> Self {
         let (undone, in_doubt) = match error.kind() {
             StorageErrorKind::Full => (
-                "the disk is full: the write did not happen; make room, writes then work again",
-                "the disk is full: the write may have happened; make room, and read it when writes work again",
+                "the disk is full: the write did not happen; free some space, and writes resume automatically",
+                "the disk is full: the write may have happened; free some space, and read the key to check \
+                 once writes resume",
             ),
             _ => (
-                "the log failed: the write did not happen; it is tried again with the next write, and by itself",
-                "the log failed and is not repaired yet: the write may have happened; read it when writes work again",
+                "the log failed: the write did not happen; the log retries its repair automatically and on \
+                 the next write",
+                "the log failed and is not repaired yet: the write may have happened; read the key to check \
+                 once writes resume",
             ),
         };
         Self {
@@ -71,8 +73,9 @@ impl FailureCause {
 
     /// A committer panicked.
     pub(super) fn panicked() -> Self {
-        let undone = "a committer panicked: what the log holds and what is visible may differ; restart";
-        let in_doubt = "a committer panicked: the write may have happened; restart, and read it then";
+        let undone = "a committer panicked: the log and the visible data may differ; restart the node";
+        let in_doubt =
+            "a committer panicked: the write may have happened; restart the node, then read the key to check";
         Self {
             undone: Error::new(ErrorKind::Unavailable, undone),
             in_doubt: Error::outcome_unknown(in_doubt),
@@ -81,8 +84,8 @@ impl FailureCause {
 
     /// The log stops, and waits no more.
     pub(super) fn shutting_down() -> Self {
-        let in_doubt =
-            "shutting down before the disk answered: the write may have happened; read it after the restart";
+        let in_doubt = "shutting down before the disk responded: the write may have happened; \
+                        read the key after the restart to check";
         Self { undone: Error::shutting_down(), in_doubt: Error::outcome_unknown(in_doubt) }
     }
 }
@@ -102,7 +105,7 @@ impl LogFailure {
         Self { cause, failed: 0, tried: Instant::now(), for_good: false }
     }
 
-    /// One that only a restart releases.
+    /// Creates a failure that only a restart clears.
     pub(super) fn for_good(cause: FailureCause) -> Self {
         Self { for_good: true, ..Self::new(cause) }
     }
@@ -135,7 +138,7 @@ impl LogFailure {
     }
 }
 
-/// A tail that has to be made consistent before writing goes on.
+/// A pending repair of the end of the log, which must finish before writes resume.
 #[derive(Default)]
 pub(super) struct Repair {
     /// The writers that get the cause once the repair is done.

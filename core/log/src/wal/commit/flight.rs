@@ -1,4 +1,4 @@
-//! [`InFlight`]: a group that is being written. [`Flights`]: all of them, in the order in which they are acknowledged.
+//! [`InFlight`], a group that is being written, and [`Flights`], all such groups in acknowledgement order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(super) struct InFlight {
     pub(super) attempt: u64,
     pub(super) group: Arc<Group>,
     pub(super) ticket: Arc<Ticket>,
-    /// How many wait for it.
+    /// The number of writers waiting for the group.
     pub(super) writers: usize,
     /// When its first record came.
     pub(super) opened: Instant,
@@ -27,7 +27,7 @@ pub(super) struct InFlight {
     pub(super) answer: Option<Result<(), StorageError>>,
     /// How long the provider took to answer.
     pub(super) took: Duration,
-    /// It is durable and being applied: promises about the log still wait for it.
+    /// Whether the group is durable and being applied. Closed timestamps still wait for it.
     pub(super) applying: bool,
 }
 
@@ -151,14 +151,14 @@ impl Flights {
         }
     }
 
-    /// The oldest one has been applied. How many waited for it.
+    /// Removes the oldest group after it was applied. Returns the number of its writers.
     pub(super) fn applied(&mut self) -> usize {
         let Some(head) = self.list.pop_front() else { return 0 };
         self.bytes -= head.group.stored_bytes();
         head.writers
     }
 
-    /// Gives up on the first one that is late. Its place; None if none is, or has landed all the same.
+    /// Abandons the first overdue group that is not durable, and returns its index.
     pub(super) fn give_up_late(&mut self, deadline: Duration) -> Option<usize> {
         for (at, flight) in self.list.iter_mut().enumerate() {
             if flight.applying || flight.answer.is_some() || flight.since.elapsed() < deadline {
@@ -173,7 +173,7 @@ impl Flights {
         None
     }
 
-    /// Takes out the one at a place and all behind it, and gives up on them. Their groups, and their writers.
+    /// Removes and abandons the group at index `at` and all later ones. Returns the groups and their writers.
     pub(super) fn fail_from(&mut self, at: usize) -> (Vec<Arc<Group>>, Unanswered) {
         let failed = self.list.split_off(at);
         let mut writers = Unanswered::default();

@@ -1,5 +1,5 @@
-//! Appends groups of other origins. A caller hands over several groups without waiting for the first answer
-//! ([`Handed`]), so that the next ones are ready when the log has room.
+//! Appending groups from other origins. A caller can submit several groups without waiting for the first result
+//! ([`Handed`]), so that the next ones are ready when the log has capacity.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use super::writer::{Writer, WriterShared};
 use crate::error::Error;
 use crate::record::ReadyGroup;
 
-/// Ties groups to earlier ones of the same caller that are not answered yet: if those fail, so do these, however soon
-/// the log works again.
+/// A token that links groups to earlier, unfinished groups of the same caller. If the earlier groups fail, the later
+/// ones fail too, even if the log has recovered in between.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Chain(u64);
 
-/// Groups that a writer has taken over. They are written whether or not the caller waits for them.
+/// A handle to groups that a writer has accepted. They are written even if the caller does not wait for them.
 pub struct Handed {
     shared: Arc<WriterShared>,
     placed: Placed,
@@ -23,31 +23,34 @@ pub struct Handed {
 }
 
 impl Handed {
-    /// The chain to name when the next groups are handed over.
+    /// Returns the chain to pass when handing over the next groups.
     pub fn chain(&self) -> Chain {
         self.chain
     }
 
-    /// Waits until they are durable and applied. Dropping the future changes nothing about them.
+    /// Waits until the groups are durable and applied. Dropping the future does not affect them.
     ///
     /// # Errors
-    /// `Unavailable` when the log failed or is stopping: then nothing was applied.
+    /// Returns `Unavailable` if the log failed or is stopping. Nothing was applied in that case.
     pub async fn applied(self) -> Result<(), Error> {
         self.placed.wait(&self.shared).await
     }
 }
 
 impl Writer {
-    /// The chain of groups without predecessors.
+    /// Returns the chain for groups that have no predecessors.
     pub fn chain(&self) -> Chain {
         Chain(self.shared().state.lock().failures)
     }
 
-    /// Takes groups of other origins over as they are, in the order given and all into one group of this log, behind
-    /// what was taken over before. Raises the clock before any reader can see them. Waits for room only.
+    /// Accepts groups from other origins, and appends them unchanged and in order to one group of this log.
+    ///
+    /// They follow all groups accepted earlier. The clock is advanced before any reader can see them. This call waits
+    /// only for capacity, not for durability.
     ///
     /// # Errors
-    /// `Unavailable` when the log failed or is stopping, or what `behind` stands for has failed: then nothing was taken.
+    /// Returns `Unavailable` if the log failed or is stopping, or if the groups that `behind` refers to have failed.
+    /// Nothing was accepted in that case.
     pub async fn hand_over(
         &self,
         mut groups: Vec<ReadyGroup>,

@@ -1,9 +1,9 @@
-//! Group commit with a leader: a writer that finds the log idle may commit in its own thread, for itself and for all
+//! Group commit with a leader. A writer that finds the log idle may commit on its own thread, for itself and for all
 //! writers that join the group meanwhile.
 //!
-//! The sync then begins and ends on a thread of the runtime: no committer thread has to be woken, and the answered
-//! writers run on the thread that is awake already. This costs the runtime one thread for the length of a sync, so a
-//! writer leads only while syncs are brief, or when it writes alone.
+//! The sync then runs on a runtime thread, so no committer thread has to be woken, and the notified writers run on a
+//! thread that is already awake. This blocks one runtime thread during the sync, so a writer leads only while syncs are
+//! fast, or when it is the only writer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,9 +22,9 @@ use crate::error::Error;
 pub(super) const BRIEF: Duration = Duration::from_millis(1);
 /// A group that has been open for so long waits no more for its leader: the leader's future may not be polled.
 const PATIENCE: Duration = Duration::from_millis(1);
-/// About the least that a writer takes from its answer to its next write. Writers that cannot all come within the linger are not
-/// waited for: one half of them runs while the group of the other is synced. Measured alone: 1.12 to 1.22 times the puts of
-/// 256 writers.
+/// The approximate minimum time from a writer's result to its next write. If the writers cannot all return within the
+/// linger, the committer does not wait: half of them run while the other half's group is synced. Measured in isolation:
+/// 1.12 to 1.22 times the put rate with 256 writers.
 const JOINING: Duration = Duration::from_nanos(500);
 
 /// How many commits in a row a single writer leads without yielding, while no task follows the log. Yielding wakes
@@ -38,11 +38,11 @@ pub(super) struct Placed {
     pub(super) ticket: Arc<Ticket>,
     /// How many records the group had then.
     pub(super) records: usize,
-    /// What the writer of these records does for the group.
+    /// The role of the writer of these records.
     pub(super) part: CommitRole,
 }
 
-/// What a writer has to do for the group that its records are in.
+/// The role of a writer in committing its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CommitRole {
     /// It waits: another thread commits the group.
@@ -62,7 +62,7 @@ impl Placed {
 }
 
 impl CommitRole {
-    /// Does it, for a group that had so many records when its writer came.
+    /// Performs the role for a group that had `records` records when the writer joined.
     pub(super) async fn play(self, shared: &Arc<WriterShared>, records: usize) {
         if self == Self::Waits {
             return;
@@ -106,7 +106,7 @@ impl WriterShared {
         if state.slot.is_on() || !state.has_work(self) {
             return CommitRole::Waits;
         }
-        // First of all: a leader that is not polled is noticed by a watch that is awake.
+        // Wake the watch first, so that it notices a leader that is never polled.
         let was_watched = std::mem::replace(&mut state.watched, true);
         if !was_watched {
             self.stirred.notify_one();
@@ -128,15 +128,15 @@ impl WriterShared {
         CommitRole::Waits
     }
 
-    /// Whether a leader or a committer that has waited since a moment does better to let more writers join.
+    /// Returns `true` if a leader or committer that has waited since `since` should keep waiting for more writers.
     pub(super) fn expects_more(&self, since: Instant) -> bool {
         let (state, linger) = (self.state.lock(), self.limits.linger);
         let can_all_come = state.company as u128 * JOINING.as_nanos() <= linger.as_nanos();
         state.expects_more() && can_all_come && since.elapsed() < linger
     }
 
-    /// Commits in the caller's thread, if the pending group still holds so many records or commits are brief; a committer
-    /// does if not, or if no thread can be spared.
+    /// Commits on the caller's thread if commits are fast or the pending group still has exactly `records` records.
+    /// Otherwise, or if no thread can be spared, a committer does it.
     fn lead(self: &Arc<Self>, records: usize) {
         let mut state = self.state.lock();
         state.has_leader = false;

@@ -1,5 +1,7 @@
-//! From a write to a durable group. [`Writer`] assigns positions and fills groups; a committer writes, syncs and
-//! applies them in order. After a failure no group is written until the end of the log is consistent again.
+//! The commit path, from a write to a durable group.
+//!
+//! [`Writer`] assigns positions and fills groups. A committer writes, syncs and applies them in order. After a failure,
+//! no group is written until the end of the log is consistent again.
 
 mod committer;
 mod committer_slot;

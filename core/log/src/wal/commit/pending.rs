@@ -84,7 +84,7 @@ impl Pending {
         self.bytes
     }
 
-    /// How many wait for it.
+    /// Returns the number of writers waiting for the group.
     pub(super) fn writers(&self) -> usize {
         self.writers
     }

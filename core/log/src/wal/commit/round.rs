@@ -1,9 +1,9 @@
-//! Rounds: writes that depend on what is stored are decided together, at the end of the log.
+//! Rounds, in which conditional writes are decided together at the end of the log.
 //!
-//! Such a write waits until every group before it is applied. Then, for a moment, nothing else gets a place: it is decided by
-//! the applied keys and by the records that have their places already, and its own records follow at once, in the same group.
-//! So no write falls between a decision and its records. Nothing is kept of a value that is not applied, so a failure leaves
-//! nothing to undo.
+//! A conditional write waits until every earlier group is applied. Other writes are then held back briefly while it is
+//! decided, based on the applied keys and on the records that already have positions. Its own records follow
+//! immediately in the same group, so no write can come between a decision and its records. Unapplied values are not
+//! retained, so a failure leaves nothing to undo.
 
 use std::cell::Cell;
 use std::collections::{HashSet, VecDeque};
@@ -24,39 +24,39 @@ use crate::id::{Hlc, Version};
 use crate::record::{Group, Mutation};
 use crate::wal::provider::completion::Completion;
 
-/// A key as the next write finds it.
+/// The state of a key as the next write sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Its value.
+    /// The value of the key.
     pub value: Bytes,
-    /// The version of the write that set it; None: that write is not answered yet.
+    /// The version of the write that set the value, or `None` if that write has not been acknowledged yet.
     pub version: Option<Version>,
 }
 
-/// Looks a key up, if it is there.
+/// A function that returns the state of a key, or `None` if the key does not exist.
 pub type Lookup<'a> = &'a dyn Fn(&[u8]) -> Option<Found>;
 
-/// Makes mutations, at least one, of what it finds, or says why there are none. It may be asked several times, and has no
-/// effects.
+/// A function that looks up keys and returns at least one mutation, or an error that rejects the write. It may be
+/// called several times, and must have no side effects.
 pub type Decide = dyn Fn(Lookup<'_>) -> Result<Vec<Mutation>, Error> + Send + Sync;
 
-/// A write whose mutations depend on what is stored.
+/// A write whose mutations depend on the stored data.
 #[derive(Clone)]
 pub struct Conditional {
-    /// The keys that it looks at.
+    /// The keys that the decision reads.
     pub keys: Arc<[Bytes]>,
-    /// The most bytes that its records can have.
+    /// The maximum total size of the resulting records in bytes.
     pub bytes: usize,
-    /// Bytes that it takes while it waits.
+    /// The memory in bytes that the write occupies while it waits.
     pub held: usize,
-    /// The most records that it can have.
+    /// The maximum number of resulting records.
     pub records: usize,
-    /// What it does.
+    /// The function that decides the mutations.
     pub decide: Arc<Decide>,
 }
 
 impl Conditional {
-    /// Several as one: all of them happen, or none. They write distinct keys.
+    /// Combines several writes into one atomic write. They must write distinct keys.
     #[doc(hidden)]
     pub fn all(parts: Vec<Self>) -> Self {
         let sum = |of: fn(&Self) -> usize| parts.iter().map(of).sum();
@@ -76,14 +76,14 @@ impl Conditional {
     }
 }
 
-/// What became of such a write.
+/// The outcome of a conditional write.
 #[derive(Clone, Debug)]
 pub(super) enum Outcome {
-    /// Its records are in a group. Whether others of its round were refused.
+    /// The records are in a group. The flag is set if other writes of the round were rejected.
     Placed(Hlc, Arc<Ticket>, bool),
-    /// It was refused. If that rests on records of a group, it is true once they are durable.
+    /// The write was rejected. If the decision depends on a group's records, it holds only once that group is durable.
     Refused(Error, Option<Arc<Ticket>>),
-    /// The clock had no room below its ceiling: it is to be asked again.
+    /// The clock has reached its ceiling, so the write must be retried.
     NoClock(Error),
     /// The log failed, or is stopping.
     Failed(Error),
@@ -116,13 +116,13 @@ impl Waiter {
         }
     }
 
-    /// Waits for the HLC, or for the reason why there is none; None: it has to be asked again.
+    /// Waits for the HLC or an error. An inner error means that the write must be retried.
     pub(super) async fn answer(&self) -> Result<Result<Hlc, Error>, Error> {
         match self.outcome().await {
             Outcome::Placed(hlc, ticket, refuses_others) => {
                 ticket.wait().await?;
                 if refuses_others {
-                    // Perhaps for this write: they may try again first.
+                    // This write may have caused the rejections, so let the rejected writers retry first.
                     tokio::task::yield_now().await;
                 }
                 Ok(Ok(hlc))
@@ -167,7 +167,7 @@ impl Queued {
 }
 
 impl Drop for Queued {
-    /// Also when a committer panics: nobody waits for ever.
+    /// Wakes the writer even if a committer panics, so that it never waits forever.
     fn drop(&mut self) {
         let outcome = self.waiter.outcome.get_or_init(|| Outcome::Failed(FailureCause::panicked().undone));
         if !matches!(outcome, Outcome::Placed(..) | Outcome::Refused(_, Some(_))) {
@@ -261,7 +261,7 @@ impl Round {
 }
 
 impl WriterState {
-    /// Begins a round with as many writes as fit into the pending group. Until it is placed nothing else is.
+    /// Starts a round with as many writes as fit in the pending group. No other write gets a position until it ends.
     pub(super) fn begin_round(&mut self, shared: &WriterShared) -> Round {
         let (mut bytes, mut records, mut count) = (0, 0, 0);
         for next in &self.queue.writes {
@@ -303,7 +303,7 @@ impl WriterState {
                         placed.push((hlc, mutations));
                         Outcome::Placed(hlc, ticket.clone(), refuses_some)
                     }
-                    // Those behind it may rest on its result.
+                    // Later writes of the round may depend on this one, so they are retried too.
                     Err(error) => refuses.insert(Outcome::NoClock(error)).clone(),
                 },
             };
@@ -327,7 +327,7 @@ impl WriterState {
     }
 }
 
-/// Leaves out the records whose values nobody will see, because a later write of the round sets the key again.
+/// Omits the records of summary keys that a later write of the round overwrites, because no reader would see them.
 fn leave_out_passing(placed: &mut [(Hlc, Vec<Mutation>)], groups: &dyn DurableGroups) {
     if placed.len() < 2 {
         return;

@@ -1,4 +1,4 @@
-//! [`CommitRunner`]: runs committers: on threads that may block in production, in tasks in simulation.
+//! [`CommitRunner`], which runs committers on blocking threads in production, and in tasks in a simulation.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,8 +12,7 @@ use super::ticket::WakeWriters;
 use crate::random::Random;
 use crate::tasks::{Tasks, Threads};
 
-/// How long a committer that has nothing to do stays: a log that is written to now and then finds it awake, and an idle
-/// one has no thread.
+/// The time that an idle committer thread stays alive. Occasional writes reuse it, and an idle log has no thread.
 const STAY: Duration = Duration::from_millis(200);
 
 /// Something with groups to commit.
@@ -22,10 +21,10 @@ pub(super) trait CommitJob: Send + Sync + 'static {
     fn drive(&self, linger: bool);
 }
 
-/// Runs committers. Idle trees have none.
+/// An executor for committers. Idle trees have no committer.
 ///
-/// A caller may commit in its own thread, but never so many at once that no thread of the runtime would be left: a disk
-/// that hangs must not stop the timers that give up on it.
+/// Callers may commit on their own threads, but at least one runtime thread always remains free. Otherwise, a hanging
+/// disk would block the timers that detect it.
 #[derive(Clone, Debug)]
 pub struct CommitRunner {
     tasks: Tasks,
@@ -48,25 +47,25 @@ impl Drop for Lent {
 }
 
 impl CommitRunner {
-    /// A runner on the threads of `tasks`. Call it within the runtime that the writers run on.
+    /// Creates a runner that uses the threads of `tasks`. Call this inside the runtime that the writers run on.
     pub fn new(tasks: Tasks) -> Self {
         let workers = Handle::try_current().map_or(0, |runtime| runtime.metrics().num_workers());
         let lendable = workers.saturating_sub(1);
         Self { lendable, ..Self::simulated(tasks, Duration::ZERO, Random::from_seed(0)) }
     }
 
-    /// A runner for simulation, in which a write takes up to `latency` of virtual time.
+    /// Creates a runner for simulation, in which a write takes up to `latency` of virtual time.
     pub fn simulated(tasks: Tasks, latency: Duration, random: Random) -> Self {
         Self { tasks, latency, random, lendable: 0, lent: Arc::default(), crew: Arc::default() }
     }
 
-    /// As on a runtime with one worker more than so many.
+    /// Behaves as on a runtime with `threads + 1` workers.
     #[cfg(test)]
     pub(crate) fn lending(self, threads: usize) -> Self {
         Self { lendable: threads, ..self }
     }
 
-    /// Whether jobs run beside each other.
+    /// Returns `true` if jobs run in parallel.
     pub(super) fn has_threads(&self) -> bool {
         self.tasks.threads() == Threads::Spawn
     }
@@ -104,8 +103,8 @@ impl CommitRunner {
         }
     }
 
-    /// Has a task wake writers. A runtime without workers of its own may never run again, while the writers belong to another
-    /// one: then they are woken here.
+    /// Wakes writers from a task. A runtime without worker threads may never run again while the writers belong to
+    /// another runtime, so in that case they are woken directly.
     pub(super) fn wake_on_runtime(&self, wake: WakeWriters) {
         if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
             self.tasks.spawn("wake writers", async move { drop(wake) });
@@ -127,7 +126,7 @@ impl CommitRunner {
                 }
             };
             if let Err(error) = ended {
-                tracing::error!(%error, "a committer ended");
+                tracing::error!(%error, "a committer stopped unexpectedly");
             }
         });
     }
@@ -155,7 +154,7 @@ impl std::fmt::Debug for Crew {
 }
 
 impl Crew {
-    /// Leaves a job. False: no committer waits for it, one has to be sent for.
+    /// Queues a job. Returns `false` if no committer is waiting, so the caller must start one.
     fn push(&self, job: Arc<dyn CommitJob>) -> bool {
         let mut waiting = self.waiting.lock();
         waiting.jobs.push_back(job);

@@ -1,4 +1,4 @@
-//! [`WriterState`]: the state of a writer, under one lock. It decides the next step of the committer.
+//! [`WriterState`], the state of a writer under one lock. It decides the committer's next step.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,9 +30,9 @@ const LONG: usize = 256 * 1024;
 /// The next step of a committer.
 pub(super) enum Step {
     Append(Arc<Group>, Completion),
-    /// The same, while another committer applies the group before it.
+    /// Appends while another committer applies the previous group.
     AppendBeside(Arc<Group>, Completion),
-    /// Writes that depend on what is stored.
+    /// Decides a round of conditional writes.
     Decide(Round),
     Reconcile(Completion),
     Apply(Landed),
@@ -48,9 +48,9 @@ pub(super) struct WriterState {
     pub(super) observed: VersionVector,
     pub(super) pending: Pending,
     pub(super) queue: Queue,
-    /// A round is being decided: nothing gets a place.
+    /// Whether a round is being decided. No write gets a position meanwhile.
     pub(super) in_round: bool,
-    /// The first write of the queue did not fit beside what was pending: nothing else gets a place before it has one.
+    /// Whether the first queued write did not fit in the pending group. No other write gets a position before it.
     pub(super) is_held: bool,
     pub(super) flights: Flights,
     pub(super) repair: Option<Repair>,
@@ -64,7 +64,7 @@ pub(super) struct WriterState {
     pub(super) company: usize,
     /// The last group was made durable and applied within [`BRIEF`].
     pub(super) is_brief: bool,
-    /// A caller is about to commit what is pending in its own thread.
+    /// Whether a caller is about to commit the pending group on its own thread.
     pub(super) has_leader: bool,
     /// Commits in a row that were led without giving way.
     pub(super) hasty: u8,
@@ -104,7 +104,7 @@ impl WriterState {
         }
     }
 
-    /// From here on local records have offsets at or above these, in blocks of their own, and depend on all that is named.
+    /// Makes later local records start a new block, use at least these offsets, and depend on `observed`.
     pub(super) fn step_above(&mut self, offsets: &[(PartitionId, Offset)], observed: &VersionVector) {
         for (partition, offset) in offsets {
             if let Some(next) = self.offsets.get_mut(partition.index()) {
@@ -131,7 +131,7 @@ impl WriterState {
                 || self.fits(bytes, frames, limits.pending_records.max(frames), limits))
     }
 
-    /// Whether so much fits beside what is pending, if that may have so many local records.
+    /// Returns `true` if the data fits in the pending group, given a limit of `records` local records.
     pub(super) fn fits(&self, bytes: usize, frames: usize, records: usize, limits: &Limits) -> bool {
         self.pending.bytes() + bytes <= limits.pending_bytes
             && self.pending.local_records() + frames <= records
@@ -144,8 +144,8 @@ impl WriterState {
         self.queue.since().map_or(opened, |since| since.min(opened))
     }
 
-    /// Whether the pending group can be sealed and written now, with the round that waits. A round begins only when no group
-    /// is in flight.
+    /// Returns `true` if the pending group can be sealed and written, together with the waiting round. A round starts
+    /// only when no group is in flight.
     pub(super) fn can_seal(&self, shared: &WriterShared) -> bool {
         let bytes = self.flights.bytes() + self.pending.bytes() as u64;
         let follows = self.queue.is_empty()
@@ -323,7 +323,7 @@ impl WriterState {
             groups = failed.len(),
             records,
             %error,
-            "a group could not be made durable; its writes fail, and those behind it"
+            "cannot make a group durable; its writes and all later pending writes fail"
         );
         self.failure = Some(LogFailure::new(FailureCause::storage(error)));
         self.failures += 1;
@@ -334,7 +334,7 @@ impl WriterState {
 
     /// The error for groups that were to follow others which have failed.
     pub(super) fn broken_chain() -> Error {
-        Error::new(ErrorKind::Unavailable, "a write that had to come before it has failed")
+        Error::new(ErrorKind::Unavailable, "an earlier write that this one depends on has failed")
     }
 
     /// A repair was answered: the log takes writes again or stays failed. Returns the writers that wait, and the error

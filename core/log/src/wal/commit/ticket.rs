@@ -1,5 +1,5 @@
-//! [`Ticket`]: the outcome that all writers of one group wait for. One wake per group. [`Unanswered`]: the tickets of
-//! groups that were given up on.
+//! [`Ticket`], the outcome that all writers of a group wait for, with one wake per group, and [`Unanswered`], the
+//! tickets of abandoned groups.
 
 use std::sync::{Arc, OnceLock};
 
@@ -27,7 +27,8 @@ impl Drop for WakeWriters {
     fn drop(&mut self) {
         self.0.done.notify_waiters();
         let mut decided = std::mem::take(&mut *self.0.decided.lock());
-        // Who was refused comes first: else the writer that has just changed a key would be the next to change it again.
+        // Wake rejected writers first. Otherwise the writer that just changed a key would always be the next to change
+        // it.
         decided.sort_by_key(|waiter| waiter.is_placed());
         decided.iter().for_each(|waiter| waiter.wake());
     }
@@ -45,7 +46,7 @@ impl Ticket {
         drop(self.publish(result));
     }
 
-    /// This writer is woken by the outcome too. Before it.
+    /// Registers another writer to wake. Must be called before the outcome is set.
     pub(super) fn wake_also(&self, decided: Arc<Waiter>) {
         self.decided.lock().push(decided);
     }
@@ -53,7 +54,8 @@ impl Ticket {
     /// Waits for the outcome. Dropping the future changes nothing about the group.
     pub(super) async fn wait(&self) -> Result<(), Error> {
         loop {
-            // It counts from here on, not from its first poll: an outcome that comes after the look below wakes it.
+            // The future is registered on creation, not on its first poll, so an outcome set after the check below
+            // wakes it.
             let done = self.done.notified();
             if let Some(result) = self.result.get() {
                 return result.clone();
@@ -94,7 +96,7 @@ impl Unanswered {
         self.undone.append(&mut self.in_doubt);
     }
 
-    /// Answers every writer with what is known of its write.
+    /// Fails every writer with the error that fits its write.
     pub(super) fn tell(&self, cause: &FailureCause) {
         let undone = self.undone.iter().map(|ticket| (ticket, &cause.undone));
         let in_doubt = self.in_doubt.iter().map(|ticket| (ticket, &cause.in_doubt));

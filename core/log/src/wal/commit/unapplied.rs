@@ -1,4 +1,4 @@
-//! [`Unapplied`]: what some keys will have once the pending group is applied.
+//! [`Unapplied`], the values that selected keys will have once the pending group is applied.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,17 +12,17 @@ use crate::record::{Kind, Mutation, RecordView};
 /// A value that is not applied yet, and when it expires; None: the key is deleted.
 type Value = Option<(Bytes, Option<u64>)>;
 
-/// Keys that somebody looks at, and that were written and are not applied.
+/// The unapplied writes to the keys that a round reads.
 #[derive(Debug, Default)]
 pub(super) struct Unapplied {
     watched: HashSet<Bytes, RandomState>,
     keys: HashMap<Bytes, Value, RandomState>,
-    /// Deleted ranges. What was written into one later is among the keys.
+    /// The deleted ranges. Later writes into a range are in `keys`.
     ranges: Vec<(Bytes, Bytes)>,
 }
 
 impl Unapplied {
-    /// What the local records of a pending group do to these keys. Blocks of other origins lie behind all local records.
+    /// Collects the effect of the pending local records on the watched keys. Remote blocks follow all local records.
     pub(super) fn of(pending: &Pending, watched: HashSet<Bytes, RandomState>) -> Self {
         let mut unapplied = Self { watched, ..Self::default() };
         for RecordView { kind, key, end_key, value, deadline_ms, .. } in pending.local() {
@@ -52,7 +52,7 @@ impl Unapplied {
         }
     }
 
-    /// What a key will have, if it was written.
+    /// Returns the future state of a key, or `None` if no unapplied write affects it.
     pub(super) fn look(&self, key: &[u8], now: u64) -> Option<Option<Found>> {
         let Some(value) = self.keys.get(key) else {
             let is_within = |(from, end): &(Bytes, Bytes)| *from <= key && key < &end[..];

@@ -1,8 +1,8 @@
-//! The watch over a writer: gives up on groups past their deadline, and has a failed log repaired again.
+//! The watchdog of a writer, which abandons overdue groups and retries the repair of a failed log.
 //!
-//! It ticks only while there is something to watch, so an idle tree has no timer. The first write after a quiet time
-//! wakes it, and does not commit in its own thread: a task that was woken by a thread that then blocks may have to wait
-//! for that thread.
+//! It ticks only while the log is active, so an idle tree has no timer. The first write after an idle period wakes it.
+//! That write does not commit on its own thread, because a task woken by a thread that then blocks may have to wait for
+//! that thread.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,11 +48,10 @@ impl WriterShared {
         }
     }
 
-    /// Gives up on a group, or on a repair, that is past its deadline, and has a failed repair tried again when its time
-    /// has come.
+    /// Abandons an overdue group or repair, and retries a failed repair when its delay has passed.
     fn expire(self: &Arc<Self>) {
         let deadline = self.limits.commit_deadline;
-        let said = format!("the disk did not answer within {} s", deadline.as_secs_f64());
+        let said = format!("the disk did not respond within {} s", deadline.as_secs_f64());
         let late = StorageError::new(StorageErrorKind::Deadline, said);
         let mut state = self.state.lock();
         if let Some(repair) = state.repair.take_if(|repair| repair.is_late(deadline)) {

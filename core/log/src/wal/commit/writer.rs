@@ -1,7 +1,7 @@
-//! [`Writer`]: assigns positions under one lock, and answers each write once it is durable and applied.
+//! [`Writer`], which assigns positions under one lock and acknowledges each write once it is durable and applied.
 //!
-//! LSN, HLC and offset are assigned together, so for each origin all three have the same order. A position is never
-//! assigned twice; a failed group leaves a gap. The committer does the rest.
+//! The LSN, the HLC and the offset are assigned together, so all three have the same order for each origin. A position
+//! is never assigned twice, and a failed group leaves a gap. The committer writes and applies the groups.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,24 +27,27 @@ use crate::wal::provider::storage::WalStorage;
 /// How often an append asks for room below the clock's ceiling before it gives up.
 const CLOCK_TRIES: u32 = 8;
 
-/// Applies durable groups. The tree implements it.
+/// The receiver of durable groups, which applies them. The tree implements this trait.
 pub trait DurableGroups: Send + Sync + 'static {
-    /// Called once for each group, in log order, before its writers are woken.
+    /// Applies a group. Called once for each group, in log order, before its writers are woken.
     fn apply(&self, group: &Arc<Group>);
 
-    /// Shows applied keys, all of one moment, to `read`, which it calls once. Without it nothing is there for
-    /// [`append_if`](Writer::append_if).
+    /// Calls `read` once with a consistent view of the applied keys, for [`append_if`](Writer::append_if). The default
+    /// view is empty.
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
         read(&|_| None);
     }
 
-    /// Whether only the last value of a key counts, for everybody who reads the log: a round then writes it once.
+    /// Returns `true` if all readers of the log need only the latest value of this key. A round of conditional writes
+    /// then writes the key only once.
     fn is_summary(&self, _key: &[u8]) -> bool {
         false
     }
 
-    /// Whether a task waits for applied groups, or was woken by one and has not run since. While none does, a caller
-    /// may commit several groups one after the other without yielding: no task waits for its thread.
+    /// Returns `true` if a task is waiting for applied groups, or has been woken by one and has not run yet.
+    ///
+    /// While this is `false`, a caller may commit several groups in a row without yielding, because no task needs its
+    /// thread.
     fn is_followed(&self) -> bool {
         true
     }
@@ -52,38 +55,38 @@ pub trait DurableGroups: Send + Sync + 'static {
 
 /// The settings and components of a writer.
 pub struct WriterConfig {
-    /// The tree, for messages and metrics.
+    /// The name of the tree, for messages and metrics.
     pub tree: TreeName,
-    /// How this cluster appears in bytes.
+    /// The tag of the local site.
     pub origin: OriginTag,
     /// The incarnation of this log.
     pub incarnation: Incarnation,
-    /// Number of partitions.
+    /// The number of partitions.
     pub partitions: u16,
-    /// The bounds.
+    /// The limits of the log.
     pub limits: Limits,
-    /// The cluster's clock.
+    /// The clock of the site.
     pub clock: Arc<HybridClock>,
-    /// Where groups become durable.
+    /// The provider that makes groups durable.
     pub storage: Arc<dyn WalStorage>,
-    /// Where committing happens.
+    /// The executor for committers.
     pub runner: CommitRunner,
-    /// Applies the durable groups.
+    /// The receiver that applies durable groups.
     pub groups: Arc<dyn DurableGroups>,
-    /// Where to count.
+    /// The metrics to update.
     pub metrics: WalMetrics,
 }
 
-/// Where a writer starts: behind everything that recovery found.
+/// The positions at which a writer starts, which follow everything that recovery found.
 #[derive(Clone, Debug, Default)]
 pub struct WriterStart {
     /// The next LSN.
     pub lsn: Lsn,
-    /// The next group.
+    /// The sequence number of the next group.
     pub sequence: GroupSequence,
     /// The next offset of each partition; empty for a new log.
     pub offsets: Vec<Offset>,
-    /// The highest HLC of records applied, by foreign origin.
+    /// The highest applied HLC of each remote origin.
     pub observed: VersionVector,
 }
 
@@ -109,7 +112,7 @@ pub(super) struct WriterShared {
     pub(super) lingers: std::sync::atomic::AtomicBool,
 }
 
-/// The writing end of a log. Cheap to clone.
+/// The handle for appending to a log. Cheap to clone.
 #[derive(Clone)]
 pub struct Writer(Arc<WriterShared>);
 
@@ -120,7 +123,7 @@ impl std::fmt::Debug for Writer {
 }
 
 impl Writer {
-    /// A writer behind what recovery found.
+    /// Creates a writer that continues the log at `start`.
     pub fn new(config: WriterConfig, start: WriterStart) -> Self {
         let state = WriterState::new(config.origin, config.partitions, start);
         Self(Arc::new(WriterShared {
@@ -146,12 +149,15 @@ impl Writer {
         &self.0
     }
 
-    /// Commits mutations of distinct keys as one unit: one HLC, one group. Returns the HLC once they are durable and
-    /// applied. Dropping the future after its first poll leaves open whether they are; state and log agree either way.
+    /// Commits mutations of distinct keys atomically, with one HLC and in one group. Returns the HLC once they are
+    /// durable and applied.
+    ///
+    /// If the future is dropped after its first poll, the mutations may or may not be committed. The state and the log
+    /// agree either way.
     ///
     /// # Errors
-    /// `Unavailable` when the log failed or is stopping: then nothing was applied, and nothing is after a restart unless
-    /// the detail is [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
+    /// Returns `Unavailable` if the log failed or is stopping. Nothing was applied, and nothing appears after a restart
+    /// unless the detail is [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
     pub async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
         let bytes: usize = mutations.iter().map(Mutation::record_bytes).sum();
         let mut tries = CLOCK_TRIES;
@@ -163,19 +169,23 @@ impl Writer {
                     placed.wait(&self.0).await?;
                     return Ok(hlc);
                 }
-                // A page from a cluster with a faster clock used up what `ready` had found.
+                // A page from a site with a faster clock used up the space below the ceiling that `ready` had found.
                 Err(_) if tries > 0 && !self.0.clock.has_room() => tries -= 1,
                 Err(error) => return Err(error),
             }
         }
     }
 
-    /// Commits what a write makes of the keys that it looks at, as one unit: none of them changes between the decision and its
-    /// records. Writes of other clusters that arrive later may have lower or higher versions. Returns the HLC once the records
-    /// are durable and applied. Dropping the future is as with [`append`](Self::append).
+    /// Decides a conditional write and commits its mutations atomically. Returns the HLC once they are durable and
+    /// applied.
+    ///
+    /// The keys that the write reads do not change between the decision and its records. Remote writes that arrive
+    /// later may have lower or higher versions. Dropping the future has the same effect as for
+    /// [`append`](Self::append).
     ///
     /// # Errors
-    /// What the decision answers; what it rests on is durable then. Else as [`append`](Self::append).
+    /// Returns the error of the decision, once the data that it was based on is durable. Otherwise fails like
+    /// [`append`](Self::append).
     pub async fn append_if(&self, write: &Conditional) -> Result<Hlc, Error> {
         let mut tries = CLOCK_TRIES;
         loop {
@@ -190,22 +200,24 @@ impl Writer {
         }
     }
 
-    /// The highest HLC of records that a local write may have seen, by foreign origin.
+    /// Returns, for each remote origin, the highest HLC that a local write may have seen.
     pub fn observed(&self) -> VersionVector {
         self.0.state.lock().observed.clone()
     }
 
-    /// From here on local writes have offsets at or above these, and depend on all that is named. Their clock is the
-    /// caller's matter.
+    /// Makes all later local writes use at least these offsets and depend on `observed`. The caller is responsible for
+    /// advancing the clock.
     pub fn step_above(&self, offsets: &[(PartitionId, Offset)], observed: &VersionVector) {
         self.0.state.lock().step_above(offsets, observed);
     }
 
-    /// The closed timestamp of the local origin: up to which HLC it is complete with the applied log, and where that
-    /// log ends. None while a write is in flight.
+    /// Returns the closed timestamp of the local origin, and the end of the applied log.
+    ///
+    /// The applied log contains every local write up to that timestamp. Returns `None` while a write is pending or in
+    /// flight, or while the log has failed.
     ///
     /// # Errors
-    /// When the clock has no durable ceiling to promise below.
+    /// Fails if the clock has reached its ceiling and cannot store a new one.
     pub async fn resolved(&self) -> Result<Option<(Hlc, Lsn)>, Error> {
         self.0.clock.ready().await?;
         let state = self.0.state.lock();
@@ -217,14 +229,16 @@ impl Writer {
         Ok(Some((closed, state.next_lsn)))
     }
 
-    /// Bytes of records that wait for the committer.
+    /// Returns the number of bytes waiting to be committed.
     pub fn pending_bytes(&self) -> u64 {
         let state = self.0.state.lock();
         (state.pending.bytes() + state.queue.bytes()) as u64
     }
 
-    /// Up to which HLC every local write is applied, if that can be said now: while a local write is in flight, or the
-    /// log has failed, it cannot. Writes of other origins may be in flight.
+    /// Returns an HLC up to which every local write is applied.
+    ///
+    /// Returns `None` while a local write is pending or in flight, or while the log has failed. Remote writes in flight
+    /// do not matter.
     pub async fn local_promise(&self) -> Option<Hlc> {
         self.0.clock.ready().await.ok()?;
         let state = self.0.state.lock();
@@ -247,38 +261,38 @@ impl Writer {
         self.0.lingers.load(std::sync::atomic::Ordering::Relaxed)
     }
 
-    /// Why writes fail at present, if they do.
+    /// Returns the error that writes currently fail with, if any.
     pub fn failure(&self) -> Option<Error> {
         self.0.state.lock().failure.as_ref().map(|failure| failure.cause.undone.clone())
     }
 
-    /// Whether the log takes writes; if not, the cause and the state of its repair.
+    /// Returns whether the log accepts writes and, if it does not, the cause and the progress of the repair.
     pub fn log_state(&self) -> LogState {
         self.0.state.lock().log_state()
     }
 
-    /// Watches the deadlines of groups in flight, and has a failed log repaired again; runs until dropped. Has no timer
-    /// while the log is idle.
+    /// Enforces the deadlines of groups in flight and retries the repair of a failed log. Runs until it is dropped, and
+    /// uses no timer while the log is idle.
     pub async fn watch_deadlines(&self) {
         self.0.watch().await;
     }
 
-    /// Takes no new writes, makes durable what is pending, and gives up on what is left after `budget`.
+    /// Rejects new writes and makes the pending ones durable. Abandons any that remain after `budget`.
     pub async fn drain(&self, budget: Duration) {
         self.0.state.lock().stopping = true;
         if tokio::time::timeout(budget, self.settled()).await.is_err() {
-            tracing::warn!(tree = %self.0.tree, "drain budget used up, pending writes fail");
+            tracing::warn!(tree = %self.0.tree, "timed out flushing the log at shutdown; the remaining writes fail");
             self.0.abandon();
         }
     }
 
-    /// Fails everything that is not in flight, and waits until nothing is: what a crash leaves, without the crash.
+    /// Simulates a crash: abandons pending writes, and waits up to the commit deadline for the groups in flight.
     pub async fn kill(&self) {
         self.abandon();
         let _ = tokio::time::timeout(self.0.limits.commit_deadline, self.settled()).await;
     }
 
-    /// Takes no more writes and fails what is pending, without waiting.
+    /// Rejects new writes and fails the pending ones, without waiting.
     pub fn abandon(&self) {
         self.0.abandon();
     }
@@ -297,7 +311,7 @@ impl Writer {
 }
 
 impl WriterShared {
-    /// The state, if writes are taken now.
+    /// Locks the state, or fails if the log does not accept writes.
     pub(super) fn admit(self: &Arc<Self>) -> Result<MutexGuard<'_, WriterState>, Error> {
         let mut state = self.state.lock();
         if state.stopping {

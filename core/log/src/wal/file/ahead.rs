@@ -1,4 +1,4 @@
-//! [`LogReader`]: reads the log for one follower. While the follower is behind, the next stretches are read ahead.
+//! [`LogReader`], which reads the log for one follower and reads ahead while the follower is behind.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ struct ReadAhead {
     work: Begun<Result<Vec<Arc<Group>>, StorageError>>,
 }
 
-/// One follower's way through the groups of a log on the disk.
+/// A reader that returns the groups of a log on disk to one follower, and reads ahead.
 pub struct LogReader {
     storage: Arc<FileStorage>,
     /// Bytes of a stretch.
@@ -41,23 +41,25 @@ impl std::fmt::Debug for LogReader {
 }
 
 impl LogReader {
-    /// A reader of a log.
+    /// Creates a reader for `storage`.
     pub fn new(storage: Arc<FileStorage>) -> Self {
         let step = storage.limits.read_bytes;
         Self { storage, step, ahead: VecDeque::new(), buffers: None }
     }
 
-    /// The same in shorter stretches, for a reader that may hold them for long.
+    /// Limits each read to about `bytes` bytes, for a follower that may hold the groups for a long time.
     #[must_use]
     pub fn in_steps(self, bytes: usize) -> Self {
         Self { step: bytes.min(self.step), ..self }
     }
 
-    /// Whole groups from the first that reaches beyond `from`, checksums verified; none if the log ends there. When the
-    /// next call goes on behind them, they are being read already, as far as `end`. Cancel-safe.
+    /// Returns whole groups with verified checksums, starting with the first that ends after `from`. The result is
+    /// empty at the end of the log.
+    ///
+    /// The following groups, up to `end`, are read ahead for the next call. Cancel-safe.
     ///
     /// # Errors
-    /// As [`read`](crate::wal::WalStorage::read).
+    /// Fails like [`read`](crate::wal::WalStorage::read).
     pub async fn next(&mut self, from: Lsn, end: Lsn) -> Result<Vec<Arc<Group>>, StorageError> {
         if self.ahead.front().is_none_or(|front| front.from != from) {
             self.ahead.clear();
@@ -67,7 +69,7 @@ impl LogReader {
         let done = (&mut front.work).await;
         self.ahead.pop_front();
         let done = done.unwrap_or_else(|error| {
-            let lost = StorageError::new(StorageErrorKind::Closed, "the read was given up");
+            let lost = StorageError::new(StorageErrorKind::Closed, "the read was interrupted");
             Err(lost.with_source(error))
         });
         if done.is_err() {
@@ -94,7 +96,7 @@ impl LogReader {
         }
     }
 
-    /// Frees its memory until the next call: the next groups come from memory, or do not exist yet.
+    /// Frees the buffers until the next call. Use this when the next groups come from memory or do not exist yet.
     pub fn rest(&mut self) {
         self.ahead.clear();
         self.buffers = None;

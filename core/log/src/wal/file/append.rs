@@ -1,4 +1,4 @@
-//! Puts a group behind the end of a segment: one vectored write, one sync.
+//! Appends a group to a segment with one vectored write and one sync.
 
 use std::io::{self, IoSlice};
 

@@ -1,4 +1,4 @@
-//! [`ReadBuffers`]: buffers of one follower, used again when no slice of them is left.
+//! [`ReadBuffers`], a pool of read buffers for one follower. A buffer is reused once no slice refers to it.
 
 use std::sync::{Arc, Weak};
 
@@ -12,13 +12,15 @@ const KEPT_BYTES: usize = 8 * 1024 * 1024;
 
 type Shelf = Mutex<Vec<Vec<u8>>>;
 
-/// The buffers of one follower of a log: a fresh one costs a page fault every 4 KiB. Cheap to clone; clones share. Once
-/// the last clone is dropped, buffers are freed when they are no longer in use.
+/// A pool of read buffers for one follower of a log.
+///
+/// Reuse avoids the page fault that a new buffer costs every 4 KiB. Clones are cheap and share the pool. After the last
+/// clone is dropped, each buffer is freed when its last user drops it.
 #[derive(Clone, Debug, Default)]
 pub struct ReadBuffers(Arc<Shelf>);
 
 impl ReadBuffers {
-    /// A buffer of a length, of which nothing is known.
+    /// Returns a buffer of `length` bytes with arbitrary contents.
     pub(super) fn take(&self, length: usize) -> Buffer {
         let mut bytes = self.0.lock().pop().unwrap_or_default();
         if bytes.len() < length {

@@ -1,4 +1,4 @@
-//! The files of a log as they are at one moment, for a backup.
+//! Lists the files of a log at one point in time, for a backup.
 
 use std::io;
 
@@ -7,11 +7,11 @@ use crate::disk::OpenMode;
 use crate::wal::CopiedFile;
 
 impl FileStorage {
-    /// The files that make the log as it is now: every group in them is durable. Nothing may be trimmed until they are copied,
-    /// for a trimmed file is written over. Blocks.
+    /// Returns the files that currently make up the log. Every group in them is durable. The log must not be trimmed
+    /// until they are copied, because trimmed files are overwritten. Blocks.
     ///
     /// # Errors
-    /// When a file cannot be opened.
+    /// Fails if a file cannot be opened.
     pub(super) fn copied_files(&self) -> io::Result<Vec<CopiedFile>> {
         let segments = self.segments.read().list.clone();
         let segments = segments.into_iter().map(|segment| CopiedFile {
@@ -21,7 +21,7 @@ impl FileStorage {
             is_fixed: true,
         });
         let mut files: Vec<CopiedFile> = segments.collect();
-        // Behind the segments: the manifest names the origins of all of them.
+        // Open these after the segments, so that the manifest names every origin in them.
         for name in ["MANIFEST", "TRIM"] {
             let path = self.dir.join(name);
             if self.disk.exists(&path)? {

@@ -23,7 +23,7 @@ const DIR: &str = "/wal";
 const INCARNATION: Incarnation = Incarnation::new(0x77);
 const FIXED_BYTES: usize = 16 * 1024;
 
-/// Everything that reads what lies in the directory of a log.
+/// The decoders of all files in a log's directory.
 pub const DECODERS: &[Decoder] = &[
     Decoder {
         name: "group",
@@ -193,7 +193,7 @@ fn seal_footer(bytes: &mut [u8]) {
     Decoder::seal_end(bytes, |body| checksum(header().seed(), &[body]));
 }
 
-/// A log of this one segment, as the tools look at it: whatever its bytes are, what it says adds up.
+/// Checks a log with this one segment as the offline tools do. The report must be consistent for any input.
 fn decode_segment(bytes: &[u8]) -> Result<(), String> {
     let disk = MemDisk::new();
     let put = |name: &str, bytes: &[u8]| {

@@ -1,9 +1,11 @@
-//! Filling ahead: a commit that has to grow its file grows it by whole slices of zeros. The next commits write over blocks that
-//! the disk knows, and their syncs take about half as long. Measured alone, on a log that only grows: 1.26 times the puts of
-//! 256 writers.
+//! Prefilling of segment files.
 //!
-//! The zeros are a part of that commit: they share its sync, and if they fail or hang, so does the commit. The repair goes on
-//! in another file, so zeros that land late hit nothing that was acknowledged.
+//! A commit that has to grow its file extends it by whole slices of zeros. Later commits overwrite allocated blocks,
+//! which roughly halves their sync time. Measured in isolation on a growing log: 1.26 times the put rate with 256
+//! writers.
+//!
+//! The zeros are part of that commit. They share its sync, and if writing them fails or hangs, so does the commit. The
+//! repair continues in another file, so late zeros cannot overwrite acknowledged data.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -16,10 +18,11 @@ use crate::tasks::Threads;
 
 /// How many groups count for the average, about.
 const AVERAGED: u64 = 16;
-/// For how many more groups a fill makes room at least. Two slices for one give 256 writers 1.04 times the puts.
+/// The minimum number of further groups that a fill makes space for. Two slices instead of one give 1.04 times the put
+/// rate with 256 writers.
 const GROUPS_AHEAD: u64 = 4;
 
-/// What a log remembers to decide whether to fill.
+/// The state that decides whether to prefill.
 #[derive(Default)]
 pub(super) struct Filling {
     /// How long groups were lately, on average.
@@ -36,7 +39,7 @@ impl Filling {
         self.group_bytes
     }
 
-    /// Whether so many bytes may be filled now; if so, they count.
+    /// Returns `true`, and charges the rate limit, if `bytes` may be filled at this time.
     fn admits(&mut self, bytes: u64, bytes_per_second: u64) -> bool {
         let is_due = self.last.is_none_or(|(began, pause)| began.elapsed() >= pause);
         if is_due {
@@ -48,7 +51,8 @@ impl Filling {
 }
 
 impl FileStorage {
-    /// Where zeros belong in the last segment before a group of so many bytes is written. Asked once for each group.
+    /// Returns the range of the last segment to fill before a group of `group` bytes is written. Call it once per
+    /// group.
     pub(super) fn fill_for(&self, segments: &mut Segments, group: u64) -> Option<Range<u64>> {
         let (last, slice) = (segments.list.last()?, self.limits.fill_slice_bytes as u64);
         let (average, end) = (segments.filling.note(group), last.end() + group);
@@ -67,7 +71,8 @@ impl FileStorage {
         (zeros.end > end && is_due()).then_some(zeros)
     }
 
-    /// Whether the disk has room for a segment beside the zeros: the last of it is for groups. Blocks.
+    /// Returns `true` if the disk has space for the zeros and another segment. The last free space is reserved for
+    /// groups. Blocks.
     pub(super) fn has_room_for(&self, zeros: &Range<u64>) -> bool {
         let needed = (zeros.end - zeros.start).saturating_add(self.limits.segment_bytes_max);
         self.disk.available(&self.dir).is_ok_and(|free| free.is_none_or(|free| free >= needed))

@@ -1,4 +1,4 @@
-//! [`SegmentIndex`]: the places of groups and partitions in one segment, in memory.
+//! [`SegmentIndex`], the in-memory index of the groups and partitions in one segment.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -110,8 +110,8 @@ impl Contents {
     }
 }
 
-/// Records that count, and their bytes, by partition. The mark of a cover is in no place of a partition: it stands for what was
-/// left out.
+/// Counts the unskipped records and their bytes by partition. The mark of a cover is not counted, because it only
+/// represents filtered records.
 fn tally(framed: &FramedBlock) -> [(u64, u64); MAX_PARTITIONS as usize] {
     let mut tally = [(0, 0); MAX_PARTITIONS as usize];
     let mut records = framed.block.records();
@@ -205,7 +205,7 @@ impl SegmentIndex {
         found
     }
 
-    /// The first mark at least so many bytes behind a place; None if the segment ends before.
+    /// Returns the first mark at least `bytes` after `at`, or `None` if the segment ends first.
     pub(super) fn mark_after(&self, at: u64, bytes: u64) -> Option<&Mark> {
         let marks = &self.contents.marks;
         marks.get(marks.partition_point(|mark| mark.at < at + bytes.max(1)))

@@ -1,9 +1,12 @@
-//! The log in files: segments that are written one after the other, and a manifest with the identity of the log.
+//! The file-based log: a sequence of segment files, and a manifest with the log's identity.
 //!
-//! `<dir>/MANIFEST` holds incarnation, names, partitions and known origins; `<dir>/TRIM` says where a trimmed log begins;
-//! `<dir>/<sequence, 20 digits>.seg` hold the groups; `<dir>/*.spare` are files of trimmed segments, to become the next ones.
-//! A new segment names the one before it and how much of that is valid, so a tail that failed is cut durably without
-//! touching its file again.
+//! - `<dir>/MANIFEST` holds the incarnation, the names, the number of partitions and the known origins.
+//! - `<dir>/TRIM` records where a trimmed log starts.
+//! - `<dir>/<sequence, 20 digits>.seg` files hold the groups.
+//! - `<dir>/*.spare` files are trimmed segments that are kept for reuse.
+//!
+//! Each segment names the previous one and its valid length. A failed tail can therefore be cut off durably without
+//! writing to its file again.
 
 mod ahead;
 mod append;

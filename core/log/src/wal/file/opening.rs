@@ -69,14 +69,15 @@ impl Opening {
         };
         let found = recovery.run(visit)?;
         if let Some(last) = found.segments.last() {
-            // The same goes for its last group: it may have been written and not synced. Once it is shown it has to stay.
+            // The last group may also have been written but not synced. Once it has been replayed, it must not
+            // disappear.
             let path = recovery.path(last.header.number);
             last.file.sync_data().map_err(|error| failed(path.display(), error))?;
         }
         if found.segments.is_empty() && manifest.incarnation != fresh.incarnation {
-            // Either its creation was cut short, or its segments are gone: it is another log from now on, and peers that
-            // know the old one say so.
-            tracing::warn!(dir = %dir.display(), "no segment of this log is there: it begins anew under another incarnation");
+            // Either creation was interrupted or the segments are lost. The log gets a new incarnation, so that peers
+            // who know the old one detect the change.
+            tracing::warn!(dir = %dir.display(), "the log has no segments; starting over with a new incarnation");
             fresh.store(disk.as_ref(), dir)?;
             manifest = fresh;
         }
@@ -97,7 +98,7 @@ impl Opening {
             return Err(StorageError::new(
                 StorageErrorKind::Corrupt,
                 format!(
-                    "{} holds segments but no MANIFEST; put the directory of this tree back from a copy",
+                    "{} contains segments but no MANIFEST; restore this tree's directory from a backup",
                     dir.display()
                 ),
             ));

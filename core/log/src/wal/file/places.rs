@@ -1,7 +1,8 @@
-//! [`Places`]: which partitions occur between the marks of a segment, and how far their offsets advance there.
+//! [`Places`], which records the partitions that occur between the marks of a segment, and how far their offsets
+//! advance.
 //!
-//! Two or three bytes for each partition and mark, so that a place in a partition is found without reading: as bytes of
-//! the footer, and the same in memory.
+//! It takes two or three bytes per partition and mark, and locates an offset without reading the segment. The footer
+//! and the in-memory index use the same encoding.
 
 use super::index::Extents;
 use crate::id::Offset;
@@ -24,7 +25,7 @@ impl PartialEq for Places {
 impl Eq for Places {}
 
 impl Places {
-    /// What a footer holds. None if it ends in the middle of a number.
+    /// Decodes the bytes of a footer. Returns `None` if they end in the middle of a number.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut rest = bytes;
         while !rest.is_empty() {

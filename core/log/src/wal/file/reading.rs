@@ -1,8 +1,7 @@
-//! The reading side of [`FileStorage`]: whole groups, or the records that pass a filter. Checksums are verified either
-//! way.
+//! The read path of [`FileStorage`], which returns whole groups or filtered records. Both verify checksums.
 //!
-//! The index gives the places of the wanted groups, so every read begins and ends at the border of a group. Nothing is
-//! read under a lock.
+//! The index locates the requested groups, so every read starts and ends at a group boundary. No lock is held during
+//! I/O.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use crate::wal::LogIdentity;
 use crate::wal::read::filter::Filter;
 use crate::wal::read::selection::{PartitionExtent, PartitionKey, Selecting, Selection};
 
-/// A reading that asks for less than this stops inside of a stretch between marks.
+/// A read with a lower limit than this stops between two marks instead of at the next one.
 const SMALL_READ: usize = 64 * 1024;
 
 impl FileStorage {
@@ -33,10 +32,11 @@ impl FileStorage {
         self.unless_trimmed(&segment, from, self.read_groups(&segment, start..end, (from, most), None))
     }
 
-    /// Whole groups from the first that reaches beyond `from` up to a position that [`stride`](Self::stride) gave. Blocks.
+    /// Reads whole groups, from the first that ends after `from` up to a position returned by [`stride`](Self::stride).
+    /// Blocks.
     ///
     /// # Errors
-    /// As [`read`](crate::wal::WalStorage::read).
+    /// Fails like [`read`](crate::wal::WalStorage::read).
     pub fn read_stride(
         &self,
         from: Lsn,
@@ -52,7 +52,7 @@ impl FileStorage {
         )
     }
 
-    /// Where a reading of about so many bytes ends that begins at a position: without I/O.
+    /// Returns the position where a read of about `bytes` bytes that starts at `from` ends. Does no I/O.
     pub fn stride(&self, from: Lsn, bytes: usize) -> Lsn {
         let segments = self.segments.read();
         let at = segments.list.partition_point(|segment| segment.next_lsn() <= from);
@@ -61,11 +61,13 @@ impl FileStorage {
         mark.map_or(segment.next_lsn(), |mark| mark.lsn)
     }
 
-    /// The records that a filter wants from a position on, up to one that [`stride`](Self::stride) gave, or to the end of
-    /// the segment. Values are not looked at, and memory follows what is wanted. Blocks.
+    /// Reads the records that match `filter`, from `from` up to a position returned by [`stride`](Self::stride) or to
+    /// the end of the segment.
+    ///
+    /// Values are not inspected, and memory use is proportional to the matching records. Blocks.
     ///
     /// # Errors
-    /// As [`read`](crate::wal::WalStorage::read).
+    /// Fails like [`read`](crate::wal::WalStorage::read).
     pub fn select(
         &self,
         (from, until): (Lsn, Lsn),
@@ -86,7 +88,7 @@ impl FileStorage {
         Ok(selecting.finish(segment.next_lsn().min(until).max(from)))
     }
 
-    /// The retained part of a partition. Without I/O.
+    /// Returns the retained part of a partition. Does no I/O.
     pub fn partition(&self, key: PartitionKey) -> PartitionExtent {
         let segments = self.segments.read();
         let first = segments.trimmed_end(key);
@@ -101,11 +103,11 @@ impl FileStorage {
         whole
     }
 
-    /// Records of one partition from an offset on, about `limit` bytes of them, that lie below a position of the log. Only
-    /// stretches of the log are read in which there may be some. Blocks.
+    /// Reads about `limit` bytes of one partition's records, starting at offset `from` and stopping before the log
+    /// position `until`. Only the parts of the log that may contain such records are read. Blocks.
     ///
     /// # Errors
-    /// `Trimmed` below what is retained; `Corrupt` and `Io` name the place.
+    /// Returns `Trimmed` if `from` is not retained. `Corrupt` and `Io` errors name the location.
     pub fn read_partition(
         &self,
         key: PartitionKey,
@@ -120,7 +122,8 @@ impl FileStorage {
         loop {
             let first = self.segments.read().trimmed_end(key);
             if from < first {
-                let said = format!("the partition begins at {first}, and {from} was asked for");
+                let said =
+                    format!("cannot read offset {from}: the partition is trimmed and begins at {first}");
                 return Err(StorageError::new(StorageErrorKind::Trimmed, said));
             }
             let segment = {
@@ -154,7 +157,7 @@ impl FileStorage {
         Ok(segments.list.get(at).cloned())
     }
 
-    /// A reading that failed may have met a file that was trimmed and written over meanwhile.
+    /// Reports a failed read as `Trimmed` if the file was trimmed, and possibly overwritten, in the meantime.
     fn unless_trimmed<T>(
         &self,
         segment: &SegmentIndex,
@@ -189,7 +192,7 @@ impl FileStorage {
         Ok(groups)
     }
 
-    /// Takes what is wanted out of stretches of a segment, until that is more than `limit` bytes.
+    /// Selects the matching records in ranges of a segment, until they reach `limit` bytes.
     fn select_in(
         &self,
         segment: &SegmentIndex,
@@ -226,7 +229,7 @@ impl FileStorage {
         let read = segment
             .file
             .read_at(buffer.as_mut(), range.start)
-            .map_err(|error| failed(format!("log of {} cannot be read", self.dir.display()), error))?;
+            .map_err(|error| failed(format!("cannot read the log in {}", self.dir.display()), error))?;
         if read < length {
             return Err(self.damaged_at(segment, range.start + read as u64, "the file has become shorter"));
         }
@@ -252,7 +255,7 @@ impl FileStorage {
                     }
                     return Ok(());
                 }
-                Parsed::Short(_) => "a group is cut short".to_owned(),
+                Parsed::Short(_) => "a group is truncated".to_owned(),
                 Parsed::Damaged(error) => error.to_string(),
             };
             return Err(self.damaged_at(segment, base + at as u64, &what));
@@ -265,7 +268,7 @@ impl FileStorage {
         StorageError::new(
             StorageErrorKind::Corrupt,
             format!(
-                "{} is damaged at byte {at}: {what}; put the tree's directory back from a copy",
+                "{} is damaged at byte {at}: {what}; restore the tree's directory from a backup",
                 path.display()
             ),
         )
@@ -288,6 +291,9 @@ fn clip(ranges: Vec<Range<u64>>, to: &Range<u64>) -> Vec<Range<u64>> {
 fn trimmed(from: Lsn, first: Lsn) -> StorageError {
     StorageError::new(
         StorageErrorKind::Trimmed,
-        format!("the log begins at {first}, and {from} was asked for: take a snapshot and go on from there"),
+        format!(
+            "cannot read position {from}: the log is trimmed and begins at {first}; take a snapshot and \
+             resume from there"
+        ),
     )
 }

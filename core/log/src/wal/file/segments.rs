@@ -20,7 +20,7 @@ pub(super) struct Sums {
     physical: u64,
 }
 
-/// The segments of a log, and the files beside them.
+/// The segments of a log, and its other files.
 pub(super) struct Segments {
     pub(super) list: Vec<SegmentIndex>,
     pub(super) next_group: GroupSequence,
@@ -29,7 +29,7 @@ pub(super) struct Segments {
     pub(super) epoch: u64,
     /// Files to be written over; the last one is taken first.
     pub(super) spares: Vec<Spare>,
-    /// How many segments were begun since a trim last forgot something, and how many of them the last trim saw.
+    /// The number of segments started since a trim last removed any, and the value of that count at the last trim.
     pub(super) begun: usize,
     seen: usize,
     pub(super) filling: Filling,
@@ -61,8 +61,8 @@ impl Segments {
         segments
     }
 
-    /// How many spares the log will use until a trim makes new ones, asked once in each trim: as many as segments were
-    /// begun since the last that did, if it goes on like that. None while it rests.
+    /// Estimates the spares needed until a trim creates new ones: the number of segments started since the last trim
+    /// that did, or zero for an idle log. Call it once per trim.
     pub(super) fn wanted_spares(&mut self, forgets: bool) -> usize {
         let wanted = match forgets {
             _ if self.begun == self.seen => 0,

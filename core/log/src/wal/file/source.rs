@@ -1,4 +1,4 @@
-//! [`FileSource`]: the log of a tree in segment files below its directory.
+//! [`FileSource`], which stores the log of a tree in segment files under the tree's directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use crate::limits::Limits;
 use crate::tasks::Tasks;
 use crate::wal::{FoundLog, LogIdentity, LogSource, LogStart, Visitor};
 
-/// The log of one tree, in the folder `wal` of its directory. Each tree has its own, with its files and its tasks.
+/// A [`LogSource`] for the log of one tree, stored in the `wal` subdirectory of the tree's directory. Each tree has its
+/// own source, with its own files and tasks.
 #[derive(Clone)]
 pub struct FileSource {
     disk: Arc<dyn Disk>,
@@ -32,7 +33,7 @@ impl FileSource {
     /// The name of this provider in the configuration.
     pub const NAME: &'static str = "files";
 
-    /// The log below the directory of a tree.
+    /// Creates the source for the log under `tree_dir`.
     pub fn new(disk: Arc<dyn Disk>, tree_dir: &Path, limits: Limits, tasks: Tasks) -> Self {
         Self { disk, dir: tree_dir.join("wal"), limits, tasks }
     }
@@ -44,7 +45,7 @@ impl FileSource {
         let this = self.clone();
         let done = self.tasks.blocking(move || work(this)).await;
         done.map_err(|error| {
-            StorageError::new(StorageErrorKind::Closed, "opening the log was given up").with_source(error)
+            StorageError::new(StorageErrorKind::Closed, "opening the log was interrupted").with_source(error)
         })?
     }
 }

@@ -1,5 +1,5 @@
-//! [`Spare`]: the file of a trimmed segment, kept for a new one. Writing over it is faster than growing a file, and needs no
-//! room on the disk.
+//! [`Spare`], the file of a trimmed segment that is kept for reuse. Overwriting it is faster than growing a file, and
+//! needs no additional disk space.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::format::segment_header::SegmentNumber;
 use crate::disk::{Disk, DiskFile, OpenMode};
 
-/// So many spares a log keeps whatever its pace.
+/// The number of spares that a log may keep regardless of its write rate.
 pub(super) const FEW_SPARES: usize = 4;
 
 const ENDING: &str = ".spare";

@@ -1,4 +1,4 @@
-//! [`FileStorage`]: the log provider on files.
+//! [`FileStorage`], the file-based log provider.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -25,9 +25,9 @@ use crate::wal::{
     Selection, WalStorage,
 };
 
-const GIVEN_UP: &str = "the read was given up";
+const GIVEN_UP: &str = "the read was interrupted";
 
-/// The result of opening a log, besides the log.
+/// An opened log and the positions at which it continues.
 #[derive(Debug)]
 pub struct OpenedLog {
     /// The provider.
@@ -38,7 +38,7 @@ pub struct OpenedLog {
     pub next_group: GroupSequence,
 }
 
-/// A log in a directory of segment files.
+/// A log stored in a directory of segment files.
 pub struct FileStorage {
     pub(super) this: Weak<Self>,
     pub(super) disk: Arc<dyn Disk>,
@@ -65,11 +65,12 @@ pub(super) fn failed(what: impl std::fmt::Display, error: io::Error) -> StorageE
 }
 
 impl FileStorage {
-    /// Opens the log of a directory, or creates it as `new` says, and shows every group that reaches beyond `from` to
-    /// `visit`, in order: the caller knows everything below, from a snapshot. Blocks.
+    /// Opens the log in `dir`, or creates it with the identity `new`. Blocks.
+    ///
+    /// Calls `visit` in order for every group that ends after `from`. The caller restores earlier data from a snapshot.
     ///
     /// # Errors
-    /// `Corrupt` when something before the torn tail is damaged, `Unsupported` when the log belongs to another cluster
+    /// Returns `Corrupt` if data before the torn tail is damaged, and `Unsupported` if the log belongs to another site
     /// or tree.
     pub fn open(
         disk: Arc<dyn Disk>,
@@ -122,7 +123,7 @@ impl FileStorage {
         self.segments.read().list.last().map_or(0, |last| last.end())
     }
 
-    /// The manifest of the log.
+    /// Returns the identity stored in the log's manifest.
     pub fn manifest(&self) -> Arc<LogIdentity> {
         self.manifest.read().clone()
     }
@@ -149,9 +150,12 @@ impl FileStorage {
                 *self.manifest.write() = Arc::new(manifest);
             }
             Some(known) if known == (origin.clone(), incarnation) => {}
-            // Two links may bring an origin at once, and only one of them says what is known from then on.
+            // Two links may enroll the same origin concurrently. The first one determines its incarnation.
             Some((name, known)) => {
-                let said = format!("{origin} with incarnation {incarnation} comes after {name} with {known}");
+                let said = format!(
+                    "cannot enroll {origin} with incarnation {incarnation}: the log already has {name} with \
+                     incarnation {known}"
+                );
                 return Err(StorageError::new(StorageErrorKind::Unsupported, said));
             }
         }
@@ -190,7 +194,7 @@ impl WalStorage for FileStorage {
         if until <= middle {
             return self.beside(GIVEN_UP, read((from, until))).await;
         }
-        // Two cores sum and parse what one would.
+        // Verify and parse the two halves on two cores.
         let halves =
             (self.beside(GIVEN_UP, read((from, middle))), self.beside(GIVEN_UP, read((middle, until))));
         let (first, second) = futures::join!(halves.0, halves.1);
@@ -257,7 +261,7 @@ impl WalStorage for FileStorage {
     }
 
     async fn trim(&self, before: Lsn) -> Result<(), StorageError> {
-        self.beside("trimming was given up", move |this| this.trim_blocking(before)).await
+        self.beside("trimming the log was interrupted", move |this| this.trim_blocking(before)).await
     }
 
     fn reconcile(&self, done: Completion) {
@@ -267,6 +271,9 @@ impl WalStorage for FileStorage {
 
     async fn enroll(&self, origin: &ClusterId, incarnation: Incarnation) -> Result<(), StorageError> {
         let origin = origin.clone();
-        self.beside("enrolling was given up", move |this| this.enroll_blocking(origin, incarnation)).await
+        self.beside("enrolling the origin was interrupted", move |this| {
+            this.enroll_blocking(origin, incarnation)
+        })
+        .await
     }
 }

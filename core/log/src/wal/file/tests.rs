@@ -1,4 +1,4 @@
-//! Claims about the log on files, below the writer: groups are handed to the provider as a committer would.
+//! Tests of the file-based log without a writer. They pass groups to the provider as a committer would.
 
 mod rig;
 

@@ -10,13 +10,14 @@ use crate::id::{Hlc, Lsn};
 use crate::wal::provider::storage::Bounds;
 
 impl FileStorage {
-    /// The bounds that the log would have after a trim; spare files are not counted.
+    /// Returns the bounds that the log would have after a trim, excluding spare files.
     pub fn bounds_after_trim(&self, before: Lsn) -> Bounds {
         let segments = self.segments.read();
         segments.bounds_from(segments.below(before))
     }
 
-    /// Where the first segment begins that holds a record at or above an HLC; the end if none does.
+    /// Returns the start of the first segment that contains a record at or above `hlc`, or the end of the log if there
+    /// is none.
     pub fn first_at_or_above(&self, hlc: Hlc) -> Lsn {
         let segments = self.segments.read();
         let young = segments.list.iter().find(|segment| segment.contents.last_hlc >= hlc);
@@ -26,7 +27,8 @@ impl FileStorage {
         )
     }
 
-    /// The HLC of the first mark at or after a position, or else the last one of its segment.
+    /// Returns the HLC of the first index entry at or after `lsn`, or the highest HLC of its segment if there is no
+    /// such entry.
     pub fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
         let segments = self.segments.read();
         let at = segments.list.partition_point(|segment| segment.next_lsn() <= lsn);
@@ -38,7 +40,7 @@ impl FileStorage {
     pub(super) fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
         let gone = self.forget(before).inspect_err(|_| {
-            // Spares are what a full disk can have back.
+            // The disk may be full, so free the spares.
             self.shed_spares(0);
             self.remove_dead();
         })?;
@@ -53,7 +55,11 @@ impl FileStorage {
         self.remove_dead();
         // Until then a crash brings the names back; opening removes them.
         if let Err(error) = self.disk.sync_dir(&self.dir) {
-            tracing::warn!(dir = %self.dir.display(), %error, "trimmed files may be back after a crash");
+            tracing::warn!(
+                dir = %self.dir.display(),
+                %error,
+                "cannot sync the log directory; trimmed files may reappear after a crash"
+            );
         }
         Ok(())
     }
@@ -87,7 +93,7 @@ impl FileStorage {
     fn let_go(&self, segment: SegmentIndex) {
         let path = self.dir.join(segment.header.number.file_name());
         let next = self.segment_bytes(self.segments.read().next_number);
-        // Into a file without a footer a write may still land that was given up on.
+        // An abandoned write may still reach a file that has no footer, so such a file is not reused.
         let usable = segment.sealed && segment.file_bytes * 2 >= next;
         let spare = Spare {
             path: Spare::path_of(&self.dir, segment.header.number),
@@ -103,8 +109,8 @@ impl FileStorage {
         }
     }
 
-    /// Has spares removed that are more than wanted. But for a few they never hold more than a quarter of what is free
-    /// beside them. Says whether there are any.
+    /// Schedules surplus spares for removal, and returns `true` if there were any. Beyond a few, spares never take more
+    /// than a quarter of the free space.
     fn shed_spares(&self, wanted: usize) -> bool {
         let free = self.disk.available(&self.dir).ok().flatten().unwrap_or(u64::MAX);
         let mut segments = self.segments.write();
@@ -126,11 +132,15 @@ impl FileStorage {
         let (mut left, mut removed) = (Vec::new(), Removed::new(self.disk.as_ref(), &self.tasks));
         for (path, bytes) in dead {
             if let Err(error) = removed.remove(&path) {
-                tracing::warn!(path = %path.display(), %error, "a file that is not needed cannot be removed; tried again with the next trim");
+                tracing::warn!(
+                    path = %path.display(),
+                    %error,
+                    "cannot remove an obsolete log file; retrying at the next trim"
+                );
                 left.push((path, bytes));
             }
         }
-        // Of a segment that is being read something may be missing then, as when it is written over.
+        // A concurrent read of a removed segment may fail, as it would if the file were reused.
         removed.give_back();
         self.segments.write().dead.extend(left);
     }

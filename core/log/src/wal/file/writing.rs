@@ -1,4 +1,4 @@
-//! The writing side of [`FileStorage`]: groups behind the end of the last segment, and new segments.
+//! The write path of [`FileStorage`], which appends groups to the last segment and starts new segments.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -26,12 +26,12 @@ struct Place {
     file: Arc<dyn DiskFile>,
     at: u64,
     seed: u64,
-    /// What is filled ahead first.
+    /// The range to prefill before writing the group.
     zeros: Option<Range<u64>>,
 }
 
 pub(super) fn given_up() -> StorageError {
-    StorageError::new(StorageErrorKind::Deadline, "the write landed after it was given up on")
+    StorageError::new(StorageErrorKind::Deadline, "the write completed after it had been abandoned")
 }
 
 impl FileStorage {
@@ -63,7 +63,7 @@ impl FileStorage {
         let file = made.map_err(|error| failed(format!("{} cannot be created", path.display()), error))?;
         let mut segments = self.segments.write();
         if segments.epoch != epoch {
-            // A repair has gone on without it; it names no place in the log that goes on.
+            // A repair has continued the log without this segment, so it is not part of the chain.
             return Err(given_up());
         }
         let mut segment = SegmentIndex::new(header, file, bytes);
@@ -80,7 +80,7 @@ impl FileStorage {
             .and_then(|()| file.sync_data())
             .and_then(|()| self.disk.sync_dir(&self.dir));
         if made.is_err() && self.disk.remove(path).is_err() {
-            tracing::warn!(path = %path.display(), "a segment that could not be finished is left behind");
+            tracing::warn!(path = %path.display(), "cannot remove an incomplete segment file");
         }
         made.map(|()| file)
     }
@@ -95,13 +95,12 @@ impl FileStorage {
             .and_then(|()| self.disk.sync_dir(&self.dir));
         // One of the two names is there; neither may be used again.
         if made.is_err() && self.disk.remove(&spare.path).is_err() && self.disk.remove(path).is_err() {
-            tracing::warn!(path = %spare.path.display(), "a spare segment that could not be used is left behind");
+            tracing::warn!(path = %spare.path.display(), "cannot remove an unusable spare segment file");
         }
         made.map(|()| spare.file.clone())
     }
 
-    /// Puts the footer behind a segment that is complete. Without a sync: what a crash takes of it is read from the
-    /// groups instead.
+    /// Writes the footer of a complete segment without a sync. If a crash loses it, recovery scans the groups.
     fn seal(&self, number: SegmentNumber) {
         let segment = {
             let segments = self.segments.read();
@@ -112,7 +111,11 @@ impl FileStorage {
         };
         let footer = encode_footer(&segment.contents, segment.header.seed());
         if let Err(error) = segment.file.write_all_at(&mut [IoSlice::new(&footer)], segment.end()) {
-            tracing::warn!(segment = number.0, %error, "a segment has no footer; the next start reads all of it");
+            tracing::warn!(
+                segment = number.0,
+                %error,
+                "cannot write a segment's footer; the next start scans the whole segment"
+            );
             return;
         }
         let mut segments = self.segments.write();
@@ -129,10 +132,10 @@ impl FileStorage {
         grown.min(self.limits.segment_bytes_max)
     }
 
-    /// Puts a group behind the last one and makes it durable; it is readable when `done` says that it is still wanted.
+    /// Appends a group and makes it durable. The group becomes readable only if `done` has not been abandoned.
     pub(super) fn write(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
         let place = self.place(group).inspect_err(|_| done.fate().mark_absent())?;
-        let unwritten = |error| failed(format!("log of {} cannot be written", self.dir.display()), error);
+        let unwritten = |error| failed(format!("cannot write the log in {}", self.dir.display()), error);
         let zeros = place.zeros.filter(|zeros| self.has_room_for(zeros)).unwrap_or_default();
         write_zeros(place.file.as_ref(), zeros.start, zeros.end)
             .inspect_err(|_| done.fate().mark_absent())
@@ -161,7 +164,11 @@ impl FileStorage {
         let (epoch, full) = {
             let segments = self.segments.read();
             if segments.next_group != group.sequence() {
-                let said = format!("group {} came where {} belongs", group.sequence(), segments.next_group);
+                let said = format!(
+                    "received group {} where group {} was expected",
+                    group.sequence(),
+                    segments.next_group
+                );
                 return Err(StorageError::new(StorageErrorKind::Io, said));
             }
             let last = segments.list.last().expect(FIRST);
@@ -182,7 +189,8 @@ impl FileStorage {
         Ok(Place { epoch, file: last.file.clone(), at: last.end(), seed: last.header.seed(), zeros })
     }
 
-    /// Goes on in a new segment. The last one is never written again, not even a footer: what failed may still land.
+    /// Continues in a new segment. The previous one is never written again, not even its footer, because the failed
+    /// write may still complete.
     pub(super) fn cut(&self) -> Result<(), StorageError> {
         self.segments.write().epoch += 1;
         self.add_segment()

@@ -1,4 +1,4 @@
-//! Zeros, to be written and to be compared with.
+//! Helpers for writing and detecting zeros.
 
 use std::io::{self, IoSlice};
 

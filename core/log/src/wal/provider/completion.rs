@@ -1,13 +1,28 @@
-//! [`Completion`]: the one answer that a log provider must give to each request.
+//! [`Completion`], through which a log provider reports the result of a request.
 
 use super::outcome::StorageOutcome;
 use crate::error::{StorageError, StorageErrorKind};
 
 type OnAnswer = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
 
-/// The answer to one [`append`](crate::wal::WalStorage::append) or [`reconcile`](crate::wal::WalStorage::reconcile):
-/// given once, from any thread; dropped unused it means failed. It carries the [`StorageOutcome`] of the request, and
-/// never contradicts it.
+/// The callback for the result of one [`append`](crate::wal::WalStorage::append) or
+/// [`reconcile`](crate::wal::WalStorage::reconcile).
+///
+/// It is completed once, from any thread. Dropping it without completing it reports a failure. The reported result
+/// always agrees with the request's [`StorageOutcome`].
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::wal::Completion;
+///
+/// let (sender, result) = std::sync::mpsc::channel();
+/// let done = Completion::new(move |outcome| sender.send(outcome).unwrap());
+///
+/// // A provider calls `land` once the group is durable, and makes it readable only if that succeeds.
+/// assert!(done.land());
+/// done.complete(Ok(()));
+/// assert!(result.recv().unwrap().is_ok());
+/// ```
 pub struct Completion {
     answer: Option<OnAnswer>,
     outcome: StorageOutcome,
@@ -20,12 +35,13 @@ impl std::fmt::Debug for Completion {
 }
 
 impl Completion {
-    /// Calls `answer` when the provider is done.
+    /// Creates a completion that calls `answer` with the result.
     pub fn new(answer: impl FnOnce(Result<(), StorageError>) + Send + 'static) -> Self {
         Self::with_fate(StorageOutcome::default(), answer)
     }
 
-    /// The same with an existing outcome: for a provider that wraps another one, and passes the answer on.
+    /// Creates a completion that shares an existing outcome. Use this in a provider that wraps another one and forwards
+    /// its results.
     pub fn with_fate(
         outcome: StorageOutcome,
         answer: impl FnOnce(Result<(), StorageError>) + Send + 'static,
@@ -33,19 +49,21 @@ impl Completion {
         Self { answer: Some(Box::new(answer)), outcome }
     }
 
-    /// The outcome, for a provider that stops early when the caller has given up.
+    /// Returns the outcome, which a provider can watch to stop early if the caller abandons the request.
     pub fn fate(&self) -> &StorageOutcome {
         &self.outcome
     }
 
-    /// Reports that the group is durable, before any reader can see it. True: it is, and `Ok` follows, whatever
-    /// happens. False: it was given up on, and must stay invisible.
+    /// Reports that the group is durable. Call this before any reader can see the group.
+    ///
+    /// If this returns `true`, the caller receives `Ok` whatever happens next. If it returns `false`, the group was
+    /// abandoned and must stay invisible.
     #[must_use]
     pub fn land(&self) -> bool {
         self.outcome.land()
     }
 
-    /// Gives the answer.
+    /// Reports the result of the request.
     pub fn complete(mut self, result: Result<(), StorageError>) {
         self.give(result);
     }
@@ -55,7 +73,7 @@ impl Completion {
         answer(match result {
             Ok(()) if self.outcome.land() => Ok(()),
             Ok(()) => {
-                let said = "it was done after it had been given up on";
+                let said = "the request completed after it had been abandoned";
                 Err(StorageError::new(StorageErrorKind::Deadline, said))
             }
             Err(error) if self.outcome.give_up() => Err(error),
@@ -70,7 +88,7 @@ impl Completion {
 
 impl Drop for Completion {
     fn drop(&mut self) {
-        let said = "the log provider dropped a write without an answer";
+        let said = "the log provider dropped a write without reporting its result";
         self.give(Err(StorageError::new(StorageErrorKind::Io, said)));
     }
 }

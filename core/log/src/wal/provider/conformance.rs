@@ -1,4 +1,4 @@
-//! The claims that every [`WalStorage`] must hold, to be run by a test of the implementation.
+//! The conformance suite for implementations of [`WalStorage`].
 //!
 //! ```ignore
 //! conformance(async || WalSubject { storage: my_new_log().await, cluster, incarnation, partitions: 4 }).await;
@@ -22,22 +22,22 @@ use crate::wal::read::selection::Selection;
 /// How long any answer may take.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A log under test: new and empty.
+/// A new, empty log to test.
 pub struct WalSubject {
     /// The provider.
     pub storage: Arc<dyn WalStorage>,
-    /// The cluster whose log it is.
+    /// The site that owns the log.
     pub cluster: ClusterId,
     /// The incarnation of the log.
     pub incarnation: Incarnation,
-    /// Number of partitions.
+    /// The number of partitions.
     pub partitions: u16,
 }
 
-/// Runs all claims. `make` answers a new, empty log at each call.
+/// Checks that a [`WalStorage`] fulfills its contract. Each call of `make` must return a new, empty log.
 ///
 /// # Panics
-/// When a claim does not hold; the message says which.
+/// Panics if a check fails. The message names the violated rule.
 pub async fn conformance(make: impl AsyncFn() -> WalSubject) {
     LogTrial::new(make().await).a_new_log_is_empty().await;
     LogTrial::new(make().await).what_is_answered_reads_back_as_the_same_bytes_in_order().await;
@@ -119,20 +119,20 @@ impl LogTrial {
         let (told, answer) = oneshot::channel();
         let done = Completion::new(move |result| drop(told.send(result)));
         if given_up {
-            assert!(done.fate().give_up(), "nothing has come of it yet");
+            assert!(done.fate().give_up(), "a new request must be undecided");
         }
         self.log.storage.append(group.clone(), done);
         answer
     }
 
     pub(super) async fn answered(answer: PendingAnswer) -> Result<(), StorageError> {
-        let answer = timeout(PATIENCE, answer).await.expect("an append is answered");
-        answer.expect("an answer is given or dropped, never lost")
+        let answer = timeout(PATIENCE, answer).await.expect("an append must complete");
+        answer.expect("a completion must be completed or dropped")
     }
 
     pub(super) async fn append(&mut self, records: u64) {
         let group = self.group(records);
-        Self::answered(self.send(&group, false)).await.expect("a sound log takes a group");
+        Self::answered(self.send(&group, false)).await.expect("a healthy log must accept a group");
         self.kept.push(group);
     }
 
@@ -140,13 +140,13 @@ impl LogTrial {
         let (told, answer) = oneshot::channel();
         let done = Completion::new(move |result| drop(told.send(result)));
         if given_up {
-            assert!(done.fate().give_up(), "nothing has come of it yet");
+            assert!(done.fate().give_up(), "a new request must be undecided");
         }
         self.log.storage.reconcile(done);
         Self::answered(answer).await
     }
 
-    /// The number of the first that failed comes again; its positions do not.
+    /// Reuses the sequence number of the first failed group, but not its positions.
     pub(super) fn go_back_to(&mut self, failed: &Group) {
         self.next_group = failed.sequence();
     }
@@ -154,8 +154,8 @@ impl LogTrial {
     async fn read_all(&self, from: Lsn) -> Vec<Arc<Group>> {
         let (mut groups, mut at) = (Vec::new(), from);
         loop {
-            let read = timeout(PATIENCE, self.log.storage.read(at, 300)).await.expect("a read ends");
-            let read = read.expect("what is retained is readable");
+            let read = timeout(PATIENCE, self.log.storage.read(at, 300)).await.expect("a read must complete");
+            let read = read.expect("retained groups must be readable");
             let Some(last) = read.last() else { return groups };
             at = last.next_lsn();
             groups.extend(read);
@@ -165,7 +165,7 @@ impl LogTrial {
     pub(super) async fn holds_what_was_kept(&self) {
         let first = self.log.storage.bounds().first;
         let kept: Vec<_> = self.kept.iter().filter(|group| group.next_lsn() > first).cloned().collect();
-        assert!(self.read_all(first).await == kept, "readable is what was answered, and nothing else");
+        assert!(self.read_all(first).await == kept, "exactly the acknowledged groups must be readable");
         let bounds = self.log.storage.bounds();
         assert_eq!(bounds.records, kept.iter().map(|group| group.records()).sum::<u64>());
         assert_eq!(bounds.retained_bytes, kept.iter().map(|group| group.stored_bytes()).sum::<u64>());
@@ -177,7 +177,7 @@ impl LogTrial {
         let bounds = self.log.storage.bounds();
         assert_eq!((bounds.first, bounds.next, bounds.records), (Lsn::ZERO, Lsn::ZERO, 0));
         assert_eq!(self.log.storage.bytes_after(Lsn::ZERO), 0);
-        assert!((1..=16).contains(&self.log.storage.in_flight()), "from 1 to 16 groups are in flight");
+        assert!((1..=16).contains(&self.log.storage.in_flight()), "`in_flight` must be from 1 to 16");
     }
 
     async fn what_is_answered_reads_back_as_the_same_bytes_in_order(mut self) {
@@ -206,13 +206,15 @@ impl LogTrial {
         };
         for (filter, from) in filters.iter().flat_map(|filter| [(filter, 0), (filter, 2), (filter, 37)]) {
             let (from, until) = (Lsn::new(from), Lsn::new(end.get() - 3));
-            let whole = Selection::of_groups(&self.kept, (from, until), filter).expect("readable");
+            let whole =
+                Selection::of_groups(&self.kept, (from, until), filter).expect("reading must succeed");
             let (mut at, mut read) = (from, Vec::new());
             while at < until {
                 let some = timeout(PATIENCE, self.log.storage.read_filtered((at, until), filter, 300));
-                let some = some.await.expect("a read ends").expect("what is retained is readable");
-                assert!(some.next() > at, "what is left out is progress too");
-                assert!(some.next() <= until, "nothing behind the end is looked at");
+                let some =
+                    some.await.expect("a read must complete").expect("retained groups must be readable");
+                assert!(some.next() > at, "a filtered read must advance past skipped records");
+                assert!(some.next() <= until, "a filtered read must stop at the requested end");
                 read.extend(essence(&some));
                 at = some.next();
             }
@@ -225,13 +227,16 @@ impl LogTrial {
             self.append(3).await;
         }
         for at in 0..36 {
-            let read = self.log.storage.read(Lsn::new(at), 1).await.expect("readable");
+            let read = self.log.storage.read(Lsn::new(at), 1).await.expect("reading must succeed");
             assert_eq!(read[0].first_lsn(), Lsn::new(at / 3 * 3), "read from {at}");
         }
         let all: u64 = self.kept.iter().map(|group| group.stored_bytes()).sum();
         let bytes = self.log.storage.bytes_after(Lsn::ZERO);
         assert_eq!(bytes, all);
-        assert!(self.log.storage.read(Lsn::new(36), 1).await.expect("readable").is_empty(), "behind the end");
+        assert!(
+            self.log.storage.read(Lsn::new(36), 1).await.expect("reading must succeed").is_empty(),
+            "a read at the end must be empty"
+        );
         assert_eq!(self.log.storage.bytes_after(Lsn::new(36)), 0);
     }
 
@@ -242,8 +247,11 @@ impl LogTrial {
             for answer in answers {
                 let next = self.log.storage.bounds().next;
                 let whole = groups.iter().chain(&self.kept).any(|group| group.next_lsn() == next);
-                assert!(whole || next == Lsn::ZERO, "the end is that of a group: {next}");
-                Self::answered(answer).await.expect("a sound log takes groups");
+                assert!(
+                    whole || next == Lsn::ZERO,
+                    "the log must end at a group boundary, but ends at {next}"
+                );
+                Self::answered(answer).await.expect("a healthy log must accept groups");
             }
             self.kept.extend(groups);
             self.holds_what_was_kept().await;
@@ -254,13 +262,17 @@ impl LogTrial {
         self.append(2).await;
         let late = self.group(3);
         let refused = Self::answered(self.send(&late, true)).await;
-        assert!(refused.is_err(), "nobody waits for it: it must not be said to be durable");
+        assert!(refused.is_err(), "an abandoned group must not be reported as durable");
         self.holds_what_was_kept().await;
-        self.reconcile(false).await.expect("a sound log can be made consistent");
+        self.reconcile(false).await.expect("`reconcile` must succeed on a healthy log");
         self.holds_what_was_kept().await;
         self.go_back_to(&late);
         self.append(2).await;
-        assert_eq!(self.kept[1].first_lsn(), Lsn::new(5), "positions leave a gap");
+        assert_eq!(
+            self.kept[1].first_lsn(),
+            Lsn::new(5),
+            "an abandoned group must leave a gap in the positions"
+        );
         self.append(1).await;
         self.holds_what_was_kept().await;
     }
@@ -274,11 +286,11 @@ impl LogTrial {
             let answers: Vec<_> = behind.iter().map(|group| self.send(group, false)).collect();
             assert!(Self::answered(first).await.is_err());
             for answer in answers {
-                // It may have landed or not; nobody may see it.
+                // The group may or may not be durable, but it must stay invisible.
                 let _ = Self::answered(answer).await;
             }
             self.holds_what_was_kept().await;
-            self.reconcile(false).await.expect("a sound log can be made consistent");
+            self.reconcile(false).await.expect("`reconcile` must succeed on a healthy log");
             self.holds_what_was_kept().await;
             self.go_back_to(&failed);
             self.append(1).await;
@@ -289,22 +301,28 @@ impl LogTrial {
     async fn a_group_out_of_turn_is_refused_and_changes_nothing(mut self) {
         self.append(1).await;
         let repeated = self.kept[0].clone();
-        assert!(Self::answered(self.send(&repeated, false)).await.is_err(), "that number was taken");
+        assert!(
+            Self::answered(self.send(&repeated, false)).await.is_err(),
+            "a repeated group number must be rejected"
+        );
         self.holds_what_was_kept().await;
     }
 
     async fn making_a_sound_log_consistent_changes_nothing(mut self) {
         for _ in 0..3 {
-            self.reconcile(false).await.expect("a sound log can be made consistent");
+            self.reconcile(false).await.expect("`reconcile` must succeed on a healthy log");
             self.append(2).await;
-            self.reconcile(false).await.expect("a sound log can be made consistent");
+            self.reconcile(false).await.expect("`reconcile` must succeed on a healthy log");
             self.holds_what_was_kept().await;
         }
     }
 
     async fn a_repair_given_up_on_does_not_begin(mut self) {
         self.append(2).await;
-        assert!(self.reconcile(true).await.is_err(), "another one may be at work by now");
+        assert!(
+            self.reconcile(true).await.is_err(),
+            "an abandoned `reconcile` must fail, because another one may be running"
+        );
         self.append(2).await;
         self.holds_what_was_kept().await;
     }
@@ -314,18 +332,28 @@ impl LogTrial {
             self.append(2).await;
         }
         for before in [0, 31, 60, 120].map(Lsn::new) {
-            self.log.storage.trim(before).await.expect("a sound log can be trimmed");
+            self.log.storage.trim(before).await.expect("`trim` must succeed on a healthy log");
             let bounds = self.log.storage.bounds();
-            assert!(bounds.first <= before, "{} was trimmed up to {}", before, bounds.first);
+            assert!(
+                bounds.first <= before,
+                "a trim before {} removed records up to {}",
+                before,
+                bounds.first
+            );
             assert_eq!(bounds.trimmed_records + bounds.records, 120);
             self.holds_what_was_kept().await;
             if bounds.first > Lsn::ZERO {
-                let gone = self.log.storage.read(Lsn::ZERO, 1).await.expect_err("it is gone");
+                let gone = self
+                    .log
+                    .storage
+                    .read(Lsn::ZERO, 1)
+                    .await
+                    .expect_err("reading a trimmed position must fail");
                 assert_eq!(gone.kind(), StorageErrorKind::Trimmed, "{gone}");
             }
         }
         self.append(1).await;
-        assert_eq!(self.kept[60].first_lsn(), Lsn::new(120), "positions go on");
+        assert_eq!(self.kept[60].first_lsn(), Lsn::new(120), "positions must continue after a trim");
         self.holds_what_was_kept().await;
     }
 
@@ -333,7 +361,7 @@ impl LogTrial {
         for _ in 0..60 {
             self.append(2).await;
         }
-        self.log.storage.trim(Lsn::new(90)).await.expect("a sound log can be trimmed");
+        self.log.storage.trim(Lsn::new(90)).await.expect("`trim` must succeed on a healthy log");
         let first = self.log.storage.bounds().first;
         let origin = self.log.cluster.tag();
         for partition in (0..self.log.partitions).map(PartitionId::new) {
@@ -359,24 +387,34 @@ impl LogTrial {
             let from = self.log.storage.first_uncovered(origin, Some(&marks));
             assert!(from <= group.next_lsn(), "after {at} groups: {from}");
         }
-        assert_eq!(self.log.storage.first_uncovered(origin, Some(&marks)), Lsn::new(30), "all is covered");
+        assert_eq!(
+            self.log.storage.first_uncovered(origin, Some(&marks)),
+            Lsn::new(30),
+            "`first_uncovered` must return the end if all records are covered"
+        );
     }
 
     async fn blocks_of_an_enrolled_origin_keep_their_bytes(mut self) {
         let (other, incarnation) = (ClusterId::new("another-site").expect("a name"), Incarnation::new(4_711));
         self.append(1).await;
         for _ in 0..2 {
-            self.log.storage.enroll(&other, incarnation).await.expect("an origin can be enrolled, and again");
+            self.log
+                .storage
+                .enroll(&other, incarnation)
+                .await
+                .expect("`enroll` must succeed and be idempotent");
         }
         let changed = self.log.storage.enroll(&other, Incarnation::new(4_712)).await;
-        assert!(changed.is_err(), "an origin keeps its incarnation");
+        assert!(changed.is_err(), "enrolling an origin with a different incarnation must fail");
         let mut builder = BlockBuilder::new(other.tag(), self.log.partitions, 0, 512);
         let mutation = Mutation::set("there", "value");
         let partition = PartitionId::of(&mutation.key, self.log.partitions);
         builder.push(&mutation, partition, Offset::new(9), Hlc::new(77), false);
         let block = builder.seal(&VersionVector::default(), incarnation);
         let group = self.framed(block);
-        Self::answered(self.send(&group, false)).await.expect("it is known");
+        Self::answered(self.send(&group, false))
+            .await
+            .expect("a block of an enrolled origin must be accepted");
         self.kept.push(group);
         self.holds_what_was_kept().await;
     }

@@ -1,19 +1,19 @@
-//! [`CopiedFile`]: a file of a tree as it is at one moment, for a backup.
+//! [`CopiedFile`], a file of a tree at one point in time, for a backup.
 
 use std::sync::Arc;
 
 use crate::disk::DiskFile;
 
-/// A file that is to be copied.
+/// A file to copy into a backup.
 #[derive(Clone)]
 pub struct CopiedFile {
-    /// Its place below the directory of its tree, with slashes.
+    /// The path relative to the tree's directory, separated by slashes.
     pub place: String,
-    /// The file. It stays the same one when another takes its name.
+    /// The open file. The handle remains valid if another file takes its name.
     pub file: Arc<dyn DiskFile>,
-    /// So many bytes of it count; more may follow.
+    /// The number of bytes to copy. The file may be longer.
     pub bytes: u64,
-    /// Whether the file of this place and length always has these bytes.
+    /// Whether a file with this path and length always has the same contents.
     pub is_fixed: bool,
 }
 

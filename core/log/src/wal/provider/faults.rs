@@ -12,33 +12,33 @@ use crate::error::StorageErrorKind;
 use crate::random::Random;
 use crate::record::Group;
 
-/// A call of a log provider.
+/// A kind of call to a log provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WalCall {
-    /// `append`.
+    /// A call of `append`.
     Append,
-    /// `reconcile`.
+    /// A call of `reconcile`.
     Reconcile,
-    /// `read`, `read_filtered`, `read_partition`, and each stretch that a `reader` reads.
+    /// A call of `read`, `read_filtered` or `read_partition`, or one read by a `reader`.
     Read,
-    /// `trim`.
+    /// A call of `trim`.
     Trim,
-    /// `enroll`.
+    /// A call of `enroll`.
     Enroll,
 }
 
-/// A fault of a call.
+/// A fault to inject into a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WalFault {
-    /// It fails without any effect.
+    /// The call fails without any effect.
     Fail(StorageErrorKind),
-    /// No answer, even after the caller has given up; the call goes on when the faults are released.
+    /// The call does not complete, even if the caller abandons it, until hanging calls are released.
     Hang,
-    /// The same, and the thread that calls hangs with it. Not for a simulation, which has only one.
+    /// The call hangs and blocks the calling thread. Do not use this in a simulation, which has only one thread.
     Block,
-    /// It comes so much later than it would.
+    /// The call is delayed by this duration.
     Late(Duration),
-    /// It is done at once, and only the answer comes so much later. For an append.
+    /// An append takes effect immediately, but its result is delayed by this duration.
     AnswerLate(Duration),
     /// The provider panics.
     Panic,
@@ -69,13 +69,13 @@ struct FaultScript {
     waiting: Notify,
 }
 
-/// The faults of one log provider, to be changed while it is in use. Clones are the same faults. Without an order
-/// nothing goes wrong.
+/// A handle that controls the faults of a log provider while it is in use. Nothing fails until a fault is configured.
+/// Clones share their state.
 #[derive(Clone)]
 pub struct WalFaults(Arc<FaultScript>);
 
 impl WalFaults {
-    /// No faults yet. The seed decides those that are left to chance, and how long a call takes.
+    /// Creates a handle with no faults. The seed determines random faults and latencies.
     pub fn from_seed(seed: u64) -> Self {
         Self(Arc::new(FaultScript {
             plan: Mutex::default(),
@@ -85,40 +85,40 @@ impl WalFaults {
         }))
     }
 
-    /// Something goes wrong with the `nth` call of a kind from now on; 1 is the next one.
+    /// Injects `fault` into the `nth` upcoming call of this kind. An `nth` of 1 is the next call.
     pub fn order(&self, call: WalCall, nth: u64, fault: WalFault) {
         let mut plan = self.0.plan.lock();
         let at = plan.counts.get(&call).copied().unwrap_or(0) + nth;
         plan.scripted.insert((call, at), fault);
     }
 
-    /// Something goes wrong with every call of a kind.
+    /// Injects `fault` into every call of this kind.
     pub fn always(&self, call: WalCall, fault: WalFault) {
         self.0.plan.lock().always.insert(call, fault);
     }
 
-    /// Calls of a kind go wrong with a probability from 0 to 1: most fail, some hang or answer
-    /// late.
+    /// Injects a random fault into calls of this kind with probability `chance`, from 0 to 1. Half of the affected
+    /// calls fail, and the rest hang or respond late.
     pub fn by_chance(&self, call: WalCall, chance: f64) {
         self.0.plan.lock().chances.insert(call, chance);
     }
 
-    /// Every append takes from `least` to `most` before it reaches the provider.
+    /// Delays every append by a random time from `least` to `most` before it reaches the provider.
     pub fn latency(&self, least: Duration, most: Duration) {
         self.0.plan.lock().latency = (least, most);
     }
 
-    /// How many calls of a kind there were.
+    /// Returns the number of calls of this kind so far.
     pub fn count(&self, call: WalCall) -> u64 {
         self.0.plan.lock().counts.get(&call).copied().unwrap_or(0)
     }
 
-    /// How many calls hang.
+    /// Returns the number of hanging appends and reconciles.
     pub fn hanging(&self) -> usize {
         self.0.plan.lock().hanging.len()
     }
 
-    /// The end of all faults but latency; what hangs goes on hanging until [`FaultyStorage::release`] lets it go.
+    /// Clears all faults except latency. Hanging calls keep hanging until [`FaultyStorage::release`] is called.
     ///
     /// [`FaultyStorage::release`]: crate::wal::FaultyStorage::release
     pub fn heal(&self) {
@@ -173,7 +173,7 @@ impl WalFaults {
         self.0.waiting.notified().await;
     }
 
-    /// Lets everything go that hangs.
+    /// Wakes the waiting calls, and returns the hanging ones for the caller to resume.
     pub(super) fn release(&self) -> Vec<Hanging> {
         let mut plan = self.0.plan.lock();
         plan.releases += 1;

@@ -1,4 +1,4 @@
-//! [`FaultyStorage`]: any log provider, with fault injection.
+//! [`FaultyStorage`], which adds fault injection to any log provider.
 
 use std::io;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::wal::read::filter::Filter;
 use crate::wal::read::group_reader::GroupReader;
 use crate::wal::read::selection::{PartitionExtent, PartitionKey, Selection};
 
-/// A log provider that does what another one does, but for the faults that were ordered.
+/// A log provider that forwards calls to another provider and injects the configured faults.
 pub struct FaultyStorage {
     inner: Arc<dyn WalStorage>,
     faults: WalFaults,
@@ -27,12 +27,12 @@ pub struct FaultyStorage {
 }
 
 impl FaultyStorage {
-    /// Adds faults to a provider; late answers come from tasks of their own.
+    /// Wraps `inner`. Delayed calls and results run on `tasks`.
     pub fn new(inner: Arc<dyn WalStorage>, faults: WalFaults, tasks: Tasks) -> Self {
         Self { inner, faults, tasks }
     }
 
-    /// Lets hanging calls continue: late, and in the order in which they were made.
+    /// Resumes the hanging calls in the order in which they were made.
     pub fn release(&self) {
         for call in self.faults.release() {
             match call {
@@ -78,7 +78,7 @@ fn panicked() -> ! {
     panic!("an injected panic")
 }
 
-/// What answers `done` so much later than it is answered itself.
+/// Returns a completion that forwards its result to `done` after `delay`.
 fn answered_late(done: Completion, delay: Duration, tasks: Tasks) -> Completion {
     Completion::with_fate(done.fate().clone(), move |answer| {
         tasks.spawn("late answer", async move {

@@ -1,4 +1,4 @@
-//! [`FaultySource`]: any source of logs, with fault injection in the logs that it opens.
+//! [`FaultySource`], which adds fault injection to the logs of any source.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::id::{Lsn, TreeName};
 use crate::tasks::Tasks;
 use crate::wal::{FoundLog, LogSource, LogStart, Visitor};
 
-/// A source of logs that does what another one does; each log that it opens is a [`FaultyStorage`].
+/// A log source that forwards calls to another source, and wraps each opened log in a [`FaultyStorage`].
 pub struct FaultySource {
     inner: Arc<dyn LogSource>,
     faults: WalFaults,
@@ -20,7 +20,7 @@ pub struct FaultySource {
 }
 
 impl FaultySource {
-    /// Adds faults to the logs of a source; late answers come from tasks of their own.
+    /// Wraps `inner`. Delayed calls and results run on `tasks`.
     pub fn new(inner: Arc<dyn LogSource>, faults: WalFaults, tasks: Tasks) -> Self {
         Self { inner, faults, tasks }
     }

@@ -1,4 +1,4 @@
-//! [`LogIdentity`]: whose log it is, what is pinned in it, and the origins that occur in it.
+//! [`LogIdentity`], which records the owner of a log, its fixed settings and its origins.
 
 use std::collections::BTreeMap;
 
@@ -11,20 +11,20 @@ use crate::record::MergeMode;
 pub struct LogIdentity {
     /// The random id of this log.
     pub incarnation: Incarnation,
-    /// The cluster that owns it.
+    /// The site that owns the log.
     pub cluster: ClusterId,
-    /// The tree.
+    /// The tree that the log belongs to.
     pub tree: TreeName,
-    /// Number of partitions, pinned.
+    /// The number of partitions, which is fixed when the log is created.
     pub partitions: u16,
-    /// How concurrent writes are merged, pinned.
+    /// The rule for merging concurrent writes, which is fixed when the log is created.
     pub merge: MergeMode,
-    /// The other origins whose blocks may occur.
+    /// The other origins whose blocks the log may contain.
     pub origins: BTreeMap<OriginTag, (ClusterId, Incarnation)>,
 }
 
 impl LogIdentity {
-    /// The incarnation with which blocks of an origin are checked.
+    /// Returns the incarnation that verifies the blocks of `origin`, or `None` if the origin is unknown.
     pub fn incarnation_of(&self, origin: OriginTag) -> Option<Incarnation> {
         if origin == self.cluster.tag() {
             return Some(self.incarnation);
@@ -32,17 +32,18 @@ impl LogIdentity {
         self.origins.get(&origin).map(|(_, incarnation)| *incarnation)
     }
 
-    /// Compares what never changes with what the configuration says.
+    /// Checks that the fixed settings match the configured ones in `wanted`.
     ///
     /// # Errors
-    /// `Unsupported`, with both values.
+    /// Returns `Unsupported`, with both values, if a setting differs.
     #[doc(hidden)]
     pub fn check_pinned(&self, wanted: &Self) -> Result<(), StorageError> {
         let refuse = |what: &str, pinned: &dyn std::fmt::Display, asked: &dyn std::fmt::Display| {
             Err(StorageError::new(
                 StorageErrorKind::Unsupported,
                 format!(
-                    "tree {:?}: {what} is pinned at {pinned} since the tree was created, and the configuration says {asked}; set it back to {pinned}",
+                    "tree {:?}: {what} is pinned at {pinned} since the tree was created, but the \
+                     configuration has {asked}; set it back to {pinned}",
                     self.tree.as_str()
                 ),
             ))

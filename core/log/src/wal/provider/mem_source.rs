@@ -1,4 +1,4 @@
-//! [`MemSource`]: logs in memory, for tests of what is built on a tree: it needs no disk for them.
+//! [`MemSource`], which keeps logs in memory, so that tests of code built on a tree need no disk for them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +12,10 @@ use crate::error::StorageError;
 use crate::id::{Lsn, TreeName};
 use crate::wal::{FoundLog, LogSource, LogStart, Visitor, WalStorage};
 
-/// The logs of any number of trees, in memory. Clones are the same logs: one that is kept outlives a crash in a test. The
-/// last one who opened a log is the only one who writes it.
+/// An in-memory [`LogSource`] for any number of trees.
+///
+/// Clones share the logs, so a test can keep a clone across a simulated crash. Only the most recent opener of a log can
+/// write to it.
 #[derive(Clone)]
 pub struct MemSource {
     in_flight: usize,
@@ -27,7 +29,7 @@ impl std::fmt::Debug for MemSource {
 }
 
 impl MemSource {
-    /// No logs yet; each has up to so many groups in flight at once, from 1 to 16.
+    /// Creates a source with no logs. Each log allows `in_flight` groups in flight, from 1 to 16.
     pub fn new(in_flight: usize) -> Self {
         Self { in_flight, logs: Arc::default() }
     }
@@ -76,7 +78,7 @@ impl LogSource for MemSource {
 
     async fn remove(&self, tree: &TreeName) -> Result<(), StorageError> {
         let removed = self.logs.lock().remove(tree);
-        // Who has it open cannot write it any more.
+        // Revoke write access from any handle that is still open.
         drop(removed.map(|(_, log)| log.taken_over()));
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! [`MemStorage`]: a log in memory, for tests and simulation.
+//! [`MemStorage`], an in-memory log for tests and simulation.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ struct MemGroups {
     owner: u64,
 }
 
-/// A log in memory. Clones are the same log, so that it can outlive a crash in a simulation.
+/// An in-memory log. Clones share the log, so it can outlive a simulated crash.
 #[derive(Clone)]
 pub struct MemStorage {
     in_flight: usize,
@@ -46,19 +46,19 @@ impl std::fmt::Debug for MemStorage {
 }
 
 impl MemStorage {
-    /// An empty log of a cluster, with so many groups in flight at once.
+    /// Creates an empty log for the site `own` that allows `in_flight` groups in flight.
     pub fn new(own: &ClusterId, incarnation: Incarnation, in_flight: usize) -> Self {
         let mut held = MemGroups::default();
         held.origins.insert(own.tag(), (own.clone(), incarnation));
         Self { in_flight, owner: 0, held: Arc::new(Mutex::new(held)) }
     }
 
-    /// Every group that can be read.
+    /// Returns all readable groups.
     pub fn groups(&self) -> Vec<Arc<Group>> {
         self.held.lock().groups.iter().cloned().collect()
     }
 
-    /// The same log after a restart: nobody else writes it from now on.
+    /// Reopens the log as after a restart. Earlier handles lose write access.
     pub(super) fn taken_over(&self) -> Self {
         let mut held = self.held.lock();
         held.owner += 1;
@@ -80,7 +80,7 @@ impl MemStorage {
         if held.owner == self.owner {
             return Ok(held);
         }
-        Err(StorageError::new(StorageErrorKind::Locked, "another one has opened this log"))
+        Err(StorageError::new(StorageErrorKind::Locked, "the log has been opened by another writer"))
     }
 
     fn take(&self, group: Arc<Group>, done: &Completion) -> Result<(), StorageError> {
@@ -88,7 +88,7 @@ impl MemStorage {
         let mut held = self.own()?;
         let window = held.next_group..held.next_group.advanced(self.in_flight as u64);
         if !window.contains(&sequence) || held.beyond.contains_key(&sequence) {
-            let said = format!("group {sequence} came where {} belongs", held.next_group);
+            let said = format!("received group {sequence} where group {} was expected", held.next_group);
             return Err(StorageError::new(StorageErrorKind::Io, said));
         }
         let known = |origin| held.origins.contains_key(&origin);
@@ -127,7 +127,7 @@ impl MemGroups {
         self.groups.partition_point(|group| group.next_lsn() <= before)
     }
 
-    /// Makes readable what has no hole before it any more.
+    /// Makes durable groups readable once no gap precedes them.
     fn settle(&mut self) {
         while let Some(group) = self.beyond.remove(&self.next_group) {
             assert!(group.first_lsn() >= self.next, "positions only grow");
@@ -156,7 +156,7 @@ fn last_hlc(group: &Group) -> Hlc {
 }
 
 fn given_up() -> StorageError {
-    StorageError::new(StorageErrorKind::Deadline, "the caller has given up")
+    StorageError::new(StorageErrorKind::Deadline, "the caller abandoned the request")
 }
 
 #[async_trait]
@@ -173,7 +173,8 @@ impl WalStorage for MemStorage {
     async fn read(&self, from: Lsn, limit: usize) -> Result<Vec<Arc<Group>>, StorageError> {
         let held = self.held.lock();
         if from < held.first {
-            let said = format!("the log begins at {}, and {from} was asked for", held.first);
+            let said =
+                format!("cannot read position {from}: the log is trimmed and begins at {}", held.first);
             return Err(StorageError::new(StorageErrorKind::Trimmed, said));
         }
         let start = held.groups.partition_point(|group| group.next_lsn() <= from);
@@ -271,8 +272,10 @@ impl WalStorage for MemStorage {
         let mut held = self.own()?;
         let known = held.origins.entry(origin.tag()).or_insert_with(|| (origin.clone(), incarnation));
         if *known != (origin.clone(), incarnation) {
-            let said =
-                format!("{origin} with incarnation {incarnation} comes after {} with {}", known.0, known.1);
+            let said = format!(
+                "cannot enroll {origin} with incarnation {incarnation}: the log already has {} with incarnation {}",
+                known.0, known.1
+            );
             return Err(StorageError::new(StorageErrorKind::Unsupported, said));
         }
         Ok(())

@@ -1,7 +1,7 @@
-//! Log providers, which store the groups of a log: the trait [`WalStorage`], the types of its answers, and the
-//! conformance suite for implementations.
+//! Log providers, which store the groups of a log: the [`WalStorage`] trait, its result types, and its conformance
+//! suite.
 //!
-//! The provider on files has a folder of its own, `file`; the one in memory and the one with fault injection are for tests.
+//! The file-based provider is in the `file` module. The in-memory and fault-injecting providers are for tests.
 
 pub(crate) mod completion;
 #[cfg(any(test, feature = "test-util"))]

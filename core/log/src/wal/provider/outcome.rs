@@ -1,8 +1,8 @@
-//! [`StorageOutcome`]: whether an append or a repair became durable or was given up on. Decided once.
+//! [`StorageOutcome`], which decides once whether an append or a repair became durable or was abandoned.
 //!
-//! A writer gives up after its deadline; a provider reports that the group is durable. Both may happen at the same
-//! moment, and exactly one of the two wins, for both sides. It also cancels requests: a provider may watch it and stop
-//! early; otherwise it learns of the cancellation when it reports the group as durable.
+//! A writer abandons a request after its deadline, and a provider reports that the group is durable. If both happen at
+//! once, exactly one wins, and both sides see the same result. The outcome also serves as a cancellation signal. A
+//! provider may watch it to stop early, and otherwise learns of the cancellation when it reports the group as durable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -25,12 +25,12 @@ struct Decision {
 pub struct StorageOutcome(Arc<Decision>);
 
 impl StorageOutcome {
-    /// Says that it is durable. True: that stands. False: it was given up on before, and must stay invisible.
+    /// Marks the request as durable. Returns `false` if it was already abandoned, in which case it must stay invisible.
     pub fn land(&self) -> bool {
         self.decide(LANDED)
     }
 
-    /// Gives up on it. True: it never becomes visible. False: it had landed before.
+    /// Abandons the request, so that it never becomes visible. Returns `false` if it was already marked as durable.
     pub fn give_up(&self) -> bool {
         let given_up = self.decide(GIVEN_UP);
         if given_up {
@@ -39,22 +39,23 @@ impl StorageOutcome {
         given_up
     }
 
-    /// Whether it was given up on.
+    /// Returns `true` if the request was abandoned.
     pub fn is_given_up(&self) -> bool {
         self.0.state.load(Ordering::Acquire) == GIVEN_UP
     }
 
-    /// Says that the group is not whole on any disk, so that no restart can find it. To be called before the answer.
+    /// Records that no disk holds the complete group, so a restart cannot find it. Call this before completing the
+    /// request.
     pub fn mark_absent(&self) {
         self.0.absent.store(true, Ordering::Release);
     }
 
-    /// Whether that was said.
+    /// Returns `true` if [`mark_absent`](Self::mark_absent) was called.
     pub fn is_absent(&self) -> bool {
         self.0.absent.load(Ordering::Acquire)
     }
 
-    /// Waits until it is given up on; for ever, if that does not happen. Cancel-safe.
+    /// Waits until the request is abandoned, which may never happen. Cancel-safe.
     pub async fn given_up(&self) {
         loop {
             let told = self.0.told.notified();

@@ -1,4 +1,4 @@
-//! The claims that every [`LogSource`] must hold, to be run by a test of the implementation.
+//! The conformance suite for implementations of [`LogSource`].
 //!
 //! ```ignore
 //! log_source_conformance(async || LogSourceSubject { source: Arc::new(my_new_source().await), shared: true }).await;
@@ -18,20 +18,22 @@ use crate::wal::{LogSource, LogStart};
 
 const PARTITIONS: u16 = 4;
 
-/// A source under test, without any log.
+/// A source to test, which has no logs yet.
 pub struct LogSourceSubject {
     /// The source.
     pub source: Arc<dyn LogSource>,
-    /// Whether other processes can reach its logs: then a second opening ends the first one.
+    /// Whether other processes can reach its logs. If so, opening a log must revoke write access from the previous
+    /// opener.
     pub shared: bool,
 }
 
-/// Runs all claims, those of [`conformance`] on its logs too. `make` answers a new source without logs at each call.
+/// Checks that a [`LogSource`] fulfills its contract, and runs [`conformance`] on its logs. Each call of `make` must
+/// return a new source with no logs.
 ///
 /// # Panics
-/// When a claim does not hold; the message says which.
+/// Panics if a check fails. The message names the violated rule.
 pub async fn log_source_conformance(make: impl AsyncFn() -> LogSourceSubject) {
-    // Each stays until all is done: some end what they opened.
+    // Keep every source alive until the end, because some close their logs when dropped.
     let sources = Mutex::new(Vec::new());
     conformance(async || {
         let made = make().await;
@@ -67,17 +69,17 @@ fn identity() -> LogIdentity {
     }
 }
 
-/// Opens the log, and answers what was shown.
+/// Opens the log, and returns it with the replayed groups.
 async fn open(source: &Arc<dyn LogSource>, from: Lsn) -> (LogStart, Vec<Arc<Group>>) {
     let shown: Arc<Mutex<Vec<Arc<Group>>>> = Arc::default();
     let show = shown.clone();
     // Another incarnation than the first time: only a log without groups may take it.
-    let new = match source.find(&identity().tree).await.expect("a sound source finds") {
+    let new = match source.find(&identity().tree).await.expect("`find` must succeed on a healthy source") {
         Some(_) => LogIdentity { incarnation: Incarnation::new(78), ..identity() },
         None => identity(),
     };
     let opened = source.open(new, from, Box::new(move |group| show.lock().push(group.clone()))).await;
-    let opened = opened.expect("a sound log opens");
+    let opened = opened.expect("`open` must succeed on a healthy log");
     let shown = std::mem::take(&mut *shown.lock());
     (opened, shown)
 }
@@ -90,18 +92,18 @@ struct SourceTrial {
 
 impl SourceTrial {
     async fn new(LogSourceSubject { source, shared }: LogSourceSubject) -> Self {
-        let found = source.find(&identity().tree).await.expect("a sound source finds");
-        assert_eq!(found, None, "a new source has no logs");
+        let found = source.find(&identity().tree).await.expect("`find` must succeed on a healthy source");
+        assert_eq!(found, None, "a new source must have no logs");
         let (opened, shown) = open(&source, Lsn::ZERO).await;
-        assert!(shown.is_empty(), "a new log is empty");
-        assert_eq!(opened.identity, identity(), "a new log has the identity that was asked for");
+        assert!(shown.is_empty(), "a new log must be empty");
+        assert_eq!(opened.identity, identity(), "a new log must have the requested identity");
         assert_eq!((opened.next_lsn, opened.next_group), (Lsn::ZERO, GroupSequence::ZERO));
         let LogIdentity { cluster, incarnation, partitions, .. } = opened.identity;
         let log = LogTrial::new(WalSubject { storage: opened.storage, cluster, incarnation, partitions });
         Self { source, shared, log }
     }
 
-    /// Opens the log again, as after a restart, and answers what was shown.
+    /// Reopens the log as after a restart, and returns the replayed groups.
     async fn reopen(&mut self, from: Lsn) -> Vec<Arc<Group>> {
         let (first, next_group) = (self.log.log.storage.bounds().first, self.log.next_group);
         if !self.shared {
@@ -113,11 +115,15 @@ impl SourceTrial {
         assert_eq!(
             opened.identity.incarnation,
             identity().incarnation,
-            "a log with groups keeps its incarnation"
+            "a log with groups must keep its incarnation"
         );
         let (storage, bounds) = (opened.storage, opened.next_lsn);
-        assert_eq!(storage.bounds().next, bounds, "the end is the one that was said");
-        assert_eq!(storage.bounds().first, first, "the beginning stays");
+        assert_eq!(
+            storage.bounds().next,
+            bounds,
+            "`bounds().next` must equal the `next_lsn` that `open` returned"
+        );
+        assert_eq!(storage.bounds().first, first, "the start of the log must not change on a restart");
         assert!(
             opened.next_group <= next_group && opened.next_group.get() >= self.log.kept.len() as u64,
             "the number of the next group is {} after a restart, and was {next_group}",
@@ -136,18 +142,20 @@ impl SourceTrial {
 
     async fn a_log_is_found_once_it_was_opened(mut self) {
         let tree = identity().tree;
-        let find = async |this: &Self| this.source.find(&tree).await.expect("a sound source finds");
-        assert_eq!(find(&self).await.expect("it was created").identity, identity());
+        let find = async |this: &Self| {
+            this.source.find(&tree).await.expect("`find` must succeed on a healthy source")
+        };
+        assert_eq!(find(&self).await.expect("a created log must be found").identity, identity());
         self.fill(3, 2).await;
-        let found = find(&self).await.expect("it was created");
-        assert!(found.has_groups, "its groups are there");
-        assert!(!self.source.location(&tree).is_empty(), "a person can find the log");
+        let found = find(&self).await.expect("a created log must be found");
+        assert!(found.has_groups, "`has_groups` must be true for a log with groups");
+        assert!(!self.source.location(&tree).is_empty(), "`location` must not be empty");
         let other = TreeName::new("invoices").expect("a name");
         if self.shared {
             assert_eq!(
-                self.source.find(&other).await.expect("a sound source finds"),
+                self.source.find(&other).await.expect("`find` must succeed on a healthy source"),
                 None,
-                "a log is of one tree"
+                "a log must belong to only one tree"
             );
         }
     }
@@ -156,7 +164,7 @@ impl SourceTrial {
         for records in [1, 5, 2, 40] {
             self.log.append(records).await;
             let shown = self.reopen(Lsn::ZERO).await;
-            assert!(shown == self.log.kept, "every group is shown, in order, with its bytes");
+            assert!(shown == self.log.kept, "`open` must replay every group, in order and unchanged");
             self.log.holds_what_was_kept().await;
         }
         self.fill(3, 2).await;
@@ -170,7 +178,7 @@ impl SourceTrial {
             let beyond = self.log.kept.iter().filter(|group| group.next_lsn() > Lsn::new(from));
             assert!(
                 shown.iter().eq(beyond),
-                "opening from {from} shows exactly the groups that reach beyond"
+                "opening from {from} must replay exactly the groups that end after it"
             );
         }
         self.log.holds_what_was_kept().await;
@@ -179,10 +187,13 @@ impl SourceTrial {
     async fn a_group_given_up_on_is_not_there_after_a_restart(mut self) {
         self.fill(2, 2).await;
         let refused = self.log.group(3);
-        assert!(LogTrial::answered(self.log.send(&refused, true)).await.is_err(), "nobody waits for it");
-        self.log.reconcile(false).await.expect("a sound log can be made consistent");
+        assert!(
+            LogTrial::answered(self.log.send(&refused, true)).await.is_err(),
+            "an abandoned group must fail"
+        );
+        self.log.reconcile(false).await.expect("`reconcile` must succeed on a healthy log");
         let shown = self.reopen(Lsn::ZERO).await;
-        assert!(shown == self.log.kept, "a group that was refused never appears");
+        assert!(shown == self.log.kept, "an abandoned group must not appear after a restart");
         self.fill(1, 2).await;
         self.log.holds_what_was_kept().await;
     }
@@ -196,18 +207,21 @@ impl SourceTrial {
         let expected: Vec<_> = self.log.kept.iter().chain(&sent).take(shown.len()).cloned().collect();
         assert!(
             shown.len() >= self.log.kept.len() && shown == expected,
-            "readable is a prefix of what was sent"
+            "the readable groups must be a prefix of the appended groups"
         );
         self.log.kept = shown;
         self.log.holds_what_was_kept().await;
-        assert!(self.reopen(Lsn::ZERO).await == self.log.kept, "what was shown stays, and nothing is added");
+        assert!(
+            self.reopen(Lsn::ZERO).await == self.log.kept,
+            "a second restart must replay the same groups"
+        );
         self.fill(1, 2).await;
         self.log.holds_what_was_kept().await;
     }
 
     async fn a_trim_holds_after_a_restart(mut self) {
         self.fill(60, 2).await;
-        self.log.log.storage.trim(Lsn::new(90)).await.expect("a sound log can be trimmed");
+        self.log.log.storage.trim(Lsn::new(90)).await.expect("`trim` must succeed on a healthy log");
         let (own, first) = (self.log.log.cluster.tag(), self.log.log.storage.bounds().first);
         let ends = |this: &Self| {
             let partitions = (0..PARTITIONS).map(PartitionId::new);
@@ -215,7 +229,7 @@ impl SourceTrial {
         };
         let before = ends(&self);
         let shown = self.reopen(first).await;
-        assert_eq!(ends(&self), before, "what was trimmed is known to be gone, by offset");
+        assert_eq!(ends(&self), before, "`trimmed_end` must survive a restart");
         assert_eq!(shown.first().map(|first| first.first_lsn()), Some(first));
         self.fill(1, 2).await;
         self.log.holds_what_was_kept().await;
@@ -224,10 +238,10 @@ impl SourceTrial {
     async fn positions_go_on_when_all_was_trimmed(mut self) {
         self.fill(40, 2).await;
         let end = self.log.log.storage.bounds().next;
-        self.log.log.storage.trim(end).await.expect("a sound log can be trimmed");
+        self.log.log.storage.trim(end).await.expect("`trim` must succeed on a healthy log");
         self.reopen(end).await;
         assert_eq!(self.log.log.storage.bounds().next, end);
-        assert_eq!(self.log.next_group, GroupSequence::new(40), "numbers of groups go on");
+        assert_eq!(self.log.next_group, GroupSequence::new(40), "group numbers must continue after a trim");
         self.fill(1, 2).await;
         self.log.holds_what_was_kept().await;
     }
@@ -235,22 +249,28 @@ impl SourceTrial {
     async fn an_enrolled_origin_is_known_after_a_restart(mut self) {
         let (other, incarnation) = (ClusterId::new("another-site").expect("a name"), Incarnation::new(4_711));
         self.fill(1, 1).await;
-        self.log.log.storage.enroll(&other, incarnation).await.expect("an origin can be enrolled");
+        self.log.log.storage.enroll(&other, incarnation).await.expect("`enroll` must succeed");
         self.reopen(Lsn::ZERO).await;
-        let found = self.source.find(&identity().tree).await.expect("a sound source finds");
-        let origins = found.expect("it was created").identity.origins;
+        let found =
+            self.source.find(&identity().tree).await.expect("`find` must succeed on a healthy source");
+        let origins = found.expect("a created log must be found").identity.origins;
         let expected = [(other.tag(), (other.clone(), incarnation))].into();
-        assert_eq!(origins, expected, "an origin is stored with the log");
+        assert_eq!(origins, expected, "an enrolled origin must be stored with the log");
         let changed = self.log.log.storage.enroll(&other, Incarnation::new(4_712)).await;
-        assert!(changed.is_err(), "an origin keeps its incarnation");
+        assert!(changed.is_err(), "enrolling an origin with a different incarnation must fail");
         let mut builder = BlockBuilder::new(other.tag(), PARTITIONS, 0, 512);
         let mutation = Mutation::set("there", "value");
         let partition = PartitionId::of(&mutation.key, PARTITIONS);
         builder.push(&mutation, partition, Offset::new(9), Hlc::new(77), false);
         let group = self.log.framed(builder.seal(&VersionVector::default(), incarnation));
-        LogTrial::answered(self.log.send(&group, false)).await.expect("it is known");
+        LogTrial::answered(self.log.send(&group, false))
+            .await
+            .expect("a block of an enrolled origin must be accepted");
         self.log.kept.push(group);
-        assert!(self.reopen(Lsn::ZERO).await == self.log.kept, "blocks of others are there too");
+        assert!(
+            self.reopen(Lsn::ZERO).await == self.log.kept,
+            "blocks of other origins must survive a restart"
+        );
     }
 
     async fn the_bounds_after_a_trim_are_known_before_it(mut self) {
@@ -258,17 +278,17 @@ impl SourceTrial {
         for before in [0, 31, 60, 119].map(Lsn::new) {
             let storage = &self.log.log.storage;
             let said = storage.bounds_after_trim(before);
-            storage.trim(before).await.expect("a sound log can be trimmed");
+            storage.trim(before).await.expect("`trim` must succeed on a healthy log");
             let bounds = storage.bounds();
             assert_eq!(
                 (said.first, said.next, said.records, said.retained_bytes),
                 (bounds.first, bounds.next, bounds.records, bounds.retained_bytes),
-                "before {before}: without `bounds_after_trim` a tree never trims its log"
+                "before {before}: `bounds_after_trim` must predict the trim, or a tree never trims its log"
             );
         }
         assert!(
             self.log.log.storage.bounds().first > Lsn::ZERO,
-            "a log of 60 groups can be trimmed in parts"
+            "a log of 60 groups must allow a partial trim"
         );
     }
 
@@ -282,7 +302,11 @@ impl SourceTrial {
             assert!(first <= young.first_lsn(), "{first} hides records at or above {hlc}");
         }
         let end = storage.first_at_or_above(Hlc::new(u64::MAX));
-        assert_eq!(end, storage.bounds().next, "all is old: without `first_at_or_above` no age ends");
+        assert_eq!(
+            end,
+            storage.bounds().next,
+            "`first_at_or_above` must return the end if all records are older, or age limits never apply"
+        );
     }
 
     async fn a_partition_is_counted_and_read_by_offset(mut self) {
@@ -299,15 +323,17 @@ impl SourceTrial {
             for from in [0, next.get() / 2, next.get()] {
                 let mut at = Offset::new(from);
                 loop {
-                    let read =
-                        storage.read_partition((own, partition), at, end, 300).await.expect("readable");
+                    let read = storage
+                        .read_partition((own, partition), at, end, 300)
+                        .await
+                        .expect("reading must succeed");
                     let offsets: Vec<_> = read.iter().map(|record| record.offset).collect();
                     let expected: Vec<_> = (at.get()..).take(offsets.len()).map(Offset::new).collect();
                     assert_eq!(offsets, expected, "partition {partition} from {from}");
                     let Some(last) = offsets.last() else { break };
                     at = last.next();
                 }
-                assert_eq!(at, next, "partition {partition} from {from} is read to its end");
+                assert_eq!(at, next, "partition {partition} must be readable from {from} to its end");
             }
         }
     }
@@ -316,17 +342,20 @@ impl SourceTrial {
         self.fill(3, 2).await;
         let (tree, old) = (identity().tree, self.log.log.storage.clone());
         for _ in 0..2 {
-            self.source.remove(&tree).await.expect("a sound log can be removed, and again");
-            let found = self.source.find(&tree).await.expect("a sound source finds");
-            assert_eq!(found, None, "a removed log is not found");
+            self.source.remove(&tree).await.expect("`remove` must succeed and be idempotent");
+            let found = self.source.find(&tree).await.expect("`find` must succeed on a healthy source");
+            assert_eq!(found, None, "a removed log must not be found");
         }
         if self.shared {
             let late = self.log.group(1);
-            assert!(LogTrial::answered(self.log.send(&late, false)).await.is_err(), "it is gone");
+            assert!(
+                LogTrial::answered(self.log.send(&late, false)).await.is_err(),
+                "appending to a removed log must fail"
+            );
         }
         drop(old);
         let (opened, shown) = open(&self.source, Lsn::ZERO).await;
-        assert!(shown.is_empty(), "a new log of that name is empty");
+        assert!(shown.is_empty(), "a recreated log must be empty");
         assert_eq!((opened.next_lsn, opened.next_group), (Lsn::ZERO, GroupSequence::ZERO));
     }
 
@@ -341,12 +370,15 @@ impl SourceTrial {
         let late = self.log.group(1);
         assert!(
             LogTrial::answered(self.log.send(&late, false)).await.is_err(),
-            "another process has the log"
+            "an append must fail after another process has opened the log"
         );
         self.log.go_back_to(&late);
         self.log.log.storage = second;
         self.fill(2, 2).await;
         self.log.holds_what_was_kept().await;
-        assert!(self.reopen(Lsn::ZERO).await == self.log.kept, "nothing of the first one is there");
+        assert!(
+            self.reopen(Lsn::ZERO).await == self.log.kept,
+            "the previous opener's group must not be in the log"
+        );
     }
 }

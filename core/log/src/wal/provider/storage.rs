@@ -18,70 +18,74 @@ use crate::wal::read::selection::{PartitionExtent, PartitionKey, Selection};
 /// Bytes of the log that a search for the records of one partition looks at in one step, where there is no index.
 const SEARCHED_BYTES: usize = 1024 * 1024;
 
-/// The bounds of a log, known without I/O.
+/// The extent and size of a log, available without I/O.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bounds {
-    /// The lowest position that is retained.
+    /// The lowest retained position.
     pub first: Lsn,
     /// The position after the last durable record.
     pub next: Lsn,
-    /// How many records are retained.
+    /// The number of retained records.
     pub records: u64,
-    /// Bytes of the groups that are retained.
+    /// The size of the retained groups in bytes.
     pub retained_bytes: u64,
-    /// Bytes that the log's files occupy, those kept for new segments included.
+    /// The size of the log's files in bytes, including files kept for reuse.
     pub physical_bytes: u64,
-    /// How many records were trimmed since the log was opened.
+    /// The number of records trimmed since the log was opened.
     pub trimmed_records: u64,
-    /// How many bytes of groups were trimmed since the log was opened.
+    /// The size in bytes of the groups trimmed since the log was opened.
     pub trimmed_bytes: u64,
 }
 
-/// Where a log lives.
+/// The durable storage of one log. Obtain one from a [`LogSource`](crate::wal::LogSource).
 ///
-/// An implementer keeps these duties, which the suite `conformance` runs as tests:
+/// Implementations must follow these rules, which the `conformance` suite tests:
 ///
-/// - A group is durable whole or not at all. Before it becomes readable the provider says so through
-///   [`Completion::land`]; where that is refused the group was given up on, and never becomes readable, even if its
-///   bytes are stored already or still arrive.
-/// - Groups are numbered without a gap, and the writer has up to [`in_flight`](Self::in_flight) of them without an
-///   answer, appended in the order of their numbers. They may land and be answered in any order. Readable is a prefix:
-///   a group that has landed waits until all before it have.
-/// - Once a group has failed or was given up on, the writer takes all behind it for failed, landed or not, appends
-///   nothing more, and calls `reconcile`. After that the log ends where the readable prefix ended; the next group has
-///   the number that follows there, and higher positions than any before.
-/// - A call may block its thread only if one group at a time is in flight. The writer bounds its own wait whatever the
-///   provider does; a call that hangs costs the log a thread, not its writers.
+/// - A group is durable completely or not at all. The provider calls [`Completion::land`] before it makes the group
+///   readable. If that returns `false`, the group was abandoned and must never become readable, even if its bytes are
+///   already stored or still being written.
+/// - Groups are numbered consecutively and appended in that order, with up to [`in_flight`](Self::in_flight) of them
+///   outstanding. They may become durable and complete in any order. The readable groups always form a prefix, so a
+///   durable group stays invisible until all earlier groups are durable.
+/// - Once a group has failed or been abandoned, the writer treats all later groups as failed, even durable ones. It
+///   stops appending and calls `reconcile`. The log then ends where the readable prefix ended. The next group has the
+///   following number, and higher positions than any before.
+/// - A call may block its thread only if one group at a time is in flight. The writer enforces its own deadline, so a
+///   hanging call ties up a thread but does not block writers indefinitely.
 ///
-/// A log that a tree is opened on also answers what has a default here: without
-/// [`bounds_after_trim`](Self::bounds_after_trim) it is never trimmed. The suite `log_source_conformance` demands that.
+/// A provider that backs a tree must also override the default methods that describe the log, and the
+/// `log_source_conformance` suite checks this. For example, without [`bounds_after_trim`](Self::bounds_after_trim), the
+/// log is never trimmed.
 #[async_trait]
 pub trait WalStorage: Send + Sync + 'static {
-    /// How many groups the writer may have in flight, from 1 to 16: more than one where a write takes long however
-    /// small it is. Asked once.
+    /// Returns how many groups the writer may have in flight, from 1 to 16. Return more than one if even small writes
+    /// have high latency. The writer calls this once.
     fn in_flight(&self) -> usize {
         1
     }
 
-    /// Makes a group durable, all or nothing. May answer before or after it returns. `done` shows when the caller has
-    /// given up: the provider may stop early then, but need not. A restart may find a group that failed, unless the
-    /// provider has said [`mark_absent`](crate::wal::StorageOutcome::mark_absent): its writers learn which of the two
-    /// holds if the log cannot be repaired.
+    /// Makes a group durable atomically, and reports the result through `done` before or after returning.
+    ///
+    /// `done` also shows whether the caller has abandoned the group, in which case the provider may stop early. A
+    /// restart may find a failed group unless the provider has called
+    /// [`mark_absent`](crate::wal::StorageOutcome::mark_absent). If the log cannot be repaired, this determines whether
+    /// the write is reported as not having happened or as having an unknown outcome.
     fn append(&self, group: Arc<Group>, done: Completion);
 
-    /// Whole groups in log order, from the first that reaches beyond `from`, about `limit` bytes of them and at least
-    /// one if there is one. Checksums are verified.
+    /// Reads about `limit` bytes of whole groups in log order, starting with the first group that ends after `from`.
+    /// Returns at least one group if there is one, and verifies checksums.
     ///
     /// # Errors
-    /// `Trimmed` below what is retained; `Corrupt` and `Io` name the place.
+    /// Returns `Trimmed` if `from` is not retained. `Corrupt` and `Io` errors name the location.
     async fn read(&self, from: Lsn, limit: usize) -> Result<Vec<Arc<Group>>, StorageError>;
 
-    /// The records that a filter wants from a position on, up to another, in about `limit` bytes of the log: with where
-    /// reading goes on, which lies behind all that was looked at, wanted or not. A provider that knows from an index what
-    /// lies where can leave out reading the rest.
+    /// Reads the records in `from..until` that match `filter`, scanning about `limit` bytes of the log.
+    ///
+    /// The result includes the position to resume from, which follows every scanned record, whether it matched or not.
+    /// A provider with an index can skip the parts that cannot match.
     ///
     /// # Errors
-    /// As [`read`](Self::read).
+    /// Fails like [`read`](Self::read).
     async fn read_filtered(
         &self,
         (from, until): (Lsn, Lsn),
@@ -92,18 +96,21 @@ pub trait WalStorage: Send + Sync + 'static {
         Selection::of_groups(&groups, (from, until), filter)
     }
 
-    /// A reader that reads ahead for one follower, in stretches of about so many bytes. None: the follower gets one that
-    /// calls [`read`](Self::read).
+    /// Returns a reader that reads ahead for one follower, in steps of about `step` bytes. If this returns `None`, the
+    /// follower uses a reader that calls [`read`](Self::read).
     fn reader(&self, step: usize) -> Option<Box<dyn GroupReader>> {
         let _ = step;
         None
     }
 
-    /// Records of one partition of an origin from an offset on, about `limit` bytes of them, that lie below a position of the
-    /// log. The default searches the log from its beginning; a provider with an index reads only where some may be.
+    /// Reads about `limit` bytes of one partition's records, starting at offset `from` and stopping before the log
+    /// position `until`.
+    ///
+    /// The default scans the log from its start. A provider with an index can read only the parts that may contain such
+    /// records.
     ///
     /// # Errors
-    /// `Trimmed` below what is retained; otherwise as [`read`](Self::read).
+    /// Returns `Trimmed` if `from` is not retained. Otherwise fails like [`read`](Self::read).
     async fn read_partition(
         &self,
         key: PartitionKey,
@@ -114,7 +121,7 @@ pub trait WalStorage: Send + Sync + 'static {
         let filter = Filter::all().origins([key.0]).partitions([key.1]).maintenance();
         let first = self.trimmed_end(key.0, key.1);
         if from < first {
-            let said = format!("the partition begins at {first}, and {from} was asked for");
+            let said = format!("cannot read offset {from}: the partition is trimmed and begins at {first}");
             return Err(StorageError::new(StorageErrorKind::Trimmed, said));
         }
         let mut found = Selection::empty(self.bounds().first);
@@ -129,71 +136,81 @@ pub trait WalStorage: Send + Sync + 'static {
         Ok(found)
     }
 
-    /// The bounds of the log.
+    /// Returns the current bounds of the log.
     fn bounds(&self) -> Bounds;
 
-    /// The bounds that the log would have after a [`trim`](Self::trim). Without I/O. The default says that nothing would go.
+    /// Returns the bounds that the log would have after a [`trim`](Self::trim). Must not do I/O. The default reports
+    /// that nothing would be trimmed.
     fn bounds_after_trim(&self, before: Lsn) -> Bounds {
         let _ = before;
         self.bounds()
     }
 
-    /// The lowest position from which on, in the units in which the log is trimmed, there is a record at or above an HLC; the
-    /// end if there is none. Without I/O. The default takes all for young.
+    /// Returns the start of the first unit of trimming, such as a segment, that contains a record at or above `hlc`.
+    ///
+    /// Returns the end of the log if there is no such record. Must not do I/O. The default treats all records as
+    /// recent, and returns the start of the log.
     fn first_at_or_above(&self, hlc: Hlc) -> Lsn {
         let _ = hlc;
         self.bounds().first
     }
 
-    /// The HLC of a record at a position or soon after it, to the accuracy of the index: tells how old a consumer's position is at
-    /// least. Without I/O. None: not known.
+    /// Returns the HLC of a record at or shortly after `lsn`, within the precision of the index, or `None` if it is
+    /// unknown. This gives a lower bound for the age of a follower's position. Must not do I/O.
     fn hlc_near(&self, lsn: Lsn) -> Option<Hlc> {
         let _ = lsn;
         None
     }
 
-    /// The retained part of a partition. Without I/O. The default knows only what was trimmed.
+    /// Returns the retained part of a partition. Must not do I/O. The default reports only the end of the trimmed
+    /// offsets.
     fn partition(&self, key: PartitionKey) -> PartitionExtent {
         let first = self.trimmed_end(key.0, key.1);
         PartitionExtent { first, next: first, ..PartitionExtent::default() }
     }
 
-    /// The files that make the log as it is now, for a backup: every group in them is durable, and nothing is trimmed until
-    /// they are copied. Blocks. None: the log is not in files, and is backed up by other means.
+    /// Returns the files that currently make up the log, for a backup. Blocks.
+    ///
+    /// Every group in the files is durable, and the caller does not trim the log until they are copied. `None` means
+    /// that the log is not stored in files and is backed up by other means.
     ///
     /// # Errors
-    /// When a file cannot be opened.
+    /// Fails if a file cannot be opened.
     fn files(&self) -> io::Result<Option<Vec<CopiedFile>>> {
         Ok(None)
     }
 
-    /// Bytes of groups from a position to the end, to the accuracy of the index.
+    /// Returns the size in bytes of the groups from `lsn` to the end, within the precision of the index.
     fn bytes_after(&self, lsn: Lsn) -> u64;
 
-    /// A position at or below the first record of `origin` that `held` does not cover; the end if all is covered. From
-    /// the index, without reading records.
+    /// Returns a position at or before the first record of `origin` that `held` does not cover, or the end of the log
+    /// if all are covered. Uses the index, and does not read records.
     fn first_uncovered(&self, origin: OriginTag, held: Option<&OriginMarks>) -> Lsn;
 
-    /// Where the offsets of an origin's partition end that were trimmed: a record below may be gone, none at or above it
-    /// is. Exact, whatever gaps the offsets have.
+    /// Returns the end of the trimmed offsets of an origin's partition. Records below it may have been trimmed, and
+    /// none at or above it has. The result must be exact, even if the offsets have gaps.
     fn trimmed_end(&self, origin: OriginTag, partition: PartitionId) -> Offset;
 
-    /// Trims the log below a position, in units of the provider: nothing at or above the position is trimmed, and a
-    /// part below it may stay. The new start of the log is durable before anything is removed. Positions, offsets and
-    /// numbers of groups continue unchanged.
+    /// Trims the log below `before`, in units that the provider chooses.
+    ///
+    /// Nothing at or above `before` is removed, and some earlier data may remain. The new start of the log must be
+    /// durable before anything is removed. Positions, offsets and group numbers continue unchanged.
     ///
     /// # Errors
-    /// When that cannot be made durable: nothing is removed then.
+    /// Fails if the new start cannot be made durable. Nothing is removed in that case.
     async fn trim(&self, before: Lsn) -> Result<(), StorageError>;
 
-    /// After a failed append: makes the tail consistent, so that the failed group, and those in flight behind it, stay
-    /// invisible whatever their outcome. Called again when it failed, and while an earlier call hangs: one that was
-    /// given up on must not begin.
+    /// Repairs the end of the log after a failed append. The failed group and all later groups in flight must stay
+    /// invisible, regardless of their outcome.
+    ///
+    /// The writer calls this again if it fails, and may do so while an earlier call is hanging. A call that has been
+    /// abandoned must not start its work.
     fn reconcile(&self, done: Completion);
 
-    /// Makes an origin known, durably, before its first block is appended: its incarnation is needed to verify it.
+    /// Durably registers an origin before its first block is appended. The incarnation is needed to verify the origin's
+    /// blocks.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the origin cannot be stored, or is already registered with a different incarnation.
     async fn enroll(&self, origin: &ClusterId, incarnation: Incarnation) -> Result<(), StorageError>;
 }

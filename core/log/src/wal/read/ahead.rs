@@ -1,4 +1,4 @@
-//! [`Ahead`]: a reading that begins before it is asked for, while its follower works on the one before.
+//! [`Ahead`], a read that starts early, while the follower processes the previous one.
 
 use std::pin::Pin;
 use std::task::{Poll, ready};
@@ -38,11 +38,11 @@ impl<T> Ahead<T> {
         });
         let done = done.await;
         self.0 = None;
-        let lost = || Err(StorageError::new(StorageErrorKind::Closed, "the read was given up"));
+        let lost = || Err(StorageError::new(StorageErrorKind::Closed, "the read was interrupted"));
         done.unwrap_or_else(lost)
     }
 
-    /// Has a reading begin: a provider starts what it does with the first look at its answer.
+    /// Starts a read by polling it once, because a provider does no work before the first poll.
     pub(super) async fn begin(&mut self, from: Lsn, reading: Reading<T>) {
         let mut reading = maybe_done(reading);
         let begun = std::future::poll_fn(|context| Poll::Ready(Pin::new(&mut reading).poll(context)));

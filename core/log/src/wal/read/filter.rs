@@ -1,4 +1,4 @@
-//! [`Filter`]: selects records by the headers of blocks and records, and by keys; never by values.
+//! [`Filter`], which selects records by their headers and keys, but never by their values.
 
 use bytes::Bytes;
 
@@ -13,8 +13,8 @@ enum Keys {
     Range(Bytes, Option<Bytes>),
 }
 
-/// Which records a reading wants: those that meet every condition that was set. Maintenance is left out unless its kind is
-/// asked for.
+/// The conditions that select the records of a read. A record must meet all of them. Maintenance records are excluded
+/// unless their kind is requested.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     kinds: Option<Vec<Kind>>,
@@ -24,39 +24,39 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Every record but maintenance.
+    /// Creates a filter that matches every record except maintenance records.
     pub fn all() -> Self {
         Self::default()
     }
 
-    /// Maintenance too.
+    /// Matches all record kinds, including maintenance records.
     #[must_use]
     pub fn maintenance(self) -> Self {
         self.kinds([Kind::Set, Kind::Delete, Kind::DeleteRange, Kind::Mark])
     }
 
-    /// Only records of these kinds.
+    /// Matches only records of these kinds.
     #[must_use]
     pub fn kinds(mut self, kinds: impl IntoIterator<Item = Kind>) -> Self {
         self.kinds = Some(kinds.into_iter().collect());
         self
     }
 
-    /// Only records that were first committed at these clusters.
+    /// Matches only records that were first committed at these sites.
     #[must_use]
     pub fn origins(mut self, origins: impl IntoIterator<Item = OriginTag>) -> Self {
         self.origins = Some(origins.into_iter().collect());
         self
     }
 
-    /// Only records of these partitions.
+    /// Matches only records in these partitions.
     #[must_use]
     pub fn partitions(mut self, partitions: impl IntoIterator<Item = PartitionId>) -> Self {
         self.partitions = Some(partitions.into_iter().collect());
         self
     }
 
-    /// Only keys that begin so, and deletes of ranges that reach such keys.
+    /// Matches only keys that start with `prefix`, and range deletes that overlap them.
     #[must_use]
     pub fn prefix(mut self, prefix: impl Into<Bytes>) -> Self {
         let prefix = prefix.into();
@@ -65,8 +65,8 @@ impl Filter {
         self
     }
 
-    /// Only keys from `from` up to, and without, `to` (None: all from there on), and deletes of ranges that reach such
-    /// keys.
+    /// Matches only keys in the range `from..to`, and range deletes that overlap it. If `to` is `None`, the range has
+    /// no upper bound.
     #[must_use]
     pub fn keys(mut self, from: impl Into<Bytes>, to: Option<Bytes>) -> Self {
         self.keys = Keys::Range(from.into(), to);
@@ -84,7 +84,7 @@ impl Filter {
         self.origins.is_some() || self.partitions.is_some()
     }
 
-    /// Whether a record is wanted of a block of which some partition can be.
+    /// Returns `true` if `record` matches. The caller has already checked its block with `may_want`.
     #[inline]
     pub(super) fn wants(&self, record: &RecordView<'_>) -> bool {
         let kind = match &self.kinds {

@@ -10,17 +10,18 @@ use crate::id::Lsn;
 use crate::record::Group;
 use crate::wal::provider::storage::WalStorage;
 
-/// One follower's way through the groups of a log. Called once for each stretch of the log, never for a record.
+/// A reader that returns the groups of a log to one follower. It is called once per batch of groups, never per record.
 #[async_trait]
 pub trait GroupReader: Send {
-    /// Whole groups from the first that reaches beyond `from`, checksums verified; none if the log ends there. What follows
-    /// may be read already, as far as `end`. Cancel-safe.
+    /// Returns whole groups with verified checksums, starting with the first that ends after `from`. The result is
+    /// empty at the end of the log. The reader may read ahead up to `end`. Must be cancel-safe.
     ///
     /// # Errors
-    /// As [`read`](WalStorage::read).
+    /// Fails like [`read`](WalStorage::read).
     async fn next(&mut self, from: Lsn, end: Lsn) -> Result<Vec<Arc<Group>>, StorageError>;
 
-    /// Frees its memory until the next call: the next groups come from elsewhere, or do not exist yet.
+    /// Frees the reader's memory until the next call. Used when the next groups come from elsewhere or do not exist
+    /// yet.
     fn rest(&mut self);
 }
 

@@ -9,7 +9,7 @@ use crate::id::Lsn;
 use crate::record::Group;
 use crate::wal::provider::storage::WalStorage;
 
-/// The readable log. Its followers share the recent groups.
+/// The read side of a log, with a cache of recent groups that all followers share.
 pub struct Log {
     storage: Arc<dyn WalStorage>,
     recent: Recent,
@@ -22,20 +22,20 @@ impl std::fmt::Debug for Log {
 }
 
 impl Log {
-    /// The log of a provider, with room for `recent_bytes` of groups in memory.
+    /// Creates the read side of `storage`, with a cache of `recent_bytes` bytes.
     pub fn new(storage: Arc<dyn WalStorage>, recent_bytes: usize) -> Self {
         Self { storage, recent: Recent::new(recent_bytes) }
     }
 
-    /// Takes note of a group that has been applied.
+    /// Adds an applied group to the cache.
     pub fn remember(&self, group: &Arc<Group>) {
         self.recent.push(group.clone());
     }
 
-    /// Whole groups from the first that reaches beyond `from`, about `limit` bytes of them.
+    /// Reads about `limit` bytes of whole groups, starting with the first group that ends after `from`.
     ///
     /// # Errors
-    /// As [`WalStorage::read`].
+    /// Fails like [`WalStorage::read`].
     pub async fn read(&self, from: Lsn, limit: usize) -> Result<Vec<Arc<Group>>, StorageError> {
         match self.recent.read(from, limit) {
             Some(groups) => Ok(groups),
@@ -43,22 +43,23 @@ impl Log {
         }
     }
 
-    /// The same out of memory alone; None if the log's files must be asked.
+    /// Reads like [`read`](Self::read), but only from the cache. Returns `None` if the groups must be read from
+    /// storage.
     pub fn recent(&self, from: Lsn, limit: usize) -> Option<Vec<Arc<Group>>> {
         self.recent.read(from, limit)
     }
 
-    /// A reader of what is not in memory, for one follower, in stretches of about so many bytes.
+    /// Returns a reader of stored groups for one follower, which reads in steps of about `step` bytes.
     pub fn reader(&self, step: usize) -> Box<dyn GroupReader> {
         self.storage.reader(step).unwrap_or_else(|| Box::new(GroupsAhead::new(self.storage.clone(), step)))
     }
 
-    /// Bytes of recent groups in memory.
+    /// Returns the size of the cached groups in bytes.
     pub fn recent_bytes(&self) -> u64 {
         self.recent.bytes()
     }
 
-    /// Where it is stored.
+    /// Returns the provider that stores the log.
     pub fn storage(&self) -> &Arc<dyn WalStorage> {
         &self.storage
     }

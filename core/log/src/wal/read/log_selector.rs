@@ -10,10 +10,10 @@ use crate::error::StorageError;
 use crate::id::Lsn;
 use crate::wal::provider::storage::WalStorage;
 
-/// Bytes of the log that a reading looks at: what it brings is less, and the position moves over all of it.
+/// The number of log bytes that one read scans. It returns fewer, but the position advances over all of them.
 const SELECTED_BYTES: usize = 4 * 1024 * 1024;
 
-/// One follower's way through those records of a log that a filter wants.
+/// A reader that returns the records matching a filter to one follower, and reads ahead.
 pub struct LogSelector {
     storage: Arc<dyn WalStorage>,
     filter: Arc<Filter>,
@@ -27,22 +27,23 @@ impl std::fmt::Debug for LogSelector {
 }
 
 impl LogSelector {
-    /// A filtered reader of a log.
+    /// Creates a reader for the records of `storage` that match `filter`.
     pub fn new(storage: Arc<dyn WalStorage>, filter: Filter) -> Self {
         Self { storage, filter: Arc::new(filter), ahead: Ahead::default() }
     }
 
-    /// The filter.
+    /// Returns the filter.
     pub fn filter(&self) -> &Filter {
         &self.filter
     }
 
-    /// The matching records of the next stretch from `from` on, not beyond `end`; there may be none. The answer says
-    /// where the next stretch begins, which is being read already when this returns. If that is `from`, the log ends
-    /// there. Cancel-safe.
+    /// Returns the matching records, if any, of the next part of the log in `from..end`.
+    ///
+    /// The result includes the position of the following part, which is already being read when this returns. If that
+    /// position equals `from`, the log ends there. Cancel-safe.
     ///
     /// # Errors
-    /// As [`read_filtered`](WalStorage::read_filtered).
+    /// Fails like [`read_filtered`](WalStorage::read_filtered).
     pub async fn next(&mut self, from: Lsn, end: Lsn) -> Result<Selection, StorageError> {
         let Self { storage, filter, ahead } = self;
         let selection = ahead.take(from, || read(storage, filter, (from, end))).await?;
@@ -52,7 +53,8 @@ impl LogSelector {
         Ok(selection)
     }
 
-    /// Frees its memory until the next call: the next groups come from memory, or do not exist yet.
+    /// Frees the reader's memory until the next call. Use this when the next groups come from memory or do not exist
+    /// yet.
     pub fn rest(&mut self) {
         self.ahead.clear();
     }

@@ -1,4 +1,4 @@
-//! Reading a log: whole groups from a position, the newest ones from memory, and the records of one partition or filter.
+//! Reading a log: whole groups from storage or from the cache of recent groups, and records by partition or filter.
 
 mod ahead;
 pub(crate) mod filter;

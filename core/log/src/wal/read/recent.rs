@@ -1,4 +1,4 @@
-//! [`Recent`]: the last groups, kept in memory for all followers together, bounded in bytes.
+//! [`Recent`], a size-limited cache of the latest groups that all followers share.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
-//! [`Selection`]: copies of the records in a stretch of a log that pass a filter.
+//! [`Selection`], which holds copies of the records that match a filter in one part of a log.
 //!
-//! The other records take no memory, however much is read.
+//! Records that do not match use no memory, regardless of how much is read.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::id::{Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FramedBlock, Group, Kind, RecordView};
 
-/// Where a record lies in the bytes of a selection.
+/// The location of a record in the bytes of a selection.
 #[derive(Clone, Copy, Debug)]
 struct RecordPlace {
     lsn: Lsn,
@@ -22,7 +22,7 @@ struct RecordPlace {
     length: usize,
 }
 
-/// Records that a filter wanted, in log order, and where reading goes on, which lies behind everything that was looked at.
+/// The records that matched a filter, in log order, and the position after everything that was scanned.
 #[derive(Clone, Debug)]
 pub struct Selection {
     bytes: Bytes,
@@ -33,21 +33,21 @@ pub struct Selection {
 /// A record of a selection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Selected<'a> {
-    /// Where it lies in this log.
+    /// The position of the record in the local log.
     pub lsn: Lsn,
-    /// Where it was first committed.
+    /// The site where the record was first committed.
     pub origin: OriginTag,
-    /// Its place in its partition at its origin.
+    /// The offset of the record in its partition at its origin.
     pub offset: Offset,
-    /// The record; [`Selection::slice`] makes its parts outlive the selection.
+    /// The record. Use [`Selection::slice`] to keep its key or value beyond the lifetime of the selection.
     pub record: RecordView<'a>,
 }
 
 impl Selection {
-    /// Selects the matching records of groups in memory, between two positions.
+    /// Selects the records in `range` that match `filter` from groups in memory.
     ///
     /// # Errors
-    /// `Corrupt` when a record cannot be read.
+    /// Returns `Corrupt` if a record cannot be read.
     pub fn of_groups(
         groups: &[Arc<Group>],
         range: (Lsn, Lsn),
@@ -59,7 +59,7 @@ impl Selection {
         Ok(selecting.finish(next.min(range.1).max(range.0)))
     }
 
-    /// The same, read up to `next`: what lies between is known to hold nothing that is wanted.
+    /// Advances the resume position to `next`. The caller must know that no matching records lie in between.
     #[must_use]
     pub fn up_to(self, next: Lsn) -> Self {
         Self { next: self.next.max(next), ..self }
@@ -70,7 +70,7 @@ impl Selection {
         Self { bytes: Bytes::new(), places: Vec::new(), next }
     }
 
-    /// Of the records of one partition, in order, those from an offset on.
+    /// Keeps only the records at or above `offset`. The selection must hold one partition, in order.
     #[must_use]
     pub(crate) fn above(mut self, offset: Offset) -> Self {
         let below = self.places.partition_point(|place| place.offset < offset);
@@ -81,7 +81,7 @@ impl Selection {
         self
     }
 
-    /// This one, and the one of the stretch behind it.
+    /// Appends the selection of the following part of the log.
     #[must_use]
     pub(crate) fn followed_by(self, behind: Self) -> Self {
         if behind.is_empty() {
@@ -95,7 +95,7 @@ impl Selection {
         Self { bytes: Bytes::from(bytes), places, next: behind.next }
     }
 
-    /// The records.
+    /// Returns the records in log order.
     pub fn iter(&self) -> impl Iterator<Item = Selected<'_>> {
         self.places.iter().map(|place| {
             let bytes = &self.bytes[place.at..place.at + place.length];
@@ -104,27 +104,27 @@ impl Selection {
         })
     }
 
-    /// How many records there are.
+    /// Returns the number of records.
     pub fn len(&self) -> usize {
         self.places.len()
     }
 
-    /// Whether nothing was wanted.
+    /// Returns `true` if no record matched.
     pub fn is_empty(&self) -> bool {
         self.places.is_empty()
     }
 
-    /// Where reading goes on.
+    /// Returns the position from which to resume reading.
     pub fn next(&self) -> Lsn {
         self.next
     }
 
-    /// Bytes of its records.
+    /// Returns the size of the records in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes.len()
     }
 
-    /// A part of a record, sharing the memory of the selection.
+    /// Converts a slice of one of the records into `Bytes` that share the selection's memory.
     pub fn slice(&self, part: &[u8]) -> Bytes {
         self.bytes.slice_ref(part)
     }
@@ -158,10 +158,10 @@ impl<'a> Selecting<'a> {
         self.bytes.len()
     }
 
-    /// Takes what is wanted of a block.
+    /// Selects the matching records of a block.
     ///
     /// # Errors
-    /// `Corrupt` when a record cannot be read.
+    /// Returns `Corrupt` if a record cannot be read.
     pub(crate) fn take(&mut self, framed: &FramedBlock) -> Result<(), StorageError> {
         let block = &framed.block;
         let outside = framed.next_lsn() <= self.from || framed.frame.first_lsn >= self.until;
@@ -174,7 +174,8 @@ impl<'a> Selecting<'a> {
         let all = records.left();
         let mut left = all;
         while let Some(record) = records.next() {
-            // The checksum holds, so it is what its origin wrote: parked here as a dead letter, with all behind it.
+            // The checksum matched, so the origin wrote this unreadable record. It and the rest of the block are a dead
+            // letter.
             let Ok(record) = record else { break };
             let length = left - records.left() - records.lead();
             let end = all - records.left();
@@ -219,7 +220,7 @@ impl<'a> Selecting<'a> {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The selection; reading goes on at `next`.
+    /// Finishes the selection, with `next` as the position to resume from.
     pub(crate) fn finish(self, next: Lsn) -> Selection {
         Selection { bytes: Bytes::from(self.bytes), places: self.places, next }
     }
@@ -228,13 +229,13 @@ impl<'a> Selecting<'a> {
 /// The part of one partition of an origin that a log retains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PartitionExtent {
-    /// The lowest offset that is sure to be there: what lies below was trimmed, or may have been.
+    /// The lowest offset that is guaranteed to be retained. Lower offsets may have been trimmed.
     pub first: Offset,
     /// The offset after the last record.
     pub next: Offset,
-    /// How many records are retained.
+    /// The number of retained records.
     pub records: u64,
-    /// Bytes of them: headers, keys and values.
+    /// The size of the retained records in bytes, including headers, keys and values.
     pub bytes: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Claims about offsets that peers know already: local writes continue above them.
+//! Tests that local writes continue above the offsets that peers already know.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Claims about the short wait of a committer for more writers, and about who wakes them.
+//! Tests of a committer's short wait for more writers, and of how writers are woken.
 
 use std::sync::{Arc, OnceLock};
 use std::task::Context;

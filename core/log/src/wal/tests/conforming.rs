@@ -1,4 +1,4 @@
-//! The suite of [`WalStorage`] on every provider, and on providers that break the contract on purpose: each fails.
+//! Runs the [`WalStorage`] suite on every provider, and checks that it rejects providers that break the contract.
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Claims about writes when the provider fails.
+//! Tests of writes when the provider fails.
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ async fn f25_f26_a_write_given_up_on_at_the_deadline_stays_invisible_when_it_lan
     rig.faults.order(WalCall::Append, 1, WalFault::Hang);
     let began = tokio::time::Instant::now();
     let error = rig.put("a").await.expect_err("the provider hangs");
-    assert!(error.to_string().contains("did not answer within 4 s"), "{error}");
+    assert!(error.to_string().contains("did not respond within 4 s"), "{error}");
     assert!(began.elapsed() < Duration::from_secs(6), "{:?}", began.elapsed());
     rig.put("b").await.expect("another group goes on");
     rig.storage.release();
@@ -123,7 +123,7 @@ async fn f30_a_log_that_was_full_opens_itself_again_without_a_write_being_tried(
     rig.faults.always(WalCall::Append, FULL);
     rig.faults.always(WalCall::Reconcile, FULL);
     let error = rig.put("a").await.expect_err("full");
-    assert!(error.to_string().contains("make room"), "{error}");
+    assert!(error.to_string().contains("free some space"), "{error}");
     tokio::time::sleep(Duration::from_secs(31)).await;
     let tries = rig.faults.count(WalCall::Reconcile);
     assert!((5..=7).contains(&tries), "{tries} tries in 31 s: after 1, 2, 4, 8, 10 s");

@@ -1,4 +1,4 @@
-//! Claims about several groups in flight: their order, their number, and the groups behind a failed one.
+//! Tests with several groups in flight: their order, their number, and the groups after a failed one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

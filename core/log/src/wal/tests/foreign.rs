@@ -1,4 +1,4 @@
-//! Groups of other origins: handed over one behind the other, and written while the one before them is applied.
+//! Tests of groups from other origins, which are handed over in sequence and written while the previous one is applied.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

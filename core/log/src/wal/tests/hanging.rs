@@ -1,4 +1,4 @@
-//! A disk that hangs for real: threads block in it, and nothing else does.
+//! Tests with a disk that really blocks its threads. Nothing else may block.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Claims about an idle log: it has no timer, and notices a fault after a quiet time as well.
+//! Tests that an idle log has no timer, and still detects a fault when writes resume.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Claims about writes whose group the disk was given and did not confirm: the answer is that they may have
-//! happened, unless the end of the log is certain.
+//! Tests of writes that the disk received but did not confirm. Their outcome is reported as unknown unless the end of
+//! the log is certain.
 
 use std::time::Duration;
 

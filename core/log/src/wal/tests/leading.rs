@@ -1,4 +1,4 @@
-//! When a caller commits in its own thread, for itself and for others.
+//! Tests of when a caller commits on its own thread, for itself and for others.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A writer over a provider that fails, hangs and answers in any order, against the answers that its callers got.
+//! Model-based tests that check a writer's results while its provider fails, hangs and completes in any order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

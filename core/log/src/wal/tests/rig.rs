@@ -1,4 +1,4 @@
-//! [`Rig`]: a writer over a log in memory with faults.
+//! [`Rig`], a test fixture with a writer on an in-memory log with fault injection.
 
 use std::future::Future;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The suite of [`LogSource`] on files and in memory, and on sources that break one rule each: they fail.
+//! Runs the [`LogSource`] suite on the file and memory sources, and checks that it rejects sources that break a rule.
 
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
@@ -190,13 +190,13 @@ async fn a_source_that_breaks_a_rule_does_not_conform_and_is_told_which() {
     // What breaks nothing passes: it is the breach that fails.
     checked(None).await;
     for (breach, told) in [
-        (Breach::ForgetsTheLastGroup, "every group is shown"),
+        (Breach::ForgetsTheLastGroup, "must replay every group"),
         (Breach::NumbersAnew, "the number of the next group"),
-        (Breach::ShowsEverything, "exactly the groups that reach beyond"),
-        (Breach::ForgetsOrigins, "an origin is stored with the log"),
-        (Breach::HasNoIndex, "without `bounds_after_trim`"),
-        (Breach::FencesNobody, "another process has the log"),
-        (Breach::KeepsWhatIsRemoved, "a removed log is not found"),
+        (Breach::ShowsEverything, "exactly the groups that end after it"),
+        (Breach::ForgetsOrigins, "origin must be stored with the log"),
+        (Breach::HasNoIndex, "`bounds_after_trim` must predict the trim"),
+        (Breach::FencesNobody, "another process has opened the log"),
+        (Breach::KeepsWhatIsRemoved, "a removed log must not be found"),
     ] {
         let failed = AssertUnwindSafe(checked(Some(breach))).catch_unwind().await;
         let said = panic_text(failed.expect_err("a breach does not pass").as_ref());

@@ -1,4 +1,4 @@
-//! Claims about draining and abandoning a writer: every call returns, whatever the provider does.
+//! Tests of draining and abandoning a writer. Every call must return, regardless of what the provider does.
 
 use std::time::Duration;
 

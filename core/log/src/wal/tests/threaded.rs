@@ -1,5 +1,5 @@
-//! [`Threaded`]: a writer over a log in memory whose committers have threads. Virtual time stands still while they are at
-//! work: it moves when a test says so.
+//! [`Threaded`], a test fixture with a writer on an in-memory log whose committers run on threads. Virtual time is
+//! paused while they work, and advances only when the test advances it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

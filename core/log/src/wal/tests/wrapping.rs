@@ -1,4 +1,4 @@
-//! A provider that wraps another one passes on every call: a default would answer for the wrapped one, and compile.
+//! Tests that a wrapping provider forwards every call. A missing override would compile and silently use the default.
 
 use std::collections::BTreeSet;
 use std::io;

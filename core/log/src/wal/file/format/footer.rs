@@ -1,7 +1,7 @@
-//! The footer of a sealed segment: its index, behind the last group.
+//! The footer of a sealed segment, which stores its index after the last group.
 //!
-//! It only saves time. It is written without a sync when the next segment has begun, so a crash may lose it; then the
-//! segment is read instead. The header of the next segment says where the footer is.
+//! The footer is only an optimization. It is written without a sync once the next segment exists, so a crash may lose
+//! it, and recovery then scans the segment. The header of the next segment gives the footer's position.
 
 use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::record::{Fields, FormatError, checksum};
@@ -85,7 +85,7 @@ pub(crate) fn decode_footer(bytes: &[u8], at: u64, seed: u64) -> Result<Contents
     }
     decode_body(&body[12..])
         .filter(|contents| contents.end == at)
-        .ok_or(FormatError::Field("a footer has a field that cannot be"))
+        .ok_or(FormatError::Field("a footer has an invalid field"))
 }
 
 fn decode_body(body: &[u8]) -> Option<Contents> {

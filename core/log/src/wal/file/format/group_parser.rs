@@ -1,11 +1,11 @@
-//! Reads groups out of the bytes of a segment.
+//! Parses groups from the bytes of a segment.
 
 use bytes::Bytes;
 
 use crate::record::{Block, FRAME_BYTES, FormatError, Frame, FramedBlock, Group};
 use crate::wal::LogIdentity;
 
-/// Frames of a group for which room is made on the word of the first.
+/// The maximum number of frames to preallocate based on the count in the first frame.
 const EXPECTED_FRAMES: usize = 64;
 
 /// The bytes at a place in a segment, parsed.
@@ -39,7 +39,7 @@ pub(crate) fn parse_group(bytes: &Bytes, from: usize, seed: u64, manifest: &LogI
             Err(error) => return Parsed::Damaged(error),
         };
         if !follows(blocks.last(), &framed) {
-            return Parsed::Damaged(FormatError::Field("the frames of a group do not follow each other"));
+            return Parsed::Damaged(FormatError::Field("the frames of a group are not consecutive"));
         }
         let last = framed.frame.index + 1 == framed.frame.frames;
         if blocks.is_empty() {
@@ -63,7 +63,7 @@ fn parse_framed(
     let block = Block::parse(bytes.slice(range.start + FRAME_BYTES..range.end))?;
     let incarnation = manifest
         .incarnation_of(block.origin())
-        .ok_or(FormatError::Field("a block of an origin that was never enrolled"))?;
+        .ok_or(FormatError::Field("a block comes from an origin that was never enrolled"))?;
     block.verify(incarnation)?;
     if u32::from(frame.skip) > block.count() {
         return Err(FormatError::Field("a frame skips more records than its block has"));

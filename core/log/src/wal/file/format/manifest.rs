@@ -1,4 +1,4 @@
-//! `MANIFEST`: the file with the [`LogIdentity`] of a log. Written whole, replaced atomically.
+//! The `MANIFEST` file, which stores the [`LogIdentity`] of a log and is replaced atomically.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,20 +17,20 @@ const NAME: &str = "MANIFEST";
 fn corrupt(path: &Path, what: &str) -> StorageError {
     StorageError::new(
         StorageErrorKind::Corrupt,
-        format!("{}: {what}; put the directory of this tree back from a copy", path.display()),
+        format!("{}: {what}; restore this tree's directory from a backup", path.display()),
     )
 }
 
 impl LogIdentity {
-    /// Where it lies in the directory of a log.
+    /// Returns the path of the manifest in the log directory `dir`.
     pub fn path(dir: &Path) -> PathBuf {
         dir.join(NAME)
     }
 
-    /// Reads it, if the directory has one.
+    /// Reads the identity from the manifest in `dir`. Returns `None` if there is no manifest.
     ///
     /// # Errors
-    /// `Corrupt` when it is damaged, `Unsupported` when a newer version wrote it.
+    /// Returns `Corrupt` if the manifest is damaged or has an unknown format, and `Io` if it cannot be read.
     pub fn load(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, StorageError> {
         let path = Self::path(dir);
         let io = |error: std::io::Error| {
@@ -48,10 +48,10 @@ impl LogIdentity {
         Self::decode(&bytes).map(Some).map_err(|what| corrupt(&path, &what))
     }
 
-    /// Whether the directory has a segment.
+    /// Returns `true` if `dir` contains a segment file.
     ///
     /// # Errors
-    /// When it cannot be listed.
+    /// Fails if the directory cannot be listed.
     pub fn has_segments(disk: &dyn Disk, dir: &Path) -> Result<bool, StorageError> {
         let io = |error: std::io::Error| {
             StorageError::new(StorageErrorKind::Io, format!("{} cannot be listed", dir.display()))
@@ -64,10 +64,10 @@ impl LogIdentity {
         Ok(names.iter().any(|name| SegmentNumber::from_file_name(name).is_some()))
     }
 
-    /// Replaces it; durable when it returns.
+    /// Replaces the manifest in `dir` atomically and durably.
     ///
     /// # Errors
-    /// When it cannot be written; the old one stays.
+    /// Fails if the manifest cannot be written. The old manifest then remains.
     pub fn store(&self, disk: &dyn Disk, dir: &Path) -> Result<(), StorageError> {
         let path = Self::path(dir);
         write_atomically(disk, &path, &self.encode()).map_err(|error| {
@@ -94,7 +94,7 @@ impl LogIdentity {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let fields = unseal(bytes, MAGIC, "manifest")?;
-        Self::decode_body(fields).ok_or_else(|| "the manifest has a field that cannot be".to_owned())
+        Self::decode_body(fields).ok_or_else(|| "the manifest has an invalid field".to_owned())
     }
 
     fn decode_body(body: &[u8]) -> Option<Self> {

@@ -33,9 +33,9 @@ pub(crate) struct SegmentHeader {
     pub(crate) number: SegmentNumber,
     pub(crate) first_lsn: Lsn,
     pub(crate) first_group: GroupSequence,
-    /// The segment before, and how many bytes of it are valid; what lies behind was given up on.
+    /// The previous segment and its valid length. Any bytes after that length were abandoned.
     pub(crate) before: Option<(SegmentNumber, u64)>,
-    /// Its file was that of a trimmed segment: behind its groups lie bytes of a former life.
+    /// Whether the file is reused from a trimmed segment, so that stale bytes may follow its groups.
     pub(crate) recycled: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The shape of a log's small files, MANIFEST and TRIM: a magic, fields, and a checksum over both.
+//! The layout of a log's small files, MANIFEST and TRIM: a magic number, fields, and a checksum over both.
 
 use crate::record::checksum;
 
@@ -9,12 +9,12 @@ pub(super) fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// The fields of a file that begins with a magic; `what` names it where it does not, or where its checksum is wrong.
+/// Verifies the magic number and the checksum, and returns the fields. `what` names the file in errors.
 pub(super) fn unseal<'a>(bytes: &'a [u8], magic: &[u8; 4], what: &str) -> Result<&'a [u8], String> {
-    let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(|| format!("the {what} is cut short"))?;
-    let fields = body.strip_prefix(magic).ok_or_else(|| {
-        format!("this is no {what} of a log of version 1; a newer Tidewire may have written it")
-    })?;
+    let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(|| format!("the {what} is truncated"))?;
+    let fields = body
+        .strip_prefix(magic)
+        .ok_or_else(|| format!("the file is not a version 1 {what}; a newer Tidewire may have written it"))?;
     if checksum(0, &[body]) != u32::from_le_bytes(*crc) {
         return Err(format!("the checksum of the {what} does not match"));
     }

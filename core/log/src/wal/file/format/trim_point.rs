@@ -1,7 +1,7 @@
-//! [`TrimPoint`]: the position from which a log is kept. It is durable before anything below it is removed.
+//! [`TrimPoint`], the position from which a log is retained. It is made durable before any earlier data is removed.
 //!
-//! It distinguishes a trimmed log from a damaged one: entries that are missing below it were trimmed, entries that are
-//! missing above it are lost.
+//! It distinguishes a trimmed log from a damaged one: missing records before it were trimmed, and missing records after
+//! it are lost.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ const NAME: &str = "TRIM";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TrimPoint {
     pub(crate) incarnation: Incarnation,
-    /// The first segment that is retained, with what its header says.
+    /// The first retained segment. The next two fields repeat its header.
     pub(crate) segment: SegmentNumber,
     pub(crate) first_lsn: Lsn,
     pub(crate) first_group: GroupSequence,
@@ -50,7 +50,7 @@ impl TrimPoint {
         }
     }
 
-    /// Whether a segment's header is what it says of the first one.
+    /// Returns `true` if `header` is that of the first retained segment.
     pub(crate) fn fits(&self, header: &SegmentHeader) -> bool {
         (header.number, header.first_lsn, header.first_group)
             == (self.segment, self.first_lsn, self.first_group)
@@ -80,13 +80,13 @@ impl TrimPoint {
             if own {
                 Ok(point)
             } else {
-                Err("it belongs to another log than the MANIFEST beside it".to_owned())
+                Err("the file belongs to a different log than the MANIFEST in its directory".to_owned())
             }
         });
         decoded.map(Some).map_err(|what| {
             StorageError::new(
                 StorageErrorKind::Corrupt,
-                format!("{}: {what}; put the directory of this tree back from a copy", path.display()),
+                format!("{}: {what}; restore this tree's directory from a backup", path.display()),
             )
         })
     }
@@ -114,7 +114,7 @@ impl TrimPoint {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let fields = unseal(bytes, MAGIC, "trim point")?;
-        Self::decode_body(fields).ok_or_else(|| "the trim point has a field that cannot be".to_owned())
+        Self::decode_body(fields).ok_or_else(|| "the trim point has an invalid field".to_owned())
     }
 
     fn decode_body(body: &[u8]) -> Option<Self> {

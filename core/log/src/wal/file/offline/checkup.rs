@@ -8,7 +8,7 @@ use crate::wal::file::format::segment_header::SegmentNumber;
 /// The offsets of one origin's partition in a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OriginRange {
-    /// The name of the origin, or a text with its tag.
+    /// The name of the origin, or a description with its tag if the name is unknown.
     pub origin: String,
     /// The partition.
     pub partition: PartitionId,
@@ -18,84 +18,84 @@ pub struct OriginRange {
     pub end: Offset,
 }
 
-/// One segment.
+/// A summary of one segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SegmentReport {
-    /// Its file.
+    /// The path of the segment file.
     pub file: PathBuf,
-    /// The position of its first record.
+    /// The position of the first record.
     pub first_lsn: Lsn,
-    /// The position after its last record, as far as it reads.
+    /// The position after the last readable record.
     pub next_lsn: Lsn,
-    /// Groups that read.
+    /// The number of readable groups.
     pub groups: u64,
-    /// Records in them.
+    /// The number of records in the readable groups.
     pub records: u64,
-    /// Bytes of them.
+    /// The size of the readable groups in bytes.
     pub bytes: u64,
-    /// Bytes of the file.
+    /// The size of the file in bytes.
     pub file_bytes: u64,
-    /// Whether another segment continues it.
+    /// Whether another segment follows this one.
     pub complete: bool,
-    /// Whether its file was a segment before.
+    /// Whether the file is reused from a trimmed segment.
     pub recycled: bool,
     /// The highest HLC of a record.
     pub last_hlc: Hlc,
-    /// Which records of whom.
+    /// The offset ranges in the segment, by origin and partition.
     pub ranges: Vec<OriginRange>,
 }
 
-/// The records that a cut would give up, as far as they are readable.
+/// The data that cutting a damaged log would discard. Only readable records are counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lost {
-    /// Groups that are intact.
+    /// The number of intact groups.
     pub groups: u64,
-    /// Records in them.
+    /// The number of records in the intact groups.
     pub records: u64,
-    /// Bytes of the files, intact or not.
+    /// The number of file bytes, whether intact or not.
     pub bytes: u64,
 }
 
-/// The first place where a log does not read.
+/// The first unreadable location in a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
     pub(super) segment: SegmentNumber,
-    /// The file.
+    /// The path of the damaged file.
     pub file: PathBuf,
-    /// The byte.
+    /// The byte offset of the damage in the file.
     pub at: u64,
-    /// The damage.
+    /// A description of the damage.
     pub what: String,
-    /// The position up to which the log reads.
+    /// The position up to which the log is readable.
     pub end: Lsn,
-    /// The records behind it.
+    /// The data after the damage.
     pub lost: Lost,
 }
 
-/// A log that was read through.
+/// The result of checking a whole log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checkup {
-    /// Its segments, up to the first damage.
+    /// The segments, up to the first damage.
     pub segments: Vec<SegmentReport>,
-    /// Bytes behind the last group that belong to none: what a crash left of a write that was never acknowledged, or a
-    /// former use of the file. The next start cuts them.
+    /// The number of stray bytes after the last group. They come from an unacknowledged write that a crash interrupted,
+    /// or from an earlier use of the file. The next start discards them.
     pub tail_bytes: u64,
     /// The first damage, if there is one.
     pub damage: Option<Damage>,
 }
 
 impl Checkup {
-    /// Records that read.
+    /// Returns the number of readable records.
     pub fn records(&self) -> u64 {
         self.segments.iter().map(|segment| segment.records).sum()
     }
 
-    /// Groups that read.
+    /// Returns the number of readable groups.
     pub fn groups(&self) -> u64 {
         self.segments.iter().map(|segment| segment.groups).sum()
     }
 
-    /// Bytes of groups that read.
+    /// Returns the size of the readable groups in bytes.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }

@@ -1,7 +1,7 @@
-//! [`LogFiles`]: reads the files of a closed log without opening it, and writes nothing.
+//! [`LogFiles`], which inspects the files of a closed log without modifying them.
 //!
-//! Opening a log walks its segments backwards from the newest, and refuses a damaged log. This walks forwards, so that
-//! it can say how far a damaged log is readable, and what lies behind the damage.
+//! Opening a log walks its segments backwards from the newest, and rejects a damaged log. This module walks forwards,
+//! so that it can report how far a damaged log is readable and what follows the damage.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ use crate::wal::file::recovery::scan::{Scanned, Scanner};
 use crate::wal::file::recovery::tail::Tail;
 use crate::wal::file::recovery::{LogRecovery, read_all};
 
-/// How far a check is: bytes read, and bytes in all.
+/// A progress callback for a check. It receives the bytes read so far and the total bytes.
 pub type CheckProgress<'a> = &'a mut dyn FnMut(u64, u64);
 
 /// The files of a log that is not open.
@@ -57,14 +57,14 @@ enum Read {
 }
 
 impl LogFiles {
-    /// Looks at the directory of a log.
+    /// Loads the manifest and the trim point of the log in `dir`.
     ///
     /// # Errors
-    /// `Corrupt` when it holds no log, or the small files that say whose it is are damaged.
+    /// Returns `Corrupt` if the directory contains no log, or if either file is damaged.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, StorageError> {
         let manifest = LogIdentity::load(disk.as_ref(), dir)?.ok_or_else(|| {
             let said = format!(
-                "{} holds no log: it has no MANIFEST; put the directory of this tree back from a copy",
+                "{} contains no log: it has no MANIFEST; restore this tree's directory from a backup",
                 dir.display()
             );
             StorageError::new(StorageErrorKind::Corrupt, said)
@@ -73,12 +73,12 @@ impl LogFiles {
         Ok(Self { disk, dir: dir.to_owned(), manifest, trim })
     }
 
-    /// The manifest of the log.
+    /// Returns the identity stored in the log's manifest.
     pub fn manifest(&self) -> &LogIdentity {
         &self.manifest
     }
 
-    /// From where on the log is retained; none if it was never trimmed.
+    /// Returns the first retained position, or `None` if the log has never been trimmed.
     pub fn trimmed_to(&self) -> Option<Lsn> {
         self.trim.as_ref().map(|trim| trim.first_lsn)
     }
@@ -95,19 +95,20 @@ impl LogFiles {
         }
     }
 
-    /// The position after the last record, as the next start finds it. Reads little more than the last segment.
+    /// Returns the position after the last record, as the next start would find it. Reads little more than the last
+    /// segment.
     ///
     /// # Errors
-    /// `Corrupt` when something before the torn tail is damaged, `Io` when a file cannot be read.
+    /// Returns `Corrupt` if data before the torn tail is damaged, and `Io` if a file cannot be read.
     pub fn end(&self) -> Result<Lsn, StorageError> {
         let found = LogRecovery { from: Lsn::new(u64::MAX), ..self.recovery() }.run(&mut |_| {})?;
         Ok(found.segments.last().map_or(Lsn::ZERO, SegmentIndex::next_lsn))
     }
 
-    /// Reads every group, checksums included, up to the first damage.
+    /// Reads every group and verifies its checksums, stopping at the first damage.
     ///
     /// # Errors
-    /// `Io` when a file cannot be read.
+    /// Returns `Io` if a file cannot be read.
     pub fn check(&self, progress: CheckProgress<'_>) -> Result<Checkup, StorageError> {
         let walk = self.walk()?;
         let total = self.length_of(&walk)?;
@@ -132,7 +133,8 @@ impl LogFiles {
         }
         if let Some(number) = walk.beyond.first() {
             let end = checkup.segments.last().map_or(Lsn::ZERO, |last| last.next_lsn);
-            let what = "what leads from the segments before it to this one is missing or damaged".to_owned();
+            let what =
+                "a segment that links this one to the earlier segments is missing or damaged".to_owned();
             let lost = self.lost_behind(&walk, walk.segments.len(), 0)?;
             checkup.damage = Some(self.damage(*number, 0, end, what, lost));
         }
@@ -174,7 +176,7 @@ impl LogFiles {
         let mut at = first.map(|(header, _)| header.number);
         let mut segments = Vec::new();
         while let Some(found) = at.and_then(|number| headed.remove(&number)) {
-            // A segment that was begun and given up on has the same one before it as the one that was begun after it.
+            // An abandoned segment and its replacement name the same predecessor, so take the newest.
             let follows =
                 |(next, _): &&Headed| next.before.is_some_and(|(before, _)| before == found.0.number);
             at = headed.values().rev().find(follows).map(|(next, _)| next.number);
@@ -200,7 +202,7 @@ impl LogFiles {
         if valid.is_some_and(|valid| valid > length) {
             return Ok(Read::Damaged(
                 length,
-                "the file is shorter than the segment after it says".to_owned(),
+                "the file is shorter than the length recorded in the next segment".to_owned(),
             ));
         }
         let recovery = self.recovery();
@@ -220,7 +222,7 @@ impl LogFiles {
                     }
                 }
                 Scanned::Group(group) => {
-                    break format!("group {} stands where {expected} belongs", group.sequence());
+                    break format!("found group {} where group {expected} was expected", group.sequence());
                 }
                 Scanned::End => {
                     progress(length);
@@ -267,8 +269,8 @@ impl LogFiles {
         }
     }
 
-    /// Counts what can still be read behind a damage: in the rest of its segment and in those that follow. At least so
-    /// much is lost if the log is cut there.
+    /// Counts the readable data after the damage, in the rest of its segment and in later ones. Cutting the log there
+    /// loses at least this much.
     fn lost_behind(&self, walk: &Walk, from: usize, at: u64) -> Result<Lost, StorageError> {
         let mut lost = Lost::default();
         let chained = walk.segments.iter().skip(from).map(|(header, _)| header.number);

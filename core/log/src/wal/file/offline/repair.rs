@@ -1,6 +1,6 @@
-//! [`LogFiles::cut`]: ends a damaged log before the damage, on an operator's order.
+//! [`LogFiles::cut`], which truncates a damaged log before the damage at an operator's request.
 //!
-//! The files that are cut off are kept beside the log, under names that no log uses.
+//! The removed data is kept in the log's directory, under file names that the log ignores.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -15,11 +15,13 @@ use crate::wal::file::recovery::read_all;
 const ENDING: &str = ".cut";
 
 impl LogFiles {
-    /// Cuts the log at a damage that [`check`](Self::check) found. Answers the files that were put aside. A crash in
-    /// between leaves a log that is still damaged, and can be cut again.
+    /// Truncates the log at the damage that [`check`](Self::check) found, and returns the paths of the files that were
+    /// set aside.
+    ///
+    /// If a crash interrupts this call, the log is still damaged and can be cut again.
     ///
     /// # Errors
-    /// `Unsupported` when nothing of the log would be left; `Io` when a file cannot be written.
+    /// Returns `Unsupported` if nothing of the log would remain, and `Io` if a file cannot be written.
     pub fn cut(&self, damage: &Damage) -> Result<Vec<PathBuf>, StorageError> {
         let walk = self.walk()?;
         let numbers: Vec<SegmentNumber> = walk.segments.iter().map(|(header, _)| header.number).collect();
@@ -27,7 +29,8 @@ impl LogFiles {
         let inside = kept < numbers.len();
         if kept == 0 && (!inside || damage.at <= HEADER_BYTES as u64) {
             let said = format!(
-                "{}: nothing would be left of this log; put the tree's directory back from a copy, or remove it and let the peers send their writes again",
+                "{}: nothing would be left of this log; restore the tree's directory from a backup, or \
+                 remove it and let the peers send their writes again",
                 self.dir.display()
             );
             return Err(StorageError::new(StorageErrorKind::Unsupported, said));
@@ -53,7 +56,7 @@ impl LogFiles {
         Ok(aside)
     }
 
-    /// Keeps a copy of a file, and ends it.
+    /// Saves a copy of a file, and then truncates it.
     fn shorten(&self, path: &Path, at: u64) -> io::Result<PathBuf> {
         let file = self.disk.open(path, OpenMode::Write)?;
         let bytes = read_all(file.as_ref(), file.len()?)?;
@@ -67,7 +70,7 @@ impl LogFiles {
         Ok(beside)
     }
 
-    /// A name beside a file that is free.
+    /// Returns an unused name in the same directory for a copy of the file.
     fn beside(&self, path: &Path) -> Result<PathBuf, StorageError> {
         for count in 0..1_000_u32 {
             let mut name = path.as_os_str().to_owned();
@@ -77,12 +80,15 @@ impl LogFiles {
                 return Ok(beside);
             }
         }
-        let said = format!("{}: there are a thousand copies beside it; move them away", path.display());
+        let said = format!(
+            "{}: 1000 copies of this file have already been set aside; move them out of the directory",
+            path.display()
+        );
         Err(StorageError::new(StorageErrorKind::Unsupported, said))
     }
 }
 
 fn failed(path: &Path, error: io::Error) -> StorageError {
-    let said = format!("{} cannot be put aside or shortened; nothing is lost yet", path.display());
+    let said = format!("cannot set aside or truncate {}; no data has been lost", path.display());
     StorageError::new(StorageErrorKind::Io, said).with_source(error)
 }

@@ -1,4 +1,4 @@
-//! Finds the files of a log: the chain of segments from the newest back to the trim point, and the files beside it.
+//! Finds the files of a log: the chain of segments from the newest back to the trim point, and all other files.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -80,7 +80,7 @@ impl LogRecovery<'_> {
         let newest = headers.iter().rev().find(|(_, header)| header.is_some()).map(|(number, _)| *number);
         for number in headers.keys().rev().take_while(|number| Some(**number) != newest) {
             if let Some(at) = self.first_frame(*number)? {
-                let said = format!("its header is damaged, and a group stands at byte {at}");
+                let said = format!("its header is damaged, but there is a group at byte {at}");
                 return Err(self.damaged(*number, 0, &said));
             }
         }
@@ -100,7 +100,7 @@ impl LogRecovery<'_> {
                         return Err(self.damaged(
                             number,
                             0,
-                            "the log was trimmed to another segment than this",
+                            "the segment does not match the log's trim point",
                         ));
                     }
                     None

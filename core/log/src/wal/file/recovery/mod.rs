@@ -1,10 +1,10 @@
-//! Opening a log: finds the chain of segments, reads what is asked for, and tells a torn tail from damage.
+//! Log recovery, which finds the chain of segments, replays the requested groups, and distinguishes a torn tail from
+//! damage.
 //!
-//! Three things can be wrong, and each has its own outcome. A crash leaves a part of the group that was being written,
-//! a torn tail: it is cut off. Damage before that refuses the log and names the place. An I/O error is reported as
-//! such.
+//! Three things can go wrong. A crash can leave a partially written group, called a torn tail, which recovery cuts off.
+//! Damage before the tail makes recovery fail with its location. An I/O error is reported as an I/O error.
 //!
-//! Of a sealed segment whose groups are not needed, only the footer is read. If the footer is missing or damaged, the
+//! If the groups of a sealed segment are not needed, only its footer is read. If the footer is missing or damaged, the
 //! whole segment is read instead.
 
 pub(super) mod chain;
@@ -99,13 +99,14 @@ impl LogRecovery<'_> {
         StorageError::new(
             StorageErrorKind::Corrupt,
             format!(
-                "{} is damaged at byte {at}: {what}; acknowledged writes are behind it, so nothing is cut: put the tree's directory back from a copy",
+                "{} is damaged at byte {at}: {what}; acknowledged writes follow the damage, so the log was \
+                 not truncated; restore the tree's directory from a backup",
                 path.display()
             ),
         )
     }
 
-    /// The footer of a sealed segment, if it is there, whole, and says what the next segment says.
+    /// Returns the footer of a sealed segment if it is intact and agrees with the header of the next segment.
     fn footer(&self, segment: &SegmentIndex, next: &Headed) -> Result<Option<Contents>, StorageError> {
         let Some((_, at)) = next.0.before else { return Ok(None) };
         let read = |at: u64, length: usize| -> Result<Vec<u8>, StorageError> {
@@ -136,7 +137,11 @@ impl LogRecovery<'_> {
         let number = segment.header.number;
         let length = segment.file_bytes;
         if valid.is_some_and(|valid| valid > length) {
-            return Err(self.damaged(number, length, "the file is shorter than the segment after it says"));
+            return Err(self.damaged(
+                number,
+                length,
+                "the file is shorter than the length recorded in the next segment",
+            ));
         }
         let file = segment.file.clone();
         let mut scanner =
@@ -152,7 +157,7 @@ impl LogRecovery<'_> {
                     *next_group = next_group.next();
                 }
                 Scanned::Group(group) => {
-                    break format!("group {} stands where {next_group} belongs", group.sequence());
+                    break format!("found group {} where group {next_group} was expected", group.sequence());
                 }
                 Scanned::End => return Ok(()),
                 Scanned::Broken(what) => break what,
@@ -187,16 +192,22 @@ impl LogRecovery<'_> {
                 segment = number.0,
                 at,
                 bytes = tail.bytes(),
-                "former bytes behind the last group"
+                "ignoring stale bytes after the last group of a reused segment"
             );
             return Ok(());
         }
-        tracing::warn!(segment = number.0, at, bytes = tail.bytes(), what, "torn tail cut");
+        tracing::warn!(
+            segment = number.0,
+            at,
+            bytes = tail.bytes(),
+            what,
+            "discarding an incomplete write (torn tail) at the end of the log"
+        );
         self.cut(segment, &tail).map_err(|error| {
             let path = self.path(number);
             StorageError::new(
                 StorageErrorKind::Io,
-                format!("the torn tail of {} cannot be cut", path.display()),
+                format!("cannot discard the incomplete write (torn tail) at the end of {}", path.display()),
             )
             .with_source(error)
         })

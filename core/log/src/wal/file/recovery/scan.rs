@@ -1,4 +1,4 @@
-//! [`Scanner`]: the groups of one segment's file from front to back, a window of it in memory at a time.
+//! [`Scanner`], which reads the groups of a segment file in order, holding one window of it in memory at a time.
 
 use std::io;
 
@@ -66,7 +66,7 @@ impl<'a> Scanner<'a> {
                     return Ok(Scanned::Group(group));
                 }
                 Parsed::Short(needed) if needed as u64 > left => {
-                    return Ok(Scanned::Broken("a group is cut short".to_owned()));
+                    return Ok(Scanned::Broken("a group is truncated".to_owned()));
                 }
                 Parsed::Short(needed) => self.fill(needed, left)?,
                 Parsed::Damaged(error) => return Ok(Scanned::Broken(error.to_string())),

@@ -1,8 +1,8 @@
-//! [`Tail`]: the bytes behind the last group of a segment, and whether they are damage.
+//! [`Tail`], which examines the bytes after the last group of a segment for damage.
 //!
-//! Zeros are space that was filled ahead, or a hole. Other bytes are a part of the group that a crash interrupted, or
-//! old content of a reused file. Neither is damage, unless an intact frame of a later group is among them. So the whole
-//! tail is scanned, a slice at a time, even if it begins with zeros.
+//! Zeros are prefilled space or a hole. Other bytes are part of a group that a crash interrupted, or old content of a
+//! reused file. Neither counts as damage unless it contains an intact frame of a later group. The whole tail is
+//! therefore scanned, one slice at a time, even if it starts with zeros.
 
 use std::io;
 
@@ -58,15 +58,15 @@ impl Tail {
         Ok(tail)
     }
 
-    /// Bytes that are not zero, and what lies between them.
+    /// Returns the length of the tail up to its last nonzero byte.
     pub(crate) fn bytes(&self) -> u64 {
         self.written - self.from
     }
 
-    /// Writes zeros over what is not zero. Durable when it returns.
+    /// Durably overwrites the nonzero part of the tail with zeros.
     ///
     /// # Errors
-    /// When the file cannot be written.
+    /// Fails if the file cannot be written.
     pub(super) fn blank(&self, file: &dyn DiskFile) -> io::Result<()> {
         write_zeros(file, self.from, self.written)?;
         file.sync_data()

@@ -1,4 +1,4 @@
-//! Logs at rest: what a look says of them, and what a cut leaves.
+//! Tests of checking and cutting closed logs.
 
 use std::io::{self, IoSlice};
 use std::path::Path;

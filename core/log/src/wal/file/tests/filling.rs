@@ -1,4 +1,4 @@
-//! Filling ahead, one claim each.
+//! Tests of prefilling segment files.
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
-//! The log against a small model: appends, reads, trims, failing operations, full disks, kills and power losses in
-//! any order, with segments so small that rollover and recycling happen all the time; and a loss of power after each
-//! single operation of the disk.
+//! Model-based tests of the log. They run appends, reads, trims, failing operations, full disks, kills and power losses
+//! in any order, with segments so small that rollover and reuse happen constantly. They also simulate a power loss
+//! after every disk operation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

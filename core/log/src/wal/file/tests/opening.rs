@@ -1,4 +1,4 @@
-//! Opening from a position.
+//! Tests of opening a log from a position.
 
 use std::sync::Arc;
 

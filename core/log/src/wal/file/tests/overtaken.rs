@@ -1,4 +1,4 @@
-//! A write that hangs in the disk, and a repair that goes on without it.
+//! Tests of a repair that proceeds while a write is hanging in the disk.
 
 use std::collections::BTreeMap;
 use std::path::Path;

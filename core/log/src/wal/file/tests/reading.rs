@@ -1,4 +1,4 @@
-//! Reading: by strides, through filters, and one partition by offset.
+//! Tests of reading by strides, through filters, and by partition offset.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! [`Rig`]: a log on a disk in memory, filled group by group.
+//! [`Rig`], a test fixture with a log on an in-memory disk that is filled one group at a time.
 
 use std::path::Path;
 use std::sync::Arc;

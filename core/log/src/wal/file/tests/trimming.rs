@@ -1,4 +1,4 @@
-//! Footers, trims and recycled files, one claim each.
+//! Tests of footers, trims and reused files.
 
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
