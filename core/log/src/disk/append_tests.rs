@@ -1,4 +1,4 @@
-//! Files that are appended to beside others: one holder at a time, and who moved them is noticed.
+//! Tests of files opened for appending: only one handle holds the lock, and moves are detected.
 
 use std::fs::Permissions;
 use std::io::ErrorKind;

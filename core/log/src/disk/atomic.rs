@@ -1,15 +1,17 @@
-//! Small files that are replaced as a whole: a reader finds the old bytes or the new ones, never a mixture.
+//! Atomic replacement of small files. A reader sees either the old or the new contents, never a mixture.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 
 use super::contract::{Disk, OpenMode};
 
-/// Replaces the contents of a file. When it returns they are durable; a crash before leaves the old file or the new
-/// one. One caller per path at a time.
+/// Replaces the contents of a file atomically and durably.
+///
+/// A crash during the call leaves either the old or the new file. Calls for the same path must not overlap.
 ///
 /// # Errors
-/// The old file is still there, unless the very last step failed: then either may be there after a crash.
+/// On failure, the old file remains. The exception is a failure of the final directory sync, after which a crash may
+/// leave either file.
 pub fn write_atomically(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let temporary = temporary_of(path);
     if disk.exists(&temporary)? {
@@ -29,10 +31,10 @@ pub fn write_atomically(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Resul
     disk.sync_dir(path.parent().unwrap_or(Path::new("")))
 }
 
-/// All bytes of a file. For files that this process wrote, and small ones.
+/// Reads a whole file into memory. Use it only for small files that this program wrote.
 ///
 /// # Errors
-/// `NotFound` without the file.
+/// Returns `NotFound` if the file does not exist.
 pub fn read_whole(disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {
     let file = disk.open(path, OpenMode::Read)?;
     let len = usize::try_from(file.len()?).map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! The claims that every [`Disk`] must hold, to be run by a test of the implementation.
+//! The conformance suite for implementations of [`Disk`].
 
 use std::io::{ErrorKind, IoSlice};
 use std::path::{Path, PathBuf};
@@ -7,10 +7,11 @@ use std::sync::Arc;
 use super::atomic::{read_whole, write_atomically};
 use super::contract::{Disk, DiskFile, OpenMode};
 
-/// Runs all claims. `make` answers a disk and an existing, empty directory on it, anew at each call.
+/// Checks that a [`Disk`] fulfills its contract. Each call of `make` must return a disk and a new, empty directory on
+/// it.
 ///
 /// # Panics
-/// When a claim does not hold.
+/// Panics if a check fails.
 pub fn conformance(make: impl Fn() -> (Arc<dyn Disk>, PathBuf)) {
     let claims: [fn(&dyn Disk, &Path); 11] = [
         a_new_file_is_empty_and_made_once,
@@ -32,31 +33,31 @@ pub fn conformance(make: impl Fn() -> (Arc<dyn Disk>, PathBuf)) {
 }
 
 fn new_file(disk: &dyn Disk, path: &Path) -> Arc<dyn DiskFile> {
-    disk.open(path, OpenMode::CreateNew).expect("a new file opens")
+    disk.open(path, OpenMode::CreateNew).expect("creating a file must succeed")
 }
 
 fn write(file: &dyn DiskFile, offset: u64, bytes: &[u8]) {
-    file.write_all_at(&mut [IoSlice::new(bytes)], offset).expect("there is room");
+    file.write_all_at(&mut [IoSlice::new(bytes)], offset).expect("writing must succeed");
 }
 
 fn content(file: &dyn DiskFile) -> Vec<u8> {
     let mut bytes = vec![0xAA; 64 * 1024];
-    let read = file.read_at(&mut bytes, 0).expect("the file is readable");
+    let read = file.read_at(&mut bytes, 0).expect("reading must succeed");
     bytes.truncate(read);
-    assert_eq!(file.len().expect("the file has a length"), read as u64);
+    assert_eq!(file.len().expect("querying the length must succeed"), read as u64);
     bytes
 }
 
 fn a_new_file_is_empty_and_made_once(disk: &dyn Disk, dir: &Path) {
     let path = dir.join("new");
-    assert!(!disk.exists(&path).expect("the disk can tell"));
+    assert!(!disk.exists(&path).expect("checking a path must succeed"));
     let file = new_file(disk, &path);
-    assert!(file.is_empty().expect("the file has a length"));
-    assert!(disk.exists(&path).expect("the disk can tell"));
-    assert!(disk.exists(dir).expect("the disk can tell"));
-    let again = disk.open(&path, OpenMode::CreateNew).err().expect("it exists");
+    assert!(file.is_empty().expect("querying the length must succeed"));
+    assert!(disk.exists(&path).expect("checking a path must succeed"));
+    assert!(disk.exists(dir).expect("checking a path must succeed"));
+    let again = disk.open(&path, OpenMode::CreateNew).err().expect("creating an existing file must fail");
     assert_eq!(again.kind(), ErrorKind::AlreadyExists);
-    assert!(again.to_string().contains("new"), "the error names the path: {again}");
+    assert!(again.to_string().contains("new"), "the error must name the path: {again}");
 }
 
 fn what_is_missing_is_not_found(disk: &dyn Disk, dir: &Path) {
@@ -80,26 +81,29 @@ fn slices_are_written_one_after_the_other(disk: &dyn Disk, dir: &Path) {
     // More slices than one call of a system takes, empty ones among them.
     let parts: Vec<Vec<u8>> = (0..3000_usize).map(|n| vec![(n % 251) as u8; n % 7]).collect();
     let mut slices: Vec<IoSlice<'_>> = parts.iter().map(|part| IoSlice::new(part)).collect();
-    file.write_all_at(&mut slices, 5).expect("there is room");
-    file.sync_data().expect("the disk works");
+    file.write_all_at(&mut slices, 5).expect("writing must succeed");
+    file.sync_data().expect("the call must succeed on a healthy disk");
     let expected: Vec<u8> = [0; 5].into_iter().chain(parts.concat()).collect();
     assert!(content(file.as_ref()) == expected);
-    file.write_all_at(&mut [], 0).expect("nothing is written");
-    file.write_all_at(&mut [IoSlice::new(&[])], 1 << 20).expect("nothing is written");
-    assert!(content(file.as_ref()) == expected, "writing nothing changes nothing");
+    file.write_all_at(&mut [], 0).expect("an empty write must succeed");
+    file.write_all_at(&mut [IoSlice::new(&[])], 1 << 20).expect("an empty write must succeed");
+    assert!(content(file.as_ref()) == expected, "an empty write must not change the file");
 }
 
 fn what_is_appended_lies_behind_the_last_byte(disk: &dyn Disk, dir: &Path) {
     let path = dir.join("appended");
-    let file = disk.open_to_append(&path).expect("it is created");
-    assert_eq!(file.append(b"one").expect("there is room"), 3);
-    disk.open(&path, OpenMode::Write).expect("it exists").set_len(1).expect("others may cut it");
-    assert_eq!(file.append(b"two").expect("there is room"), 4);
+    let file = disk.open_to_append(&path).expect("`open_to_append` must create the file");
+    assert_eq!(file.append(b"one").expect("writing must succeed"), 3);
+    disk.open(&path, OpenMode::Write)
+        .expect("the path must exist")
+        .set_len(1)
+        .expect("another handle must be able to truncate the file");
+    assert_eq!(file.append(b"two").expect("writing must succeed"), 4);
     assert_eq!(content(file.as_ref()), b"otwo");
     drop(file);
-    let again = disk.open_to_append(&path).expect("it exists");
-    assert_eq!(again.append(b"!").expect("there is room"), 5);
-    assert!(again.is_at(&path).expect("the disk can tell"));
+    let again = disk.open_to_append(&path).expect("the path must exist");
+    assert_eq!(again.append(b"!").expect("writing must succeed"), 5);
+    assert!(again.is_at(&path).expect("checking a path must succeed"));
 }
 
 fn a_read_is_short_only_at_the_end(disk: &dyn Disk, dir: &Path) {
@@ -107,7 +111,7 @@ fn a_read_is_short_only_at_the_end(disk: &dyn Disk, dir: &Path) {
     write(file.as_ref(), 0, b"0123456789");
     let mut buf = [0; 4];
     for (offset, expected) in [(0, "0123"), (5, "5678"), (8, "89"), (10, ""), (1000, "")] {
-        let read = file.read_at(&mut buf, offset).expect("the file is readable");
+        let read = file.read_at(&mut buf, offset).expect("reading must succeed");
         assert_eq!(&buf[..read], expected.as_bytes(), "from {offset}");
     }
 }
@@ -115,8 +119,8 @@ fn a_read_is_short_only_at_the_end(disk: &dyn Disk, dir: &Path) {
 fn resizing_cuts_and_fills_with_zeros(disk: &dyn Disk, dir: &Path) {
     let file = new_file(disk, &dir.join("resized"));
     write(file.as_ref(), 0, &[7; 2000]);
-    file.set_len(3).expect("there is room");
-    file.set_len(6).expect("there is room");
+    file.set_len(3).expect("writing must succeed");
+    file.set_len(6).expect("writing must succeed");
     assert_eq!(content(file.as_ref()), [7, 7, 7, 0, 0, 0]);
     write(file.as_ref(), 8, &[9]);
     assert_eq!(content(file.as_ref()), [7, 7, 7, 0, 0, 0, 0, 0, 9]);
@@ -125,10 +129,10 @@ fn resizing_cuts_and_fills_with_zeros(disk: &dyn Disk, dir: &Path) {
 fn a_handle_for_reading_does_not_write(disk: &dyn Disk, dir: &Path) {
     let path = dir.join("read_only");
     write(new_file(disk, &path).as_ref(), 0, b"kept");
-    let reader = disk.open(&path, OpenMode::Read).expect("it exists");
+    let reader = disk.open(&path, OpenMode::Read).expect("the path must exist");
     assert!(reader.write_all_at(&mut [IoSlice::new(b"lost")], 0).is_err());
     assert!(reader.set_len(0).is_err());
-    let writer = disk.open(&path, OpenMode::Write).expect("it exists");
+    let writer = disk.open(&path, OpenMode::Write).expect("the path must exist");
     write(writer.as_ref(), 4, b"!");
     assert_eq!(content(reader.as_ref()), b"kept!");
 }
@@ -137,19 +141,19 @@ fn names_are_listed_in_order(disk: &dyn Disk, dir: &Path) {
     for name in ["b", "a", "c.tmp"] {
         new_file(disk, &dir.join(name));
     }
-    disk.create_dir_all(&dir.join("b2/inner/deep")).expect("directories can be made");
-    disk.create_dir_all(&dir.join("b2/inner")).expect("they exist already");
+    disk.create_dir_all(&dir.join("b2/inner/deep")).expect("creating directories must succeed");
+    disk.create_dir_all(&dir.join("b2/inner")).expect("creating existing directories must succeed");
     new_file(disk, &dir.join("b2/inner/file"));
-    assert_eq!(disk.list(dir).expect("it exists"), ["a", "b", "b2", "c.tmp"]);
-    assert_eq!(disk.list(&dir.join("b2")).expect("it exists"), ["inner"]);
-    assert_eq!(disk.list(&dir.join("b2/inner")).expect("it exists"), ["deep", "file"]);
-    disk.remove(&dir.join("a")).expect("it exists");
-    disk.sync_dir(dir).expect("the disk works");
-    assert_eq!(disk.list(dir).expect("it exists"), ["b", "b2", "c.tmp"]);
-    assert!(disk.create_dir_all(&dir.join("b")).is_err(), "a file is in the way");
+    assert_eq!(disk.list(dir).expect("the path must exist"), ["a", "b", "b2", "c.tmp"]);
+    assert_eq!(disk.list(&dir.join("b2")).expect("the path must exist"), ["inner"]);
+    assert_eq!(disk.list(&dir.join("b2/inner")).expect("the path must exist"), ["deep", "file"]);
+    disk.remove(&dir.join("a")).expect("the path must exist");
+    disk.sync_dir(dir).expect("the call must succeed on a healthy disk");
+    assert_eq!(disk.list(dir).expect("the path must exist"), ["b", "b2", "c.tmp"]);
+    assert!(disk.create_dir_all(&dir.join("b")).is_err(), "creating a directory over a file must fail");
     // A disk may keep its directories.
     assert!(disk.remove_dir(&dir.join("b2/inner/deep")).is_ok());
-    let left = disk.list(&dir.join("b2/inner")).expect("it exists");
+    let left = disk.list(&dir.join("b2/inner")).expect("the path must exist");
     assert!(left == ["file"] || left == ["deep", "file"], "{left:?}");
 }
 
@@ -158,37 +162,38 @@ fn a_rename_replaces_and_handles_stay_on_their_files(disk: &dyn Disk, dir: &Path
     let (moved, replaced) = (new_file(disk, &from), new_file(disk, &to));
     write(moved.as_ref(), 0, b"moved");
     write(replaced.as_ref(), 0, b"replaced");
-    disk.rename(&from, &to).expect("both are there");
+    disk.rename(&from, &to).expect("a rename must replace the target");
     write(moved.as_ref(), 5, b" on");
-    assert_eq!(disk.list(dir).expect("it exists"), ["to"]);
-    assert_eq!(read_whole(disk, &to).expect("it exists"), b"moved on");
+    assert_eq!(disk.list(dir).expect("the path must exist"), ["to"]);
+    assert_eq!(read_whole(disk, &to).expect("the path must exist"), b"moved on");
     assert_eq!(content(replaced.as_ref()), b"replaced");
-    disk.remove(&to).expect("it exists");
+    disk.remove(&to).expect("the path must exist");
     assert_eq!(content(moved.as_ref()), b"moved on");
-    disk.create_dir_all(&dir.join("elsewhere")).expect("directories can be made");
+    disk.create_dir_all(&dir.join("elsewhere")).expect("creating directories must succeed");
     new_file(disk, &from);
-    let across = disk.rename(&from, &dir.join("elsewhere/from")).expect_err("the directories differ");
+    let across =
+        disk.rename(&from, &dir.join("elsewhere/from")).expect_err("a rename across directories must fail");
     assert_eq!(across.kind(), ErrorKind::InvalidInput);
 }
 
 fn a_lock_is_held_once(disk: &dyn Disk, dir: &Path) {
     let path = dir.join("LOCK");
-    let held = disk.lock(&path).expect("it is free");
+    let held = disk.lock(&path).expect("locking must succeed");
     assert_eq!(disk.lock(&path).err().map(|error| error.kind()), Some(ErrorKind::WouldBlock));
-    let other = disk.lock(&dir.join("OTHER")).expect("it is another one");
+    let other = disk.lock(&dir.join("OTHER")).expect("locks on different files must be independent");
     drop(held);
-    let _again = disk.lock(&path).expect("it is free again");
+    let _again = disk.lock(&path).expect("dropping the guard must release the lock");
     drop(other);
-    assert!(disk.exists(&path).expect("the disk can tell"));
+    assert!(disk.exists(&path).expect("checking a path must succeed"));
 }
 
 fn small_files_are_replaced_whole(disk: &dyn Disk, dir: &Path) {
     let path = dir.join("small");
     for bytes in [&b"first"[..], b"", b"a longer one"] {
-        write_atomically(disk, &path, bytes).expect("the disk works");
-        assert_eq!(read_whole(disk, &path).expect("it exists"), bytes);
+        write_atomically(disk, &path, bytes).expect("the call must succeed on a healthy disk");
+        assert_eq!(read_whole(disk, &path).expect("the path must exist"), bytes);
     }
     new_file(disk, &dir.join("small.tmp"));
-    write_atomically(disk, &path, b"after a leftover").expect("a leftover does not disturb");
-    assert_eq!(disk.list(dir).expect("it exists"), ["small"]);
+    write_atomically(disk, &path, b"after a leftover").expect("a leftover temporary file must be replaced");
+    assert_eq!(disk.list(dir).expect("the path must exist"), ["small"]);
 }

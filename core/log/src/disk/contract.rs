@@ -1,54 +1,72 @@
-//! [`Disk`] and [`DiskFile`]: what every implementation of a disk guarantees to its callers.
+//! The [`Disk`] and [`DiskFile`] traits, and the guarantees that their implementations give.
 
 use std::fmt;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// How a file is opened.
+/// The mode in which to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
-    /// For reading; it must exist.
+    /// Opens an existing file for reading.
     Read,
-    /// For reading and writing; it must exist.
+    /// Opens an existing file for reading and writing.
     Write,
-    /// For reading and writing; it must not exist yet.
+    /// Creates a file for reading and writing. The file must not exist yet.
     CreateNew,
 }
 
-/// A tree of directories with files in it.
+/// A file system with explicit durability guarantees.
 ///
-/// Every error keeps the kind of the failure and says the operation and the path. Calls may block; none waits for
-/// another process.
+/// Every error must preserve the kind of the underlying failure, and name the operation and the path. Calls may block,
+/// but must not wait for another process.
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::disk::{Disk, RealDisk, read_whole, write_atomically};
+///
+/// let dir = tempfile::tempdir()?;
+/// let path = dir.path().join("state");
+/// write_atomically(&RealDisk, &path, b"ready")?;
+///
+/// assert_eq!(RealDisk.list(dir.path())?, ["state"]);
+/// assert_eq!(read_whole(&RealDisk, &path)?, b"ready");
+/// # Ok::<(), std::io::Error>(())
+/// ```
 pub trait Disk: Send + Sync + 'static {
-    /// Creates a directory and those above it, as far as they are missing. They are durable when it returns.
+    /// Durably creates a directory and any missing parents.
     ///
     /// # Errors
-    /// When one of them cannot be created, or a file is in the way.
+    /// Fails if a directory cannot be created, or if a file has its name.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
-    /// Takes the rights of users outside a directory's group away, if it gives them any. True: it did. Only for directories
-    /// that belong to this program alone.
+    /// Removes all permissions that users other than the owner and the group have on a directory. Returns `true` if
+    /// there were any. Use it only on directories that belong to this program alone.
     ///
     /// # Errors
-    /// When the system refuses, for instance because the directory belongs to another user.
+    /// Fails if the permissions cannot be changed, for example because another user owns the directory.
     fn keep_strangers_out(&self, _dir: &Path) -> io::Result<bool> {
         Ok(false)
     }
 
-    /// Opens a file. A handle stays on its file when that is renamed or removed. The name of a new file is durable
-    /// after [`sync_dir`](Self::sync_dir) of its directory.
+    /// Opens a file.
+    ///
+    /// The handle remains valid if the file is renamed or removed. The name of a new file becomes durable when
+    /// [`sync_dir`](Self::sync_dir) is called on its directory.
     ///
     /// # Errors
-    /// `NotFound` without the file or its directory, `AlreadyExists` when a new one is asked for.
+    /// Returns `NotFound` if the file or its directory is missing, and `AlreadyExists` if a file to be created exists.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Opens a file to [`append`](DiskFile::append) to, creating it if need be, and holds it until the handle is dropped or
-    /// the process ends. Others may still read, move, cut and remove the file; a new one can be read by the group of its
-    /// owner, and by nobody else. The default, for a disk that cannot hold files, opens it for writing.
+    /// Opens or creates a file for [`append`](DiskFile::append), and locks it until the handle is dropped or the
+    /// process ends.
+    ///
+    /// Other processes can still read, move, truncate and remove the file. A new file is readable only by its owner and
+    /// group. The default, for disks without file locks, opens the file for writing.
     ///
     /// # Errors
-    /// `WouldBlock` while somebody holds it, in this process or another; `InvalidInput` when it is a device or a pipe.
+    /// Returns `WouldBlock` if this or another process holds the lock, and `InvalidInput` if the path is a device or a
+    /// pipe.
     fn open_to_append(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         match self.open(path, OpenMode::Write) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => self.open(path, OpenMode::CreateNew),
@@ -56,148 +74,151 @@ pub trait Disk: Send + Sync + 'static {
         }
     }
 
-    /// The names of files and directories in a directory, sorted.
+    /// Returns the sorted names of the files and directories in `dir`.
     ///
     /// # Errors
-    /// `NotFound` when there is no such directory.
+    /// Returns `NotFound` if the directory does not exist.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
 
-    /// Whether there is a file or directory of this name.
+    /// Returns `true` if a file or directory exists at `path`.
     ///
     /// # Errors
-    /// When the system cannot say.
+    /// Fails if the path cannot be checked.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
-    /// Gives a file another name in the same directory, in one step; a file that had that name is gone. After a crash
-    /// before [`sync_dir`](Self::sync_dir) it has happened or it has not.
+    /// Atomically renames a file within its directory, replacing any file that has the new name. A crash before
+    /// [`sync_dir`](Self::sync_dir) may undo the rename.
     ///
     /// # Errors
-    /// `NotFound` without the file, `InvalidInput` when the directories differ.
+    /// Returns `NotFound` if the file does not exist, and `InvalidInput` if the directories differ.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
-    /// Removes a file. After a crash before [`sync_dir`](Self::sync_dir) it may be back.
+    /// Removes a file. A crash before [`sync_dir`](Self::sync_dir) may undo the removal.
     ///
     /// # Errors
-    /// `NotFound` without the file.
+    /// Returns `NotFound` if the file does not exist.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Removes an empty directory. A disk that does not implement it keeps the directory.
+    /// Removes an empty directory. The default does nothing.
     ///
     /// # Errors
-    /// When something is in it, or it is not there.
+    /// Fails if the directory is not empty or does not exist.
     fn remove_dir(&self, _dir: &Path) -> io::Result<()> {
         Ok(())
     }
 
-    /// Makes what was created, renamed and removed in a directory durable. The bytes of its files are another matter.
+    /// Makes the creations, renames and removals in a directory durable. This does not sync the contents of its files.
     ///
     /// # Errors
-    /// After a failure nothing is known about what is durable.
+    /// After a failure, it is unknown which changes are durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// Takes the lock file of that name, creating it if need be, until the answer is dropped or the process ends. The
-    /// file itself stays.
+    /// Locks the file at `path`, creating it if necessary. The lock lasts until the returned guard is dropped or the
+    /// process ends, and the file remains afterwards.
     ///
     /// # Errors
-    /// `WouldBlock` while it is held, in this process or another.
+    /// Returns `WouldBlock` if this or another process holds the lock.
     fn lock(&self, path: &Path) -> io::Result<DirLock>;
 
-    /// The bytes that are free for the files of a directory, if the disk knows.
+    /// Returns the free space for files in `dir` in bytes, or `None` if it is unknown.
     ///
     /// # Errors
-    /// When the disk cannot be asked.
+    /// Fails if the disk cannot be queried.
     fn available(&self, dir: &Path) -> io::Result<Option<u64>>;
 }
 
-/// An open file. Positions are bytes from its start; calls of several threads do not disturb each other.
+/// An open file. Offsets count bytes from the start of the file, and concurrent calls do not interfere with each other.
 pub trait DiskFile: Send + Sync {
-    /// Fills the buffer from a position and answers how many bytes there were: fewer only at the end of the file.
+    /// Reads into `buf` at `offset` and returns the number of bytes read. A read is short only at the end of the file.
     ///
     /// # Errors
-    /// Nothing is known about the buffer then.
+    /// After a failure, the contents of `buf` are unspecified.
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize>;
 
-    /// Writes all slices one after the other from a position, growing the file as needed; a hole reads as zeros. The
-    /// slices are used up. Durable after [`sync_data`](Self::sync_data); until then a crash keeps any part.
+    /// Writes all slices consecutively at `offset`, extending the file if necessary.
+    ///
+    /// A hole reads as zeros, and `bufs` is consumed. The data is durable after [`sync_data`](Self::sync_data). A crash
+    /// before that may preserve any part of it.
     ///
     /// # Errors
-    /// `StorageFull` without room. A part may have been written.
+    /// Returns `StorageFull` if the disk is full. After any failure, part of the data may have been written.
     fn write_all_at(&self, bufs: &mut [IoSlice<'_>], offset: u64) -> io::Result<()>;
 
-    /// Writes behind the last byte and answers where the file ends then. One caller at a time. Through a handle of
-    /// [`Disk::open_to_append`] it overwrites nothing, even if others cut the file or add to it in the same moment.
+    /// Appends `bytes` to the file and returns the offset after them. Calls must not overlap.
+    ///
+    /// On a handle from [`Disk::open_to_append`], this never overwrites data, even if another process truncates or
+    /// extends the file at the same time.
     ///
     /// # Errors
-    /// As [`write_all_at`](Self::write_all_at).
+    /// Fails like [`write_all_at`](Self::write_all_at).
     fn append(&self, bytes: &[u8]) -> io::Result<u64> {
         let end = self.len()?;
         self.write_all_at(&mut [IoSlice::new(bytes)], end)?;
         Ok(end + bytes.len() as u64)
     }
 
-    /// Whether a path names this file: no longer when it was moved, removed or replaced. The default, for a disk whose
-    /// files are its own, says yes.
+    /// Returns `true` if `path` refers to this file, and `false` if the file was moved, removed or replaced. The
+    /// default, for disks that no other program uses, returns `true`.
     ///
     /// # Errors
-    /// When the system cannot say.
+    /// Fails if the file or the path cannot be checked.
     fn is_at(&self, _path: &Path) -> io::Result<bool> {
         Ok(true)
     }
 
-    /// Whether any path names this file: no longer when it was removed or replaced, but still when it was moved. The
-    /// default says yes.
+    /// Returns `true` if any path refers to this file. That holds after a move, but not after the file is removed or
+    /// replaced. The default returns `true`.
     ///
     /// # Errors
-    /// When the system cannot say.
+    /// Fails if the file cannot be checked.
     fn has_name(&self) -> io::Result<bool> {
         Ok(true)
     }
 
-    /// Lets the same users read and write the file at a path as this one. The default, for a disk without users, does
-    /// nothing.
+    /// Copies the permissions of this file to the file at `path`. The default, for disks without users, does nothing.
     ///
     /// # Errors
-    /// When the system refuses, for instance because that file belongs to another user.
+    /// Fails if the permissions cannot be changed, for example because another user owns that file.
     fn share_rights(&self, _path: &Path) -> io::Result<()> {
         Ok(())
     }
 
-    /// Makes the bytes and the length durable as they are.
+    /// Makes the current contents and length of the file durable.
     ///
     /// # Errors
-    /// Then all writes since the last success may be lost, even if a later call succeeds and even if they can be read
-    /// now: never sync such a file again as if nothing had happened.
+    /// After a failure, all writes since the last successful sync may be lost, even if they can still be read and a
+    /// later sync succeeds. Never recover from a failure by simply syncing again.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// The length of the file.
+    /// Returns the length of the file in bytes.
     ///
     /// # Errors
-    /// When the disk cannot be asked.
+    /// Fails if the disk cannot be queried.
     fn len(&self) -> io::Result<u64>;
 
-    /// Whether the file has no bytes.
+    /// Returns `true` if the file is empty.
     ///
     /// # Errors
-    /// As [`len`](Self::len).
+    /// Fails like [`len`](Self::len).
     fn is_empty(&self) -> io::Result<bool> {
         self.len().map(|len| len == 0)
     }
 
-    /// Cuts the file, or grows it with zeros. Durable after [`sync_data`](Self::sync_data).
+    /// Truncates the file or extends it with zeros. The change is durable after [`sync_data`](Self::sync_data).
     ///
     /// # Errors
-    /// `StorageFull` without room.
+    /// Returns `StorageFull` if the disk is full.
     fn set_len(&self, len: u64) -> io::Result<()>;
 }
 
-/// A held lock file. Dropping it releases the lock.
+/// A guard for a lock file. Dropping it releases the lock.
 pub struct DirLock {
     path: PathBuf,
     _held: Box<dyn Send + Sync>,
 }
 
 impl DirLock {
-    /// A lock that lasts as long as `held`. For implementations of [`Disk`].
+    /// Creates a guard that keeps `held` alive until it is dropped. Intended for implementations of [`Disk`].
     pub fn new(path: &Path, held: impl Send + Sync + 'static) -> Self {
         Self { path: path.to_owned(), _held: Box::new(held) }
     }

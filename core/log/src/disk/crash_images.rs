@@ -1,5 +1,5 @@
-//! [`CrashImages`]: a disk for tests that keeps a copy of itself before each change, so that a test can crash at each
-//! of them.
+//! [`CrashImages`], a test disk that copies itself before each change, so that a test can simulate a crash at every
+//! step.
 
 use std::io::{self, IoSlice};
 use std::path::Path;
@@ -11,12 +11,13 @@ use parking_lot::Mutex;
 use super::contract::{DirLock, Disk, DiskFile, OpenMode};
 use super::mem_disk::MemDisk;
 
-/// What is noted with each image.
+/// Produces the value that is stored with each image.
 type Note<T> = Arc<dyn Fn() -> T + Send + Sync>;
 
-/// A disk in memory that is copied before each change: a write, a sync, a new length, a new, renamed or removed file, a
-/// synced directory. Each image is a disk of its own, on which any part of what was not synced may have survived:
-/// [`MemDisk::crash`] of it, with as many seeds as there is patience for.
+/// An in-memory disk that records an image of itself before each change.
+///
+/// A change is a write, a sync, a resize, the creation, renaming or removal of a file, or a directory sync. Each image
+/// is an independent disk. Call [`MemDisk::crash`] on it with several seeds to test which unsynced data may survive.
 pub struct CrashImages<T> {
     inner: Arc<dyn Disk>,
     shared: Arc<ImageStore<T>>,
@@ -30,24 +31,26 @@ struct ImageStore<T> {
 }
 
 impl<T: Send + 'static> CrashImages<T> {
-    /// Copies nothing until [`record`](Self::record). `note` is asked for what is to be kept beside each image.
+    /// Wraps `disk`. No images are taken until [`record`](Self::record) is called. The result of `note` is stored with
+    /// each image.
     pub fn new(disk: &MemDisk, note: impl Fn() -> T + Send + Sync + 'static) -> Self {
         Self::over(Arc::new(disk.clone()), disk, note)
     }
 
-    /// The same for a disk that stands on one in memory, one with faults for instance.
+    /// Like [`new`](Self::new), but forwards calls to `inner`, which must be backed by `disk`. For example, `inner` may
+    /// inject faults.
     pub fn over(inner: Arc<dyn Disk>, disk: &MemDisk, note: impl Fn() -> T + Send + Sync + 'static) -> Self {
         let (disk, on) = (disk.clone(), AtomicBool::new(false));
         let shared = ImageStore { disk, on, note: Arc::new(note), taken: Mutex::default() };
         Self { inner, shared: Arc::new(shared) }
     }
 
-    /// Copies before each change from now on, or not any more.
+    /// Starts or stops recording images.
     pub fn record(&self, on: bool) {
         self.shared.on.store(on, Ordering::SeqCst);
     }
 
-    /// What was copied since the last time, and how it is now.
+    /// Returns the images recorded since the last call. While recording is on, the last one shows the current state.
     pub fn take(&self) -> Vec<(MemDisk, T)> {
         self.shared.changes();
         std::mem::take(&mut self.shared.taken.lock())

@@ -1,4 +1,4 @@
-//! [`DiskFailure`]: an error of the operating system with the operation and the path.
+//! [`DiskFailure`], an operating system error annotated with the operation and the path.
 
 use std::fmt;
 use std::io;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::error::{StorageError, StorageErrorKind};
 
-/// The failed operation and its file. Found inside the [`io::Error`]s of a [`Disk`](super::Disk).
+/// A failed operation and its path. The [`io::Error`]s of a [`Disk`](super::Disk) wrap this type.
 #[derive(Debug)]
 pub struct DiskFailure {
     operation: &'static str,
@@ -15,7 +15,8 @@ pub struct DiskFailure {
 }
 
 impl DiskFailure {
-    /// Wraps an error; the kind stays what it is. For implementations of [`Disk`](super::Disk).
+    /// Adds the operation and the path to an error, preserving its kind. Intended for implementations of
+    /// [`Disk`](super::Disk).
     pub fn wrap(operation: &'static str, path: &Path, source: impl Into<io::Error>) -> io::Error {
         let source = source.into();
         io::Error::new(source.kind(), Self { operation, path: path.to_owned(), source })

@@ -16,7 +16,7 @@ pub enum DiskOperation {
     Open,
     /// Reading a file, and listing a directory.
     Read,
-    /// Writing and resizing: a part of what was to be written is written before a write fails.
+    /// Writing and resizing. A failing write stores part of its data first.
     Write,
     /// Syncing a file.
     Sync,
@@ -28,8 +28,10 @@ pub enum DiskOperation {
     Remove,
 }
 
-/// The faults of one disk, to be changed while it is in use. Clones are the same faults; they may be handed to the
-/// disk of a restarted process. Without an order nothing fails.
+/// A handle that controls the faults of a disk while it is in use.
+///
+/// Nothing fails until a fault is configured. Clones share their state, and can be passed to the disk of a restarted
+/// process.
 #[derive(Clone)]
 pub struct DiskFaults(Arc<(Mutex<DiskPlan>, Condvar)>);
 
@@ -47,7 +49,7 @@ struct DiskPlan {
 }
 
 impl DiskFaults {
-    /// No faults yet. The seed decides those that are left to chance, and how much of a failing write is written.
+    /// Creates a handle with no faults. The seed determines random faults, and how much data a failing write stores.
     pub fn from_seed(seed: u64) -> Self {
         let plan = DiskPlan {
             random: Random::from_seed(seed),
@@ -62,42 +64,42 @@ impl DiskFaults {
         Self(Arc::new((Mutex::new(plan), Condvar::new())))
     }
 
-    /// The `nth` operation of a kind from now on fails once, with an input or output error; 1 is the next one.
+    /// Makes the `nth` upcoming operation of this kind fail with an I/O error. An `nth` of 1 is the next operation.
     pub fn fail_nth(&self, operation: DiskOperation, nth: u64) {
         let mut plan = self.0.0.lock();
         let at = plan.counts.get(&operation).copied().unwrap_or(0) + nth;
         plan.scripted.insert((operation, at));
     }
 
-    /// Something happens while the `nth` operation of a kind from now on takes its time: what others do who have the disk
-    /// before it. The operation goes on afterwards. 1 is the next one.
+    /// Runs `meanwhile` just before the `nth` upcoming operation of this kind, to simulate another user of the disk.
+    /// The operation then proceeds. An `nth` of 1 is the next operation.
     pub fn before_nth(&self, operation: DiskOperation, nth: u64, meanwhile: impl FnOnce() + Send + 'static) {
         let mut plan = self.0.0.lock();
         let at = plan.counts.get(&operation).copied().unwrap_or(0) + nth;
         plan.meanwhile.insert((operation, at), Box::new(meanwhile));
     }
 
-    /// Every operation of a kind fails.
+    /// Makes every operation of this kind fail.
     pub fn fail_all(&self, operation: DiskOperation) {
         self.0.0.lock().always.insert(operation);
     }
 
-    /// Operations of a kind fail with a probability from 0 to 1.
+    /// Makes operations of this kind fail with probability `chance`, from 0 to 1.
     pub fn fail_randomly(&self, operation: DiskOperation, chance: f64) {
         self.0.0.lock().chances.insert(operation, chance);
     }
 
-    /// There is no room any more: no new files, and writes fail with `StorageFull`, those into old room included.
+    /// Simulates a full disk. Creating files and all writes, including overwrites, fail with `StorageFull`.
     pub fn fill(&self) {
         self.0.0.lock().full = true;
     }
 
-    /// Writes and syncs block their thread. Not for a simulation, which has only one.
+    /// Makes writes and syncs block their thread. Do not use this in a simulation, which has only one thread.
     pub fn hang(&self) {
         self.0.0.lock().hung = true;
     }
 
-    /// The end of all faults; what hangs goes on.
+    /// Clears all faults and resumes blocked operations.
     pub fn heal(&self) {
         let mut plan = self.0.0.lock();
         plan.scripted.clear();
@@ -109,7 +111,7 @@ impl DiskFaults {
         self.0.1.notify_all();
     }
 
-    /// How many operations of a kind there were.
+    /// Returns the number of operations of this kind so far.
     pub fn count(&self, operation: DiskOperation) -> u64 {
         self.0.0.lock().counts.get(&operation).copied().unwrap_or(0)
     }
@@ -118,12 +120,12 @@ impl DiskFaults {
         self.0.0.lock().full
     }
 
-    /// How much of a failing write of so many bytes is written.
+    /// Returns how many of the bytes of a failing write are stored.
     pub(super) fn part_of(&self, bytes: usize) -> usize {
         self.0.0.lock().random.below(bytes as u64) as usize
     }
 
-    /// Counts an operation and says whether it may go on. `grows`: it needs room.
+    /// Counts an operation and returns its injected error, if any. `grows` means that the operation needs space.
     pub(super) fn admit(&self, operation: DiskOperation, grows: bool) -> io::Result<()> {
         let (plan, released) = &*self.0;
         let mut plan = plan.lock();

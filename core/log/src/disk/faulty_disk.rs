@@ -1,4 +1,4 @@
-//! [`FaultyDisk`]: any disk, with fault injection.
+//! [`FaultyDisk`], which adds fault injection to any disk.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use super::failure::DiskFailure;
 use super::faults::{DiskFaults, DiskOperation};
 use super::mem_disk::MemDisk;
 
-/// A disk that does what another one does, but for the faults that were ordered.
+/// A disk that forwards calls to another disk and injects the configured faults.
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
     memory: Option<MemDisk>,
@@ -17,12 +17,12 @@ pub struct FaultyDisk {
 }
 
 impl FaultyDisk {
-    /// Faults over any disk. A failing sync leaves the bytes as they are.
+    /// Wraps any disk. A failed sync leaves the data unchanged.
     pub fn new(inner: Arc<dyn Disk>, faults: DiskFaults) -> Self {
         Self { inner, memory: None, faults }
     }
 
-    /// Faults over a disk in memory. A failing sync loses what was to be synced, as [`MemDisk::lose_unsynced`] says.
+    /// Wraps an in-memory disk. A failed sync loses the unsynced data, as described in [`MemDisk::lose_unsynced`].
     pub fn over_memory(inner: MemDisk, faults: DiskFaults) -> Self {
         Self { inner: Arc::new(inner.clone()), memory: Some(inner), faults }
     }

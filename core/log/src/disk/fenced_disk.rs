@@ -1,4 +1,4 @@
-//! [`FencedDisk`]: the disk as one part of a program sees it, until that part is over.
+//! [`FencedDisk`], a view of a disk whose access can be revoked.
 
 use std::io;
 use std::path::Path;
@@ -8,8 +8,10 @@ use parking_lot::RwLock;
 
 use super::contract::{DirLock, Disk, DiskFile, OpenMode};
 
-/// A disk that can be closed for its holder: a tree that was deleted must not touch the files of the next one of its
-/// name. Files that are open stay open; without a name they are nobody's.
+/// A view of a disk whose access can be revoked.
+///
+/// This prevents a deleted tree from touching the files of a new tree with the same name. Open files remain usable,
+/// which is harmless once they have been removed.
 pub struct FencedDisk {
     inner: Arc<dyn Disk>,
     /// Held for reading by every call.
@@ -23,12 +25,12 @@ impl std::fmt::Debug for FencedDisk {
 }
 
 impl FencedDisk {
-    /// The same disk, open.
+    /// Wraps `inner` and allows access to it.
     pub fn new(inner: Arc<dyn Disk>) -> Self {
         Self { inner, closed: RwLock::new(false) }
     }
 
-    /// Waits for the calls that go on, and fails every later one. Blocks.
+    /// Blocks until all calls in progress have finished, and makes every later call fail.
     pub fn close(&self) {
         *self.closed.write() = true;
     }

@@ -1,4 +1,4 @@
-//! [`MemContent`]: the bytes of a file in memory, and which of them survive a crash.
+//! [`MemContent`], the bytes of an in-memory file and which of them survive a crash.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,7 @@ impl MemContent {
         self.durable_len = self.live.len();
     }
 
-    /// After a sync that failed: the changed sectors count as written and hold what they held before.
+    /// Simulates a failed sync: the changed sectors count as synced, but revert to their previous contents.
     pub(super) fn lose_unsynced(&mut self) {
         let len = self.live.len();
         self.undo(|start| start < len);

@@ -1,4 +1,4 @@
-//! [`MemDisk`]: a disk in memory that can crash: it knows which bytes and names are durable.
+//! [`MemDisk`], an in-memory disk that tracks which data and names are durable, to simulate crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,11 +13,26 @@ use super::failure::DiskFailure;
 use super::mem_file::{MemFile, MemHandle, MemVitals};
 use super::mem_names::{Files, NameChange, Names};
 
-/// A disk in memory. Clones are the same disk, seen by the same process.
+/// An in-memory disk that can simulate crashes. Clones share the disk and belong to the same simulated process.
 ///
-/// Live and durable bytes are kept apart. The end of a process is the end of its handles: [`crash`](Self::crash) and
-/// [`kill`](Self::kill) answer the disk for the next one, and from then on everything that the former one holds, this
-/// value and its clones and files included, fails.
+/// The disk tracks live and durable data separately. [`crash`](Self::crash) and [`kill`](Self::kill) end the process
+/// and return the disk that the next process sees. After that, every call on the old disk, its clones and its files
+/// fails.
+///
+/// # Examples
+/// ```
+/// use std::path::Path;
+/// use tidewire_core_log::disk::{Disk, MemDisk, read_whole, write_atomically};
+///
+/// let disk = MemDisk::new();
+/// let path = Path::new("/state");
+/// write_atomically(&disk, path, b"synced")?;
+///
+/// let restarted = disk.crash(7);
+/// assert_eq!(read_whole(&restarted, path)?, b"synced");
+/// assert!(disk.exists(path).is_err());
+/// # Ok::<(), std::io::Error>(())
+/// ```
 #[derive(Clone)]
 pub struct MemDisk(Arc<DiskShared>);
 
@@ -33,24 +48,24 @@ impl Default for MemDisk {
 }
 
 impl MemDisk {
-    /// An empty disk without a bound.
+    /// Creates an empty disk with no quota.
     pub fn new() -> Self {
         Self::over(Names::default(), Arc::new(Self::vitals(u64::MAX)))
     }
 
-    /// Bounds the bytes of all files together; above it writes fail with `StorageFull`. [`u64::MAX`] lifts the bound.
-    /// A removed file counts until its directory is synced.
+    /// Limits the total size of all files. Writes beyond the quota fail with `StorageFull`, and [`u64::MAX`] removes
+    /// it. A removed file counts until its directory is synced.
     pub fn set_quota(&self, bytes: u64) {
         self.0.vitals.quota.store(bytes, Ordering::SeqCst);
     }
 
-    /// The bytes of all files together.
+    /// Returns the total size of all files in bytes.
     pub fn used(&self) -> u64 {
         self.0.vitals.used.load(Ordering::SeqCst)
     }
 
-    /// The machine loses power: the disk that is found afterwards. Of what was not synced any part may be there,
-    /// decided by the seed: sectors of 512 bytes, lengths, and names.
+    /// Simulates a power loss and returns the disk as it is afterwards. The seed determines which unsynced 512-byte
+    /// sectors, lengths and names survive.
     #[must_use = "this disk is dead from here on"]
     pub fn crash(&self, seed: u64) -> Self {
         let next = self.kill();
@@ -58,15 +73,16 @@ impl MemDisk {
         next
     }
 
-    /// The process dies and the machine lives: the disk that is found afterwards. Nothing that was written is lost,
-    /// and what was not synced is still not synced.
+    /// Simulates a killed process and returns the disk as it is afterwards. No data is lost, and unsynced data remains
+    /// unsynced.
     #[must_use = "this disk is dead from here on"]
     pub fn kill(&self) -> Self {
         self.0.vitals.dead.store(true, Ordering::SeqCst);
         self.copy()
     }
 
-    /// An independent disk in the same state, locks apart: a backup, if nothing is written meanwhile.
+    /// Returns an independent copy of the disk, without its locks. The copy is a consistent backup if there are no
+    /// concurrent writes.
     #[must_use]
     pub fn copy(&self) -> Self {
         let names = self.0.names.lock();
@@ -93,7 +109,7 @@ impl MemDisk {
         Self::over(copied, vitals)
     }
 
-    /// The effect of a failed sync of a file: the unsynced sectors are lost and read as before, and the next sync
+    /// Simulates a failed sync of a file. Its unsynced sectors revert to their previous contents, and the next sync
     /// succeeds without them.
     pub fn lose_unsynced(&self, path: &Path) {
         if let Some(file) = self.0.names.lock().live.get(path) {
@@ -111,7 +127,7 @@ impl MemDisk {
         self.0.names.lock().live.values().any(|file| file.id == id)
     }
 
-    /// Lets go of the file of this number.
+    /// Releases the append lock on the file with this id.
     pub(super) fn release(&self, id: u64) {
         self.0.names.lock().held.remove(&id);
     }
@@ -256,7 +272,7 @@ impl Disk for MemDisk {
     }
 
     fn available(&self, dir: &Path) -> io::Result<Option<u64>> {
-        self.with("ask for the free space of", dir, |_| {
+        self.with("query the free space of", dir, |_| {
             let bounded = self.0.vitals.quota.load(Ordering::SeqCst) != u64::MAX;
             Ok(bounded.then(|| self.0.vitals.free()))
         })

@@ -1,4 +1,4 @@
-//! [`MemFile`]: a file of a [`MemDisk`](super::MemDisk), and the handle on it.
+//! [`MemFile`], a file on a [`MemDisk`](super::MemDisk), and its handle.
 
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ pub(super) struct MemVitals {
 impl MemVitals {
     pub(super) fn check(&self) -> io::Result<()> {
         if self.dead.load(Ordering::SeqCst) {
-            return Err(io::Error::other("the process that opened this has crashed"));
+            return Err(io::Error::other("the process that opened this disk has crashed"));
         }
         Ok(())
     }
@@ -71,7 +71,7 @@ pub(super) struct MemHandle {
     pub(super) path: PathBuf,
     pub(super) writable: bool,
     pub(super) disk: MemDisk,
-    /// It is held to append to, until this handle is dropped.
+    /// Whether this handle holds the file's append lock.
     pub(super) held: bool,
 }
 
@@ -84,8 +84,8 @@ impl Drop for MemHandle {
 }
 
 impl MemHandle {
-    /// Runs an operation on the content, unless the process has crashed: asked under the lock under which a crash
-    /// copies the content, so that nothing succeeds that the copy lacks.
+    /// Runs an operation on the content unless the process has crashed. The check holds the lock under which a crash
+    /// copies the content, so every successful operation is in the copy.
     fn with<T>(
         &self,
         operation: &'static str,
@@ -103,7 +103,7 @@ impl MemHandle {
             .map_err(|error| DiskFailure::wrap(operation, &self.path, error))
     }
 
-    /// Writes from a position, or behind the last byte; answers where the written bytes end.
+    /// Writes at `offset`, or appends if it is `None`. Returns the offset after the written bytes.
     fn write(&self, bufs: &[IoSlice<'_>], offset: Option<usize>) -> io::Result<usize> {
         self.with("write", true, |content| {
             let mut offset = offset.unwrap_or(content.len());
@@ -156,7 +156,7 @@ impl DiskFile for MemHandle {
     }
 
     fn len(&self) -> io::Result<u64> {
-        self.with("measure", false, |content| Ok(content.len() as u64))
+        self.with("get the length of", false, |content| Ok(content.len() as u64))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! [`Names`]: the names of a [`MemDisk`](super::MemDisk), and which of them survive a crash.
+//! [`Names`], the file names of a [`MemDisk`](super::MemDisk) and which of them survive a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,7 +19,7 @@ pub(super) struct Names {
     /// The changes of names that are in `live` and not yet in `durable`, in order.
     pub(super) pending: Vec<NameChange>,
     pub(super) locked: BTreeSet<PathBuf>,
-    /// The files that somebody holds to append to, by number.
+    /// The ids of the files that are locked for appending.
     pub(super) held: BTreeSet<u64>,
     pub(super) next_id: u64,
 }
@@ -94,8 +94,7 @@ impl Names {
         Ok(file)
     }
 
-    /// Lets any of the pending changes happen; one that touches a name of a change that did not happen does not
-    /// happen either.
+    /// Applies a random subset of the pending changes. A change is also lost if it touches the name of a lost change.
     pub(super) fn crash(&mut self, random: &mut fastrand::Rng) {
         let mut lost = BTreeSet::new();
         for change in std::mem::take(&mut self.pending) {

@@ -1,9 +1,9 @@
-//! All access to files goes through here: the [`Disk`] trait, the real disk, and disks for tests.
+//! File access: the [`Disk`] trait, the real disk, and disks for tests.
 //!
-//! Calls are synchronous and positional, and take `&self`. Each call of the trait documents what survives a crash:
-//! bytes are safe after [`DiskFile::sync_data`], names of files after [`Disk::sync_dir`], directories at once. The log,
-//! the snapshots and the small files of the data directory are written this way; only the metadata store opens its own
-//! file.
+//! Calls are synchronous and positional, and take `&self`. Each method documents what survives a crash. File contents
+//! are durable after [`DiskFile::sync_data`], file names after [`Disk::sync_dir`], and directories as soon as they are
+//! created. The log, the snapshots and the small files in the data directory all use this module. Only the metadata
+//! store opens its file directly.
 
 #[cfg(test)]
 mod append_tests;

@@ -1,4 +1,4 @@
-//! [`RealDisk`]: the files of the operating system.
+//! [`RealDisk`], the file system of the operating system.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, IoSlice, Seek, SeekFrom, Write};
@@ -15,7 +15,7 @@ use super::failure::DiskFailure;
 /// Most slices that one call of the system takes (`IOV_MAX` of Linux).
 const MAX_SLICES: usize = 1024;
 
-/// The files of the operating system. The only place of the library that touches `std::fs`.
+/// A [`Disk`] backed by the operating system. This is the only part of the library that uses `std::fs`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
 
@@ -33,7 +33,7 @@ impl Disk for RealDisk {
     }
 
     fn keep_strangers_out(&self, dir: &Path) -> io::Result<bool> {
-        let failed = |error| DiskFailure::wrap("restrict", dir, error);
+        let failed = |error| DiskFailure::wrap("restrict the permissions of", dir, error);
         let mut rights = fs::metadata(spell(dir)).map_err(failed)?.permissions();
         if rights.mode() & 0o007 == 0 {
             return Ok(false);
@@ -54,10 +54,10 @@ impl Disk for RealDisk {
         let open = || {
             let file = OpenOptions::new().read(true).append(true).create(true).mode(0o640).open(path)?;
             if !file.metadata()?.is_file() {
-                return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no regular file"));
+                return Err(io::Error::new(io::ErrorKind::InvalidInput, "not a regular file"));
             }
             match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
-                // Some network file systems know no locks: appending alone must do there.
+                // Some network file systems do not support locks. Rely on append mode alone there.
                 Ok(()) | Err(Errno::NOTSUP | Errno::NOLCK) => Ok(file),
                 Err(error) => Err(error.into()),
             }
@@ -124,12 +124,12 @@ impl Disk for RealDisk {
 
     fn available(&self, dir: &Path) -> io::Result<Option<u64>> {
         let stat = rustix::fs::statvfs(spell(dir))
-            .map_err(|error| DiskFailure::wrap("ask for the free space of", dir, error))?;
+            .map_err(|error| DiskFailure::wrap("query the free space of", dir, error))?;
         Ok(Some(stat.f_bavail.saturating_mul(stat.f_frsize)))
     }
 }
 
-/// The directory above a bare file name is the empty path, which the system does not know.
+/// Maps the empty path, which is the parent of a bare file name, to the current directory.
 fn spell(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }
@@ -178,7 +178,8 @@ impl DiskFile for RealFile {
     fn append(&self, bytes: &[u8]) -> io::Result<u64> {
         let append = || {
             let mut file = &self.file;
-            // The system looks for the end again if the file was opened to append; then the position is behind the bytes.
+            // In append mode, the kernel seeks to the end again on each write and leaves the position after the new
+            // bytes.
             file.seek(SeekFrom::End(0))?;
             file.write_all(bytes)?;
             file.stream_position()
@@ -201,7 +202,7 @@ impl DiskFile for RealFile {
 
     fn share_rights(&self, path: &Path) -> io::Result<()> {
         let share = || fs::set_permissions(path, self.file.metadata()?.permissions());
-        share().map_err(|error| DiskFailure::wrap("set the rights of", path, error))
+        share().map_err(|error| DiskFailure::wrap("set the permissions of", path, error))
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -209,7 +210,7 @@ impl DiskFile for RealFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        self.file.metadata().map(|meta| meta.len()).map_err(|error| self.failed("measure", error))
+        self.file.metadata().map(|meta| meta.len()).map_err(|error| self.failed("get the length of", error))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

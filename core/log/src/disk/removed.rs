@@ -1,8 +1,8 @@
-//! [`Removed`]: frees large removed files in steps.
+//! [`Removed`], which frees the space of large removed files in steps.
 //!
-//! A file system that reports free blocks to its disk (mounted with `discard`) blocks every sync on that disk while it
-//! frees a large file: 50 ms for 64 MiB were measured, for every segment of a trim. So the name is removed at once, and
-//! the blocks a few at a time, with a pause after each step that is longer than the step.
+//! A file system mounted with `discard` blocks every sync on the disk while it frees a large file. We measured 50 ms
+//! for 64 MiB, for every segment of a trim. To avoid this, the name is removed immediately and the blocks are freed a
+//! few at a time. Each step is followed by a pause that is longer than the step.
 
 use std::io;
 use std::path::Path;
@@ -14,12 +14,12 @@ use tokio::time::{Instant, sleep};
 use super::contract::{Disk, DiskFile, OpenMode};
 use crate::tasks::{Tasks, Threads};
 
-/// Bytes that go at once.
+/// The number of bytes freed in one step.
 const STEP_BYTES: u64 = 1024 * 1024;
-/// A pause is so many times as long as the step before it.
+/// The length of a pause, as a multiple of the preceding step.
 const PAUSE: u32 = 3;
 
-/// Files without a name that still occupy room. A reader of one must expect it to end early.
+/// Removed files that still occupy space. Their readers must expect them to shrink.
 pub(crate) struct Removed<'a> {
     disk: &'a dyn Disk,
     tasks: &'a Tasks,
@@ -33,7 +33,7 @@ impl<'a> Removed<'a> {
 
     /// Removes the name of a file. Blocks.
     pub(crate) fn remove(&mut self, path: &Path) -> io::Result<()> {
-        // In a simulation, and without a runtime, there is nowhere to do the rest: all of it goes at once.
+        // A simulation, or a caller without a runtime, has no background threads, so the file is freed at once.
         let in_steps = self.tasks.threads() == Threads::Spawn && Handle::try_current().is_ok();
         let file = if in_steps { self.disk.open(path, OpenMode::Write).ok() } else { None };
         self.disk.remove(path)?;
@@ -67,11 +67,12 @@ impl<'a> Removed<'a> {
     }
 }
 
-/// Removes a directory with everything in it, if it is there; the room of large files is given back in steps. Blocks.
-/// Repeating it finishes what was cut short.
+/// Removes a directory and its contents, if it exists.
+///
+/// This call blocks, but the space of large files is freed in steps in the background.
 ///
 /// # Errors
-/// When something cannot be removed: what is left is removed by another call.
+/// Fails if an entry cannot be removed. Calling it again resumes a failed or interrupted removal.
 pub fn remove_all(disk: &dyn Disk, tasks: &Tasks, dir: &Path) -> io::Result<()> {
     if !disk.exists(dir)? {
         return Ok(());

@@ -1,4 +1,4 @@
-//! What the disks promise beyond the conformance suite: crashes, room, faults.
+//! Tests of disk behavior beyond the conformance suite: crashes, quotas and faults.
 
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, IoSlice};

@@ -12,12 +12,14 @@ use crate::id::Hlc;
 const KEY: &str = "clock/ceiling";
 const ACCEPTED: &str = "clock/accepted";
 
-/// Keeps the ceiling of a cluster's clock under `clock/ceiling`, and what an operator has confirmed under
-/// `clock/accepted`: eight bytes, little endian.
+/// A [`CeilingStore`] backed by a metadata store.
+///
+/// The ceiling is stored under `clock/ceiling`, and the highest reading confirmed by an operator under
+/// `clock/accepted`. Each is eight bytes, little-endian.
 pub struct StoredCeiling(Arc<dyn MetaStore>);
 
 impl StoredCeiling {
-    /// The ceiling in this store.
+    /// Creates a ceiling store on top of `store`.
     pub fn new(store: Arc<dyn MetaStore>) -> Self {
         Self(store)
     }

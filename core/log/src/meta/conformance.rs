@@ -1,4 +1,4 @@
-//! The claims that every [`MetaStore`] must hold, to be run by a test of the implementation.
+//! The conformance suite for implementations of [`MetaStore`].
 
 use std::sync::Arc;
 
@@ -8,10 +8,10 @@ use futures::future::join_all;
 use super::contract::{MetaChange, MetaStore};
 use crate::error::MetaErrorKind;
 
-/// Runs all claims. `make` answers an empty store, anew at each call.
+/// Checks that a [`MetaStore`] fulfills its contract. Each call of `make` must return a new, empty store.
 ///
 /// # Panics
-/// When a claim does not hold.
+/// Panics if a check fails.
 pub async fn conformance(make: impl AsyncFn() -> Arc<dyn MetaStore>) {
     what_was_put_is_found_until_it_is_deleted(make().await.as_ref()).await;
     a_prefix_lists_its_keys_in_order(make().await.as_ref()).await;
@@ -23,15 +23,15 @@ pub async fn conformance(make: impl AsyncFn() -> Arc<dyn MetaStore>) {
 }
 
 async fn commit(store: &dyn MetaStore, changes: impl Into<Vec<MetaChange>>) {
-    store.commit(changes.into()).await.expect("the transaction happens");
+    store.commit(changes.into()).await.expect("the transaction must succeed");
 }
 
 async fn get(store: &dyn MetaStore, key: &str) -> Option<Bytes> {
-    store.get(key).await.expect("the store is readable")
+    store.get(key).await.expect("reading must succeed")
 }
 
 async fn keys(store: &dyn MetaStore, prefix: &str) -> Vec<String> {
-    let found = store.list(prefix).await.expect("the store is readable");
+    let found = store.list(prefix).await.expect("reading must succeed");
     found.into_iter().map(|(key, _)| key).collect()
 }
 
@@ -39,7 +39,11 @@ async fn what_was_put_is_found_until_it_is_deleted(store: &dyn MetaStore) {
     assert_eq!(get(store, "a").await, None);
     commit(store, [MetaChange::put("a", "1"), MetaChange::put("empty", "")]).await;
     assert_eq!(get(store, "a").await, Some("1".into()));
-    assert_eq!(get(store, "empty").await, Some(Bytes::new()), "empty is not absent");
+    assert_eq!(
+        get(store, "empty").await,
+        Some(Bytes::new()),
+        "an empty value must differ from a missing key"
+    );
     commit(store, [MetaChange::put("a", "2"), MetaChange::delete("empty"), MetaChange::delete("none")]).await;
     assert_eq!(get(store, "a").await, Some("2".into()));
     assert_eq!(get(store, "empty").await, None);
@@ -55,7 +59,7 @@ async fn a_prefix_lists_its_keys_in_order(store: &dyn MetaStore) {
     let mut sorted = all.to_vec();
     sorted.sort_unstable();
     assert_eq!(keys(store, "").await, sorted);
-    let found = store.list("tree/").await.expect("the store is readable");
+    let found = store.list("tree/").await.expect("reading must succeed");
     assert_eq!(found, [("tree/a".to_owned(), Bytes::from("tree/a"))]);
 }
 
@@ -75,7 +79,7 @@ async fn a_failed_expectation_leaves_nothing(store: &dyn MetaStore) {
     ];
     for expectation in wrong {
         let changes = vec![MetaChange::put("c", "1"), MetaChange::delete("a"), expectation];
-        let error = store.commit(changes).await.expect_err("it does not hold");
+        let error = store.commit(changes).await.expect_err("an unmet expectation must fail the transaction");
         assert_eq!(error.kind(), MetaErrorKind::Conflict);
         assert_eq!(keys(store, "").await, ["a"]);
     }
@@ -98,7 +102,7 @@ async fn transactions_at_the_same_time_happen_one_after_the_other(store: &dyn Me
     let one = async |name: u8| {
         let mut conflicts = 0;
         loop {
-            let seen = get(store, "count").await.expect("it is there");
+            let seen = get(store, "count").await.expect("a committed key must exist");
             let raised = vec![seen[0] + 1];
             let changes = vec![
                 MetaChange::expect("count", Some(seen)),
@@ -110,7 +114,7 @@ async fn transactions_at_the_same_time_happen_one_after_the_other(store: &dyn Me
                 Err(error) => assert_eq!(error.kind(), MetaErrorKind::Conflict),
             }
             conflicts += 1;
-            assert!(conflicts < 100, "each round lets one succeed");
+            assert!(conflicts < 100, "one of the competing transactions must succeed");
         }
     };
     join_all((0..20).map(one)).await;

@@ -1,11 +1,11 @@
-//! [`MetaStore`]: what every metadata store guarantees to its callers.
+//! The [`MetaStore`] trait, and the guarantees that its implementations give.
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
 use crate::error::MetaError;
 
-/// A part of a transaction.
+/// One operation in a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetaChange {
     /// Sets a key.
@@ -15,61 +15,81 @@ pub enum MetaChange {
         /// The new value.
         value: Bytes,
     },
-    /// Removes a key, if it is there.
+    /// Removes a key if it exists.
     Delete {
         /// The key.
         key: String,
     },
-    /// The transaction happens only if the key holds this when it begins.
+    /// Aborts the transaction unless the key has this value when the transaction starts.
     Expect {
         /// The key.
         key: String,
-        /// The expected value; None: the key must not exist.
+        /// The expected value, or `None` if the key must not exist.
         value: Option<Bytes>,
     },
 }
 
 impl MetaChange {
-    /// Sets a key.
+    /// Creates an operation that sets a key.
     pub fn put(key: impl Into<String>, value: impl Into<Bytes>) -> Self {
         Self::Put { key: key.into(), value: value.into() }
     }
 
-    /// Removes a key, if it is there.
+    /// Creates an operation that removes a key if it exists.
     pub fn delete(key: impl Into<String>) -> Self {
         Self::Delete { key: key.into() }
     }
 
-    /// Lets the transaction happen only if the key holds this when it begins.
+    /// Creates an operation that aborts the transaction unless the key has `value` when the transaction starts.
     pub fn expect(key: impl Into<String>, value: Option<Bytes>) -> Self {
         Self::Expect { key: key.into(), value }
     }
 }
 
-/// A durable map from short keys to small values, with transactions.
+/// A durable, transactional map from short keys to small values.
 ///
-/// Calls may come from many tasks at once; transactions happen one after the other, and a read sees all those that had
-/// returned before it began. Meant for kilobytes a second: a caller with more changes collects them and writes them
-/// together.
+/// Many tasks may call it concurrently. Transactions are serialized, and a read sees every transaction that returned
+/// before the read started. The store is designed for kilobytes per second, so callers with more changes should batch
+/// them.
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::meta::{MetaChange, MetaStore, RedbMeta};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let dir = tempfile::tempdir()?;
+/// let store = RedbMeta::open(&dir.path().join("meta.redb"))?;
+///
+/// // Set the key only if it does not exist yet.
+/// let claim = || vec![MetaChange::expect("owner", None), MetaChange::put("owner", "eu-west")];
+/// store.commit(claim()).await?;
+/// assert!(store.commit(claim()).await.is_err());
+/// assert_eq!(store.get("owner").await?, Some("eu-west".into()));
+/// # Ok(())
+/// # }
+/// ```
 #[async_trait]
 pub trait MetaStore: Send + Sync + 'static {
-    /// The value of a key.
+    /// Returns the value of `key`, or `None` if the key does not exist.
     ///
     /// # Errors
-    /// `Io` and `Corrupt` mean unknown, not absent: nothing may be concluded from them.
+    /// After `Io` or `Corrupt`, the value is unknown. Do not treat the key as absent.
     async fn get(&self, key: &str) -> Result<Option<Bytes>, MetaError>;
 
-    /// All keys that begin with a prefix, with what they hold, in the order of the bytes of the keys.
+    /// Returns all keys that start with `prefix` and their values, sorted bytewise by key.
     ///
     /// # Errors
-    /// As [`get`](Self::get).
+    /// Fails like [`get`](Self::get).
     async fn list(&self, prefix: &str) -> Result<Vec<(String, Bytes)>, MetaError>;
 
-    /// One transaction: all changes in the order given, or none; durable when it returns. Expectations are checked
-    /// first, wherever they stand. When the future is dropped it has happened or not.
+    /// Applies `changes` in order, atomically and durably.
+    ///
+    /// Expectations are checked first, regardless of their position in the list. If the future is dropped, the
+    /// transaction may or may not be applied.
     ///
     /// # Errors
-    /// `Conflict` when an expectation did not hold: nothing was written. After `Io` it was written whole or not at
-    /// all, and only reading tells.
+    /// Returns `Conflict` if an expectation was not met, in which case nothing was written. After `Io`, the transaction
+    /// was written completely or not at all; read its keys to find out.
     async fn commit(&self, changes: Vec<MetaChange>) -> Result<(), MetaError>;
 }

@@ -1,4 +1,4 @@
-//! [`FaultyMeta`]: any metadata store, with fault injection.
+//! [`FaultyMeta`], which adds fault injection to any metadata store.
 
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use tokio::sync::watch;
 use super::contract::{MetaChange, MetaStore};
 use crate::error::{MetaError, MetaErrorKind};
 
-/// A store that does what another one does, but for the faults that were ordered. Clones share store and faults.
+/// A store that forwards calls to another store and injects the configured faults. Clones share the store and the
+/// faults.
 #[derive(Clone)]
 pub struct FaultyMeta {
     inner: Arc<dyn MetaStore>,
@@ -22,43 +23,43 @@ pub struct FaultyMeta {
 struct MetaPlan {
     next: u64,
     commits: u64,
-    /// So many transactions work, and none after them.
+    /// The number of transactions that succeed before all later ones fail.
     left: Option<u64>,
     all: bool,
 }
 
 impl FaultyMeta {
-    /// No faults yet.
+    /// Wraps `inner`, with no faults configured.
     pub fn new(inner: Arc<dyn MetaStore>) -> Self {
         Self { inner, plan: Arc::default(), hung: Arc::new(watch::Sender::new(false)) }
     }
 
-    /// The next calls, so many of them, fail without an effect.
+    /// Makes the next `calls` calls fail without any effect.
     pub fn fail_next(&self, calls: u64) {
         self.plan.lock().next = calls;
     }
 
-    /// The next transactions, so many of them, fail without an effect; reads work.
+    /// Makes the next `commits` transactions fail without any effect. Reads still succeed.
     pub fn fail_next_commits(&self, commits: u64) {
         self.plan.lock().commits = commits;
     }
 
-    /// So many transactions work, and all after them fail without an effect; reads work.
+    /// Lets `commits` more transactions succeed, and makes all later ones fail without any effect. Reads still succeed.
     pub fn fail_commits_after(&self, commits: u64) {
         self.plan.lock().left = Some(commits);
     }
 
-    /// All calls fail without an effect.
+    /// Makes all calls fail without any effect.
     pub fn fail_all(&self) {
         self.plan.lock().all = true;
     }
 
-    /// All calls wait before they have an effect.
+    /// Makes all calls wait before they take effect, until [`heal`](Self::heal) is called.
     pub fn hang(&self) {
         self.hung.send_replace(true);
     }
 
-    /// The end of all faults; what hangs goes on.
+    /// Clears all faults and resumes waiting calls.
     pub fn heal(&self) {
         *self.plan.lock() = MetaPlan::default();
         self.hung.send_replace(false);
@@ -82,7 +83,10 @@ impl FaultyMeta {
             plan.left = plan.left.map(|left| left.saturating_sub(1));
         }
         if counted || is_over || plan.all {
-            return Err(MetaError::new(MetaErrorKind::Io, "the metadata store failed as ordered"));
+            return Err(MetaError::new(
+                MetaErrorKind::Io,
+                "the metadata store failed because of an injected fault",
+            ));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! [`MemMeta`]: metadata in memory.
+//! [`MemMeta`], an in-memory metadata store.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use super::contract::{MetaChange, MetaStore};
 use crate::error::{MetaError, MetaErrorKind};
 
-/// Metadata in memory. Clones are the same store, seen by the same process.
+/// An in-memory metadata store. Clones share the store and belong to the same simulated process.
 ///
-/// Everything is durable at once. [`crash`](Self::crash) ends a process: from then on what it holds fails.
+/// Every change is durable immediately. [`crash`](Self::crash) ends the process, after which its handles fail.
 #[derive(Clone, Default)]
 pub struct MemMeta(Arc<Mutex<MetaState>>);
 
@@ -35,12 +35,13 @@ impl MetaState {
 }
 
 impl MemMeta {
-    /// An empty store.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The process dies: the store for the next one. This value and its clones fail from here on.
+    /// Simulates a crash and returns the store that the next process sees. All later calls on this store and its clones
+    /// fail.
     #[must_use = "this store is dead from here on"]
     pub fn crash(&self) -> Self {
         let mut state = self.0.lock();
@@ -49,7 +50,7 @@ impl MemMeta {
         next
     }
 
-    /// An independent store with the same entries: a backup.
+    /// Returns an independent store with the same entries, like a backup.
     #[must_use]
     pub fn copy(&self) -> Self {
         Self(Arc::new(Mutex::new(self.0.lock().clone())))

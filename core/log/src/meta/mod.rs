@@ -1,9 +1,9 @@
-//! Small durable facts: the [`MetaStore`] trait, redb behind one thread, and stores for tests.
+//! Durable metadata: the [`MetaStore`] trait, an implementation on redb, and stores for tests.
 //!
-//! Who the cluster is, the clock's ceiling, cursors, leases and registrations live here; never records. Every change is
-//! one transaction that is durable when it returns, so a fact that was read here survives a crash. Keys are paths of
-//! plain text: `clock/ceiling`, `cluster/id`, `tree/<name>/...`, `cursor/<tree>/<consumer>`, `lease/<tree>/<sink>`,
-//! `origin/<tag in hex>`.
+//! The store holds the site's identity, the clock's ceiling, cursors, leases and registrations, but never records.
+//! Every change is a transaction that is durable when it returns, so any value read from the store survives a crash.
+//! Keys are plain-text paths: `clock/ceiling`, `cluster/id`, `tree/<name>/...`, `cursor/<tree>/<consumer>`,
+//! `lease/<tree>/<sink>` and `origin/<tag in hex>`.
 
 mod ceiling;
 #[cfg(any(test, feature = "test-util"))]

@@ -1,4 +1,4 @@
-//! [`RedbMeta`]: metadata in a redb file, behind one thread.
+//! [`RedbMeta`], a metadata store in a redb file that one thread owns.
 
 use std::path::Path;
 use std::thread::JoinHandle;
@@ -17,21 +17,25 @@ use crate::tasks::panic_text;
 /// Most requests that wait for the thread; at the bound callers wait. Each is a few hundred bytes.
 const MAX_WAITING: usize = 64;
 
-/// Metadata in a redb file.
+/// A metadata store in a redb file.
 ///
-/// One thread owns the file, so nothing here blocks a runtime; transactions that wait at the same time become durable
-/// with one sync. A failure of the disk fails the requests at hand; the next ones find a new file with the same entries, so
-/// the store works again when the disk does, and nothing rests on a sync that failed. Dropping the store waits for its thread, at most a few transactions.
+/// A dedicated thread owns the file, so requests never block the async runtime. Transactions that wait at the same time
+/// share one sync.
+///
+/// A disk failure fails the current requests. The next request copies the entries to a new file, so the store recovers
+/// when the disk does, and never relies on a failed sync. Dropping the store waits for the thread, which takes at most
+/// a few transactions.
 pub struct RedbMeta {
     requests: mpsc::Sender<Request>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl RedbMeta {
-    /// Opens the file, or creates it in its existing directory. Blocks for a few disk operations.
+    /// Opens the file, or creates it in an existing directory. Blocks for a few disk operations.
     ///
     /// # Errors
-    /// `Corrupt` when it is damaged or no such file, `Io` otherwise, also when another process has it open.
+    /// Returns `Corrupt` if the file is damaged or is not a redb file. Returns `Io` for other failures, including when
+    /// another process has the file open.
     pub fn open(path: &Path) -> Result<Self, MetaError> {
         let path = path.to_owned();
         let mut open: fn(&Path) -> Result<Database, MetaError> = open_file;
@@ -52,10 +56,10 @@ impl RedbMeta {
         Ok(Self { requests, thread: Mutex::new(Some(thread)) })
     }
 
-    /// Finishes what was asked before, closes the file and ends the thread. Everything asked afterwards fails.
+    /// Finishes all earlier requests, closes the file and stops the thread. Later requests fail.
     ///
     /// # Errors
-    /// When the thread had panicked.
+    /// Fails if the thread has panicked.
     pub async fn close(&self) -> Result<(), MetaError> {
         let (done, ended) = oneshot::channel();
         if self.requests.send(Request::Close(done)).await.is_ok() {
@@ -91,7 +95,7 @@ impl Drop for RedbMeta {
         // The thread ends when there is no sender any more: this one goes before the join.
         self.requests = mpsc::channel(1).0;
         if let Err(error) = self.join() {
-            tracing::error!(%error, "metadata store dropped");
+            tracing::error!(%error, "the metadata store did not close cleanly");
         }
     }
 }

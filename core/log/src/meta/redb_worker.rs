@@ -32,7 +32,7 @@ pub(super) enum Request {
     Close(oneshot::Sender<()>),
 }
 
-/// The owner of the file. A database that failed is given up, because redb refuses to go on with it.
+/// The owner of the file. It discards a database that has failed, because redb refuses to use it again.
 pub(super) struct RedbWorker {
     database: Option<Database>,
     open: Opener,
@@ -93,7 +93,7 @@ impl RedbWorker {
         }
     }
 
-    /// Runs an operation on the open file; after a failure the next one opens it anew.
+    /// Runs an operation on the open file. After a failure, the next operation reopens it.
     fn attempt<T>(&mut self, run: impl FnOnce(&Database) -> Result<T, redb::Error>) -> Result<T, MetaError> {
         let database = match self.database.take() {
             Some(database) => database,
@@ -105,8 +105,8 @@ impl RedbWorker {
                 Ok(done)
             }
             Err(error) => {
-                let error = failed("the metadata file failed", error);
-                tracing::warn!(%error, "metadata failed");
+                let error = failed("cannot access the metadata file", error);
+                tracing::warn!(%error, "a metadata operation failed");
                 Err(error)
             }
         }
@@ -121,14 +121,14 @@ pub(super) fn open_file(path: &Path) -> Result<Database, MetaError> {
     open_existing(path)
 }
 
-/// Opens a file after a failure, as a new one with the same entries.
+/// Reopens a file after a failure, by copying its entries to a new file.
 ///
-/// After a failed sync the system may hold pages that it takes for written and that are not on the disk. So nothing that was
-/// read may be trusted to be durable before it was written and synced once more, into another file.
+/// After a failed sync, the kernel may treat pages as written although they are not on the disk. Data read from the
+/// file is therefore not durable until it has been written to another file and synced.
 pub(super) fn reopen_file(path: &Path) -> Result<Database, MetaError> {
     let entries = list(&open_existing(path)?, "").map_err(|error| failed("cannot read metadata", error))?;
     write_whole(path, &entries)?;
-    tracing::warn!(path = %path.display(), entries = entries.len(), "metadata was written anew after a failure");
+    tracing::warn!(path = %path.display(), entries = entries.len(), "the metadata file was rewritten after a failure");
     open_existing(path)
 }
 
@@ -147,7 +147,7 @@ fn open_existing(path: &Path) -> Result<Database, MetaError> {
     builder().open(path).map_err(|error| advise(failed(said(), error)))
 }
 
-/// Writes a file with these entries. redb cannot open what it was killed in the middle of creating, so it gets its name when
+/// Writes a file with these entries. redb cannot open a partially created file, so the file is renamed into place once
 /// it is complete and durable.
 fn write_whole(path: &Path, entries: &[(String, Bytes)]) -> Result<(), MetaError> {
     let said = |error| failed(format!("cannot write metadata {}", path.display()), error);
@@ -166,12 +166,12 @@ fn write_whole(path: &Path, entries: &[(String, Bytes)]) -> Result<(), MetaError
     RealDisk.sync_dir(path.parent().unwrap_or(Path::new(""))).map_err(disk_failed)
 }
 
-/// A file that is there and cannot be read is not made anew: what it knew is not known anywhere else.
+/// Adds advice to the error for a damaged file. The file is not recreated, because its contents exist nowhere else.
 fn advise(error: MetaError) -> MetaError {
     match error.kind() {
         MetaErrorKind::Corrupt => MetaError::new(
             MetaErrorKind::Corrupt,
-            "the metadata is damaged; put the data directory back whole from a copy",
+            "the metadata is damaged; restore the whole data directory from a backup",
         )
         .with_source(error),
         _ => error,
@@ -203,7 +203,7 @@ fn list(database: &Database, prefix: &str) -> Result<Vec<(String, Bytes)>, redb:
     Ok(found)
 }
 
-/// Several transactions, one after the other, in one of redb's. Those whose expectations fail leave nothing.
+/// Runs several transactions in order inside one redb transaction. A transaction whose expectations fail has no effect.
 fn transact(
     database: &Database,
     commits: &[Vec<MetaChange>],

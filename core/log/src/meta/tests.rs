@@ -1,4 +1,4 @@
-//! What the stores promise beyond the conformance suite: restarts, crashes, faults.
+//! Tests of metadata stores beyond the conformance suite: restarts, crashes and faults.
 
 use std::fmt;
 use std::io::{self, IoSlice};
