@@ -1,8 +1,8 @@
-//! Causality: version vectors say how far each origin is complete; watermarks say which offsets of each partition are
-//! covered.
+//! Causality tracking with version vectors and watermarks.
 //!
-//! A clock reading (HLC) says how far an origin's history is complete and what a write may depend on. It never says
-//! that a record is a duplicate: offsets alone do that.
+//! A version vector records the clock reading (HLC) up to which each origin's history is complete, or which writes a
+//! write may depend on. Watermarks record which offsets of each partition are covered. Duplicates are detected by
+//! offset only, never by HLC.
 
 mod vector;
 mod watermarks;

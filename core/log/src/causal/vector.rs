@@ -1,13 +1,13 @@
-//! [`VersionVector`]: a small sorted array of origin and HLC.
+//! [`VersionVector`], a map from origins to HLCs stored as a small sorted array.
 
 use crate::id::{Hlc, OriginTag};
 
-/// A map from origin to HLC; an origin that is absent stands at [`Hlc::ZERO`].
+/// A map from origin to HLC. An absent origin has the value [`Hlc::ZERO`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VersionVector(Vec<(OriginTag, Hlc)>);
 
 impl VersionVector {
-    /// The HLC of an origin.
+    /// Returns the HLC of `origin`.
     pub fn get(&self, origin: OriginTag) -> Hlc {
         self.find(origin).map_or(Hlc::ZERO, |at| self.0[at].1)
     }
@@ -16,7 +16,7 @@ impl VersionVector {
         self.0.binary_search_by_key(&origin, |entry| entry.0)
     }
 
-    /// Raises an origin to an HLC; says whether that changed anything. Never lowers.
+    /// Raises the HLC of `origin` to `hlc` if it is lower. Returns `true` if the vector changed.
     pub fn raise(&mut self, origin: OriginTag, hlc: Hlc) -> bool {
         match self.find(origin) {
             Ok(at) if self.0[at].1 >= hlc => false,
@@ -32,24 +32,24 @@ impl VersionVector {
         }
     }
 
-    /// Whether every origin stands at or above where `other` has it.
+    /// Returns `true` if every origin's HLC is at least as high as in `other`.
     pub fn covers(&self, other: &Self) -> bool {
         self.first_missing(other).is_none()
     }
 
-    /// The first origin that stands below where `other` has it, and what `other` asks for.
+    /// Returns the first origin whose HLC is lower than in `other`, together with its HLC in `other`.
     pub fn first_missing(&self, other: &Self) -> Option<(OriginTag, Hlc)> {
         other.iter().find(|(origin, hlc)| self.get(*origin) < *hlc)
     }
 
-    /// Raises every origin to where `other` has it.
+    /// Sets this vector to the pointwise maximum of itself and `other`.
     pub fn join(&mut self, other: &Self) {
         for (origin, hlc) in other.iter() {
             self.raise(origin, hlc);
         }
     }
 
-    /// The pointwise minimum.
+    /// Returns the pointwise minimum of this vector and `other`.
     #[must_use]
     pub fn meet(&self, other: &Self) -> Self {
         self.iter()
@@ -58,17 +58,17 @@ impl VersionVector {
             .collect()
     }
 
-    /// The entries, by origin.
+    /// Returns the entries, sorted by origin.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (OriginTag, Hlc)> + '_ {
         self.0.iter().copied()
     }
 
-    /// Whether no origin is present.
+    /// Returns `true` if the vector has no entries.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many origins are present.
+    /// Returns the number of origins.
     pub fn len(&self) -> usize {
         self.0.len()
     }

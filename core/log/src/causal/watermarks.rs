@@ -1,19 +1,19 @@
-//! [`Watermarks`]: per origin, incarnation and partition, how many offsets are covered without a gap.
+//! [`Watermarks`], which track how many offsets are covered without a gap for each origin, incarnation and partition.
 
 use std::collections::BTreeMap;
 
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
 
-/// Coverage of one partition of an origin.
+/// The covered offsets of one partition of an origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Watermark {
-    /// Every offset below this one is covered here.
+    /// The first offset that this site does not cover. All lower offsets are covered.
     pub next: Offset,
-    /// The HLC of the last record below `next`; zero if there was none.
+    /// The HLC of the last record below `next`, or zero if there is none.
     pub hlc: Hlc,
 }
 
-/// Coverage of one origin.
+/// The watermarks of all partitions of one origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OriginMarks {
     incarnation: Incarnation,
@@ -21,30 +21,32 @@ pub struct OriginMarks {
 }
 
 impl OriginMarks {
-    /// Nothing covered yet of an incarnation.
+    /// Creates watermarks that cover no offsets of `incarnation`.
     pub fn new(incarnation: Incarnation, partitions: u16) -> Self {
         Self { incarnation, partitions: vec![Watermark::default(); usize::from(partitions)] }
     }
 
-    /// The incarnation of the origin's log that the offsets belong to.
+    /// Returns the incarnation of the origin's log that the offsets belong to.
     pub fn incarnation(&self) -> Incarnation {
         self.incarnation
     }
 
-    /// The mark of a partition; nothing covered if the partition does not exist.
+    /// Returns the watermark of `partition`, or an empty one if the partition does not exist.
     pub fn get(&self, partition: PartitionId) -> Watermark {
         self.partitions.get(partition.index()).copied().unwrap_or_default()
     }
 
-    /// The marks in order of partition.
+    /// Returns the watermarks, sorted by partition.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (PartitionId, Watermark)> + '_ {
         self.partitions.iter().enumerate().map(|(index, mark)| {
             (PartitionId::new(u16::try_from(index).expect("partitions are counted in 16 bits")), *mark)
         })
     }
 
-    /// Moves a partition's mark forward; says whether that changed anything. Never moves back, and a partition that
-    /// does not exist is not made. An `hlc` of zero leaves the HLC of the last record as it is.
+    /// Advances the watermark of `partition` and returns `true` if its offset moved.
+    ///
+    /// A watermark never moves back, and an unknown partition is ignored. An `hlc` of zero leaves the stored HLC
+    /// unchanged.
     pub fn advance(&mut self, partition: PartitionId, next: Offset, hlc: Hlc) -> bool {
         let Some(mark) = self.partitions.get_mut(partition.index()) else { return false };
         let moved = next > mark.next;
@@ -53,31 +55,32 @@ impl OriginMarks {
         moved
     }
 
-    /// Says that it is not known which HLC stands below a partition's mark: nothing is compared with it then.
+    /// Marks the HLC of a partition's watermark as unknown, which disables comparisons with it.
     pub fn forget_hlc(&mut self, partition: PartitionId) {
         if let Some(mark) = self.partitions.get_mut(partition.index()) {
             mark.hlc = Hlc::ZERO;
         }
     }
 
-    /// How many offsets are covered, over all partitions.
+    /// Returns the number of covered offsets in all partitions.
     pub fn covered(&self) -> u64 {
         self.partitions.iter().map(|mark| mark.next.get()).sum()
     }
 }
 
-/// Coverage of every origin that is known here.
+/// The watermarks of every origin that this site knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Watermarks(BTreeMap<OriginTag, OriginMarks>);
 
 impl Watermarks {
-    /// The marks of an origin.
+    /// Returns the watermarks of `origin`.
     pub fn origin(&self, origin: OriginTag) -> Option<&OriginMarks> {
         self.0.get(&origin)
     }
 
-    /// The marks of an origin, made empty if it was not known. An origin that is known keeps its incarnation:
-    /// check that first.
+    /// Returns the watermarks of `origin`, inserting empty ones if the origin is new.
+    ///
+    /// A known origin keeps its incarnation, so the caller must compare incarnations first.
     pub fn origin_mut(
         &mut self,
         origin: OriginTag,
@@ -87,12 +90,13 @@ impl Watermarks {
         self.0.entry(origin).or_insert_with(|| OriginMarks::new(incarnation, partitions))
     }
 
-    /// Sets the marks of an origin, whatever they were: for decoding.
+    /// Replaces the watermarks of `origin`. Intended for decoding.
     pub fn insert(&mut self, origin: OriginTag, marks: OriginMarks) {
         self.0.insert(origin, marks);
     }
 
-    /// Moves marks of an origin back to where coverage is to end for others; the HLC below such a mark is not known.
+    /// Lowers the watermarks of `origin` to the offsets in `to`, to limit the coverage reported to others. The HLC of a
+    /// lowered watermark becomes unknown.
     pub fn lower(&mut self, origin: OriginTag, to: &BTreeMap<PartitionId, Offset>) {
         let Some(marks) = self.0.get_mut(&origin) else { return };
         for (partition, next) in to {
@@ -103,7 +107,7 @@ impl Watermarks {
         }
     }
 
-    /// The origins with their marks, by tag.
+    /// Returns the origins and their watermarks, sorted by tag.
     pub fn iter(&self) -> impl Iterator<Item = (OriginTag, &OriginMarks)> + '_ {
         self.0.iter().map(|(origin, marks)| (*origin, marks))
     }

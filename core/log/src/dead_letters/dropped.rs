@@ -1,13 +1,14 @@
-//! [`DroppedWrites`]: writes that count as seen here though nothing of them was applied, because their dead letters were
-//! dropped here or at a cluster that seeded this one. Pure.
+//! [`DroppedWrites`], the writes that this site counts as seen but never applied. Their dead letters were dropped,
+//! either here or on a site that seeded this one. This module does no I/O.
 //!
-//! A seed deletes at its taker what the giver covers and lacks. A dropped write is covered and lacking, and was never
-//! deleted. So the list goes with each seed: the taker keeps what it has of these writes, and takes the list over, for its
-//! own seeds. A write leaves the list when its key has a newer one here, or when a seed brings what became of it.
+//! A site that receives a seed deletes the keys that the sender covers but does not have. A dropped write looks the
+//! same, although it was never deleted. Every seed therefore includes this list. The receiver keeps its copies of the
+//! listed writes, and adopts the list for its own seeds. A write leaves the list when its key has a newer write here,
+//! or when a seed supplies its outcome.
 //!
-//! Of a record that cannot be read only a span of time is known. A seed deletes nothing that its origin wrote in it. The
-//! same holds for the older writes of an origin once the list is [full](MOST_BYTES): then keys that were deleted since can
-//! stay at a taker that has not heard of that, but nothing is lost.
+//! For an unreadable record, only a time span is known, and a seed deletes nothing that the origin wrote in that span.
+//! Once the list is [full](MOST_BYTES), the older writes of an origin are also merged into spans. Deleted keys can then
+//! survive on a receiver that missed the delete, but no data is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,9 +18,9 @@ use crate::id::{Hlc, OriginTag, Version};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::Fields;
 
-/// How many bytes of writes are listed one by one: a list fits one message.
+/// The maximum size of the individually listed writes, chosen so that a list fits in one message.
 const MOST_BYTES: usize = 256 * 1024;
-/// How many spans there may be. With more, those of an origin become one.
+/// The maximum number of spans. Above it, the spans of each origin are merged into one.
 const MOST_SPANS: usize = 64;
 /// The first byte of an encoded list.
 const FORMAT: u8 = 1;
@@ -33,11 +34,11 @@ const SPAN_BYTES: usize = 24;
 pub enum Dropped<'a> {
     /// One write of a key.
     Write(Version, &'a [u8]),
-    /// Some writes of an origin, the last of them not above this version.
+    /// A span of writes by one origin, none of them above this version.
     Until(Version),
 }
 
-/// A list of dropped writes, bounded.
+/// A bounded list of dropped writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct DroppedWrites {
@@ -48,17 +49,17 @@ pub struct DroppedWrites {
 }
 
 impl DroppedWrites {
-    /// Lists a write of a key.
+    /// Adds a write of `key`.
     pub fn insert(&mut self, version: Version, key: &[u8]) {
         self.writes.insert((version, Bytes::copy_from_slice(key)));
     }
 
-    /// Lists what an origin wrote in a span of time, both ends included.
+    /// Adds all writes that `origin` made from `first` to `last`, inclusive.
     pub fn insert_span(&mut self, origin: OriginTag, first: Hlc, last: Hlc) {
         self.spans.insert((origin, first, last.max(first)));
     }
 
-    /// Lists what another list has, as far as it is wanted.
+    /// Adds the entries of `other` for which `wanted` returns `true`.
     pub fn join(&mut self, other: &Self, wanted: impl Fn(Dropped<'_>) -> bool) {
         let mut other = other.clone();
         other.retain(wanted);
@@ -66,13 +67,13 @@ impl DroppedWrites {
         self.spans.append(&mut other.spans);
     }
 
-    /// Keeps only these.
+    /// Keeps only the entries for which `keep` returns `true`.
     pub fn retain(&mut self, keep: impl Fn(Dropped<'_>) -> bool) {
         self.writes.retain(|(version, key)| keep(Dropped::Write(*version, key)));
         self.spans.retain(|(origin, _, last)| keep(Dropped::Until(Version { hlc: *last, origin: *origin })));
     }
 
-    /// Whether a write of a key is, or may be, one of them.
+    /// Returns `true` if the write is listed or falls within a listed span.
     pub fn contains(&self, version: Version, key: &[u8]) -> bool {
         !self.is_empty()
             && (self.spans_over(version) || self.writes.contains(&(version, Bytes::copy_from_slice(key))))
@@ -82,7 +83,7 @@ impl DroppedWrites {
         self.spans.iter().any(|(of, first, last)| *of == origin && (*first..=*last).contains(&hlc))
     }
 
-    /// Whether an entry of another list is in this one too.
+    /// Returns `true` if this list also contains an entry of another list.
     pub fn lists(&self, dropped: Dropped<'_>) -> bool {
         match dropped {
             Dropped::Write(version, key) => self.contains(version, key),
@@ -90,7 +91,7 @@ impl DroppedWrites {
         }
     }
 
-    /// How many entries it has.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.writes.len() + self.spans.len()
     }
@@ -99,7 +100,7 @@ impl DroppedWrites {
         self.len() == 0
     }
 
-    /// Makes it fit: the older half of the writes of the origin with the most becomes a span, until they do.
+    /// Shrinks the list to its limits, by repeatedly turning the older half of the largest origin's writes into a span.
     pub(super) fn shrink(&mut self) {
         while self.writes.iter().map(|(_, key)| WRITE_BYTES + key.len()).sum::<usize>() > MOST_BYTES {
             let mut counts = BTreeMap::<OriginTag, usize>::new();
@@ -122,7 +123,7 @@ impl DroppedWrites {
         }
     }
 
-    /// The bytes of the list, stored and sent; nothing for an empty one.
+    /// Encodes the list for storage and transfer. An empty list has an empty encoding.
     pub fn encode(&self) -> Bytes {
         if self.is_empty() {
             return Bytes::new();
@@ -144,7 +145,7 @@ impl DroppedWrites {
         bytes.freeze()
     }
 
-    /// Reads a list; None: that is none.
+    /// Decodes a list. Returns `None` if the bytes are invalid.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut list = Self::default();
         if bytes.is_empty() {

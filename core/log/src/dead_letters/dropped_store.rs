@@ -1,4 +1,4 @@
-//! [`DroppedStore`]: the list of dropped writes of a tree, durably.
+//! [`DroppedStore`], the durable list of a tree's dropped writes.
 
 use std::sync::Arc;
 
@@ -28,20 +28,21 @@ impl DroppedStore {
     pub(super) async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<Self, Error> {
         let key = format!("dropped/{tree}");
         let stored = meta.get(&key).await?.unwrap_or_default();
-        let damaged = || Error::new(ErrorKind::Corrupt, format!("the list {key} cannot be read"));
+        let damaged =
+            || Error::new(ErrorKind::Corrupt, format!("cannot decode the list of dropped writes {key}"));
         let held = DroppedWrites::decode(&stored).ok_or_else(damaged)?;
         Ok(Self { meta, key, held: Mutex::new(held), one: tokio::sync::Mutex::default() })
     }
 
-    /// The list as it is now.
+    /// Returns a copy of the current list.
     pub fn get(&self) -> DroppedWrites {
         self.held.lock().clone()
     }
 
-    /// Changes the list; durable when it returns, or unchanged.
+    /// Applies `change` to the list and stores the result durably.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the list cannot be stored. The list is then unchanged.
     pub async fn change(&self, change: impl FnOnce(&mut DroppedWrites)) -> Result<(), Error> {
         let _one = self.one.lock().await;
         let before = self.get();

@@ -1,21 +1,21 @@
-//! [`RecordFault`]: the record that a target refuses because of its own fault, and the reason.
+//! [`RecordFault`], which identifies a record that a target rejects and gives the reason.
 
 use std::fmt;
 
 use crate::error::Error;
 use crate::id::Dot;
 
-/// The source of an error that names one record: it is at fault, not the target, and will not be taken next time either.
+/// An error source that blames one record rather than the target. Retrying the record would fail again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordFault {
-    /// Which record.
+    /// The identity of the rejected record.
     pub dot: Dot,
-    /// What is wrong with it.
+    /// The reason for the rejection.
     pub reason: String,
 }
 
 impl RecordFault {
-    /// The record that an error names, if it names one.
+    /// Returns the source of `error` if it is a `RecordFault`.
     pub fn of(error: &Error) -> Option<&Self> {
         std::error::Error::source(error)?.downcast_ref()
     }

@@ -1,4 +1,4 @@
-//! [`Letter`]: one record, or a run of unreadable ones, that a tree cannot apply.
+//! [`Letter`], a record or a run of unreadable records that a tree cannot apply.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -10,19 +10,19 @@ const VERSION: u8 = 1;
 /// Everything before the stretches: version, outcome and its position, origin, incarnation, HLC, time, position.
 const HEAD_BYTES: usize = 2 + 8 * 6;
 
-/// Records of one partition that stand behind each other.
+/// A run of consecutive records in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stretch {
     /// The partition.
     pub partition: PartitionId,
-    /// The offset of the first of them.
+    /// The offset of the first record.
     pub first: Offset,
-    /// How many.
+    /// The number of records.
     pub count: u32,
 }
 
 impl Stretch {
-    /// The offset after the last.
+    /// Returns the offset after the last record.
     pub fn end(&self) -> Offset {
         self.first.advanced(u64::from(self.count))
     }
@@ -31,50 +31,51 @@ impl Stretch {
 /// The outcome of a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It waits for an operator's decision.
+    /// The dead letter is waiting for an operator to replay or drop it.
     Parked,
-    /// It was applied when the log ended here; it is kept until snapshots hold it.
+    /// The dead letter was applied when the log ended at this position. It is kept until snapshots contain it.
     Replayed(Lsn),
-    /// It was given up when the log ended here; remembered until no opening of the tree meets its block.
+    /// The dead letter was dropped when the log ended at this position. It is kept as long as recovery may replay its
+    /// block.
     Dropped(Lsn),
 }
 
-/// One record that a tree cannot apply, or all that stand in a block behind one that cannot be read.
+/// A dead letter of a tree: one record that cannot be applied, or the rest of a block starting at an unreadable record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letter {
-    /// Where it was committed.
+    /// The site where the records were first committed.
     pub origin: OriginTag,
-    /// The incarnation of that cluster's log.
+    /// The incarnation of the origin's log.
     pub incarnation: Incarnation,
-    /// Its identity: one offset, or all that the bytes stand for. At least one.
+    /// The offsets of the records, which identify the dead letter. Never empty.
     pub stretches: Vec<Stretch>,
-    /// Its HLC, or one that none of its records lies below.
+    /// The HLC of the record, or a lower bound for the HLCs of all its records.
     pub hlc: Hlc,
-    /// The bytes, as they stand in the block.
+    /// The encoded records, exactly as they appear in the block.
     pub bytes: Bytes,
-    /// Why it cannot be applied.
+    /// The reason why the records cannot be applied.
     pub reason: String,
-    /// When it was parked, in milliseconds since 1970.
+    /// The time at which the dead letter was parked, in milliseconds since the Unix epoch.
     pub first_seen_ms: u64,
-    /// Its block lies here in the log, or above.
+    /// A log position at or before the block that contains the records.
     pub lsn: Lsn,
-    /// Its outcome.
+    /// The outcome of the dead letter.
     pub fate: Fate,
 }
 
 impl Letter {
-    /// The identity of its first record.
+    /// Returns the identity of the first record.
     pub fn dot(&self) -> Dot {
         let Stretch { partition, first, .. } = self.stretches[0];
         Dot { origin: self.origin, incarnation: self.incarnation, partition, offset: first }
     }
 
-    /// How many records it stands for.
+    /// Returns the number of records.
     pub fn records(&self) -> u64 {
         self.stretches.iter().map(|stretch| u64::from(stretch.count)).sum()
     }
 
-    /// Its records, up to the first one that cannot be read.
+    /// Returns the records before the first unreadable one.
     #[doc(hidden)]
     pub fn parsed(&self) -> impl Iterator<Item = RecordView<'_>> {
         let mut rest = &self.bytes[..];
@@ -85,7 +86,7 @@ impl Letter {
         })
     }
 
-    /// The name under which it is stored; it rises with the offset within a partition.
+    /// Returns the storage name. Within a partition, names sort by offset.
     pub(super) fn name(&self) -> String {
         let Dot { origin, incarnation, partition, offset } = self.dot();
         let (origin, incarnation) = (origin.get(), incarnation.get());

@@ -1,12 +1,14 @@
-//! Dead letters: records that can never be applied or delivered, stored aside so that the records behind them go on.
+//! Dead letters: records that cannot be applied or delivered, and are set aside so that later records can proceed.
 //!
-//! [`LetterStore`] keeps named pieces of bytes durably and within a bound. It has two users: a sink parks the records
-//! that its destination refuses, a tree those that it cannot apply. [`TreeLetters`] are the dead letters of a tree. A
-//! tree stores a dead letter durably before it appends the block that holds the record. The block enters the log
-//! unchanged, so a relay passes on everything it received, and only the state here lacks the record. [`Parked`] answers
-//! the two questions that follow: which records to leave out when a block is applied, and how far the tree may claim to
-//! be complete. What was dropped counts as seen and was never applied: a list of it goes with every seed, so that none deletes
-//! it elsewhere.
+//! [`LetterStore`] is a durable, size-limited store of named byte strings. Sinks use it for records that their
+//! destination rejects, and trees use it, through [`TreeLetters`], for records that they cannot apply.
+//!
+//! A tree stores a dead letter durably before it appends the block that contains the record. The block enters the log
+//! unchanged, so a relay forwards everything it received, and only the local state lacks the record. [`Parked`]
+//! determines which records to skip when a block is applied, and how far the tree may claim to be complete.
+//!
+//! A dropped record counts as seen although it was never applied. Every seed includes a list of these records, so that
+//! the seed does not delete them on other sites.
 
 mod dropped;
 mod dropped_store;

@@ -1,9 +1,9 @@
-//! [`Parked`]: which records to leave out when blocks are applied, and how far a tree with dead letters may claim to be
-//! complete. Pure.
+//! [`Parked`], which determines the records to skip when applying blocks, and how far a tree with dead letters may
+//! claim to be complete. This module does no I/O.
 //!
-//! A parked record is covered: the stream goes on behind it. It is not applied, so no frontier that the tree reports
-//! reaches it. Therefore other clusters reap and trim nothing that depends on it, no snapshot claims to hold it, and a
-//! relay announces no closed timestamp beyond it.
+//! A parked record counts as covered, so replication continues after it. Because it is not applied, every frontier that
+//! the tree reports stops before it. As a result, other sites do not reap or trim anything that depends on it, no
+//! snapshot claims to contain it, and a relay announces no closed timestamp beyond it.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ impl Parked {
         parked
     }
 
-    /// The records to leave out of a block; None, as nearly always: none.
+    /// Returns the records to skip in `block`, or `None` in the usual case that there are none.
     pub fn left_out_of(&self, block: &Block) -> Option<LeftOut> {
         let of_origin = self.left_out.get(&block.origin())?;
         let touches = |stretch: &&Stretch| {
@@ -53,7 +53,7 @@ impl Parked {
         (!stretches.is_empty()).then_some(LeftOut { next, stretches })
     }
 
-    /// The part of a frontier that may be reported: for each origin it ends before the first parked record.
+    /// Returns the part of `frontier` that may be reported. For each origin, it ends before the first parked record.
     pub fn claimed(&self, frontier: &VersionVector) -> VersionVector {
         let claim = |(origin, hlc): (OriginTag, Hlc)| {
             let lowest = self.held.get(&origin).and_then(|held| held.iter().map(|held| held.hlc).min());
@@ -62,7 +62,7 @@ impl Parked {
         frontier.iter().map(claim).collect()
     }
 
-    /// The coverage that a snapshot may claim: in each partition it ends before the first parked record.
+    /// Returns the watermarks that a snapshot may claim. In each partition, they end before the first parked record.
     pub fn covered(&self, watermarks: &Watermarks) -> Watermarks {
         let mut covered = watermarks.clone();
         for (origin, held) in &self.held {
@@ -77,28 +77,28 @@ impl Parked {
         covered
     }
 
-    /// The lowest position that the log must keep, so that a relay can still send the parked records.
+    /// Returns the lowest position that the log must retain so that a relay can still send the parked records.
     pub fn lowest_lsn(&self) -> Option<Lsn> {
         self.held.values().flatten().map(|held| held.lsn).min()
     }
 
-    /// No record that is parked is older than this.
+    /// Returns a lower bound for the HLCs of all parked records.
     pub fn lowest_hlc(&self) -> Option<Hlc> {
         self.held.values().flatten().map(|held| held.hlc).min()
     }
 
-    /// How many dead letters are parked, by origin.
+    /// Returns the number of parked dead letters for each origin.
     pub fn counts(&self) -> impl Iterator<Item = (OriginTag, u64)> + '_ {
         self.held.iter().map(|(origin, held)| (*origin, held.len() as u64))
     }
 
-    /// Whether any dead letter is parked.
+    /// Returns `true` if any dead letter is parked.
     pub fn holds(&self) -> bool {
         !self.held.is_empty()
     }
 }
 
-/// Walks through the records of one block from the first, and says which are left out.
+/// A cursor over the records of one block that reports which ones to skip.
 #[derive(Clone, Debug)]
 pub struct LeftOut {
     next: BTreeMap<PartitionId, Offset>,
@@ -106,7 +106,8 @@ pub struct LeftOut {
 }
 
 impl LeftOut {
-    /// Whether the next record is left out.
+    /// Advances past `record` and returns `true` if it must be skipped. Call this for every record of the block, in
+    /// order.
     pub fn passes(&mut self, record: &RecordView<'_>) -> bool {
         let partition = record.partition;
         let Some(next) = self.next.get_mut(&partition) else { return false };

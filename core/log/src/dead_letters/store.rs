@@ -1,4 +1,4 @@
-//! [`LetterStore`]: pieces of bytes by name, durable and within a bound.
+//! [`LetterStore`], a durable, size-limited store of named byte strings.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use crate::error::{Error, ErrorKind};
 use crate::meta::{MetaChange, MetaStore};
 
-/// Dead letters by name, durable, with a bound on their bytes.
+/// A durable map from names to encoded dead letters, with a limit on their total size.
 pub struct LetterStore {
     meta: Arc<dyn MetaStore>,
     prefix: String,
@@ -24,10 +24,11 @@ impl std::fmt::Debug for LetterStore {
 }
 
 impl LetterStore {
-    /// Opens what is stored below a prefix, and says what that is, by name; at most `most_bytes` may be.
+    /// Opens the store under `prefix`, with a size limit of `most_bytes`. Also returns the stored entries, sorted by
+    /// name.
     ///
     /// # Errors
-    /// When the store cannot be read.
+    /// Fails if the metadata store cannot be read.
     pub async fn open(
         meta: Arc<dyn MetaStore>,
         prefix: String,
@@ -39,10 +40,11 @@ impl LetterStore {
         Ok((store, all))
     }
 
-    /// Stores dead letters durably, all or none. One with a known name replaces the old one.
+    /// Stores dead letters durably and atomically, replacing any with the same name.
     ///
     /// # Errors
-    /// `TooLarge` when there is no room, until an operator settles some; else when it cannot be stored.
+    /// Returns `TooLarge` if they would exceed the size limit, until an operator replays or drops some. Also fails if
+    /// the metadata store fails.
     pub async fn put(&self, letters: Vec<(String, Bytes)>) -> Result<(), Error> {
         let bytes: u64 = letters.iter().map(|(_, value)| value.len() as u64).sum();
         if !self.has_room(bytes) {
@@ -51,10 +53,10 @@ impl LetterStore {
         self.replace(letters).await
     }
 
-    /// The same without the bound, for dead letters that are stored already and have changed.
+    /// Updates dead letters that are already stored, without checking the size limit.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the metadata store fails.
     pub async fn replace(&self, letters: Vec<(String, Bytes)>) -> Result<(), Error> {
         let changes = letters.iter().map(|(name, value)| MetaChange::put(self.key(name), value.clone()));
         self.meta.commit(changes.collect()).await?;
@@ -62,10 +64,10 @@ impl LetterStore {
         Ok(())
     }
 
-    /// Removes dead letters, durably.
+    /// Removes dead letters durably.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the metadata store fails.
     pub async fn remove(&self, names: Vec<String>) -> Result<(), Error> {
         self.meta.commit(names.iter().map(|name| MetaChange::delete(self.key(name))).collect()).await?;
         let mut held = self.held.lock();
@@ -73,52 +75,53 @@ impl LetterStore {
         Ok(())
     }
 
-    /// Everything that is stored, by name.
+    /// Returns all stored entries, sorted by name.
     ///
     /// # Errors
-    /// When the store cannot be read.
+    /// Fails if the metadata store cannot be read.
     pub async fn read(&self) -> Result<Vec<(String, Bytes)>, Error> {
         let all = self.meta.list(&self.prefix).await?;
         Ok(all.into_iter().map(|(key, value)| (key[self.prefix.len()..].to_owned(), value)).collect())
     }
 
-    /// The error for a dead letter whose stored bytes are damaged.
+    /// Builds the error for a dead letter whose stored bytes are damaged.
     pub fn damaged(&self, name: &str) -> Error {
         Error::new(ErrorKind::Corrupt, format!("the dead letter {}{name} cannot be read", self.prefix))
     }
 
-    /// Whether so many bytes more fit.
+    /// Returns `true` if `bytes` more bytes fit within the size limit.
     pub fn has_room(&self, bytes: u64) -> bool {
         self.bytes().saturating_add(bytes) <= self.most_bytes
     }
 
-    /// The error when they do not fit.
+    /// Builds the error for `bytes` more bytes that do not fit.
     pub fn full(&self, bytes: u64) -> Error {
         let (count, held, most) = (self.count(), self.bytes(), self.most_bytes);
         Error::new(
             ErrorKind::TooLarge,
             format!(
-                "{count} dead letters hold {held} bytes of {most}, and this one takes {bytes}; see `tidewire dead-letters list`, and settle some"
+                "the dead letter store is full: {count} dead letters use {held} of {most} bytes, and this \
+                 one needs {bytes}; run `tidewire dead-letters list`, then replay or drop some"
             ),
         )
     }
 
-    /// The names, in order.
+    /// Returns the names of the dead letters, sorted.
     pub fn names(&self) -> Vec<String> {
         self.held.lock().keys().cloned().collect()
     }
 
-    /// How many there are.
+    /// Returns the number of dead letters.
     pub fn count(&self) -> u64 {
         self.held.lock().len() as u64
     }
 
-    /// Their bytes.
+    /// Returns the total size of the dead letters in bytes.
     pub fn bytes(&self) -> u64 {
         self.held.lock().values().sum()
     }
 
-    /// How many bytes there may be.
+    /// Returns the size limit in bytes.
     pub fn most_bytes(&self) -> u64 {
         self.most_bytes
     }

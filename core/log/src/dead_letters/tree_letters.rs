@@ -14,22 +14,22 @@ use crate::error::Error;
 use crate::id::{Dot, Lsn, TreeName};
 use crate::meta::MetaStore;
 
-/// The records that a tree cannot apply, stored durably and within a bound. One caller changes it at a time, under
-/// [`turn`](Self::turn).
+/// The durable, size-limited set of records that a tree cannot apply. Callers must hold [`turn`](Self::turn) while they
+/// change it.
 #[derive(Debug)]
 pub struct TreeLetters {
     store: LetterStore,
     letters: Mutex<BTreeMap<String, Letter>>,
     dropped: DroppedStore,
-    /// Held over every change and over what follows from it.
+    /// The lock to hold during each change and until its consequences are applied.
     pub turn: tokio::sync::Mutex<()>,
 }
 
 impl TreeLetters {
-    /// Reads what is parked of a tree; at most `most_bytes` may be. With zero nothing is ever parked.
+    /// Loads the dead letters of `tree`, with a size limit of `most_bytes`. A limit of zero disables parking.
     ///
     /// # Errors
-    /// When the store cannot be read, or holds something else there.
+    /// Fails if the metadata store cannot be read, or if an entry cannot be decoded.
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName, most_bytes: u64) -> Result<Self, Error> {
         // A sink's name is never empty, so no sink uses this prefix.
         let dropped = DroppedStore::open(meta.clone(), tree).await?;
@@ -42,16 +42,16 @@ impl TreeLetters {
         Ok(Self { store, letters: Mutex::new(letters), dropped, turn: tokio::sync::Mutex::default() })
     }
 
-    /// The writes that count as seen and were never applied.
+    /// Returns the store of writes that count as seen but were never applied.
     #[doc(hidden)]
     pub fn dropped(&self) -> &DroppedStore {
         &self.dropped
     }
 
-    /// Parks dead letters durably, all or none. Those that are parked already stay as they are.
+    /// Parks dead letters durably and atomically. Any that are already stored remain unchanged.
     ///
     /// # Errors
-    /// `TooLarge` when there is no room; else when it cannot be stored.
+    /// Returns `TooLarge` if they would exceed the size limit. Also fails if the metadata store fails.
     pub async fn park(&self, letters: Vec<Letter>) -> Result<(), Error> {
         let fresh: Vec<(String, Letter)> = {
             let known = self.letters.lock();
@@ -66,10 +66,10 @@ impl TreeLetters {
         Ok(())
     }
 
-    /// Records durably what becomes of a dead letter.
+    /// Durably records the outcome of the dead letter identified by `dot`.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the metadata store fails.
     pub async fn settle(&self, dot: Dot, fate: Fate) -> Result<(), Error> {
         let found =
             self.letters.lock().iter().find(|(_, letter)| letter.dot() == dot).map(|(name, letter)| {
@@ -85,10 +85,11 @@ impl TreeLetters {
         Ok(())
     }
 
-    /// Removes settled dead letters once every opening of the tree replays the log from `checkpoint` or above.
+    /// Removes the dead letters that were replayed or dropped before `checkpoint`. Call this once recovery always
+    /// replays the log from `checkpoint` or later.
     ///
     /// # Errors
-    /// When it cannot be stored; it is remembered then.
+    /// Fails if the metadata store fails. The dead letters are then kept.
     pub async fn forget(&self, checkpoint: Lsn) -> Result<(), Error> {
         let gone = |letter: &Letter| match letter.fate {
             Fate::Parked => false,
@@ -107,28 +108,28 @@ impl TreeLetters {
         Ok(())
     }
 
-    /// The parked records among them.
+    /// Returns an index of the parked records.
     pub fn parked(&self) -> Parked {
         Parked::of(self.letters.lock().values())
     }
 
-    /// Those that wait for an operator's decision.
+    /// Returns the dead letters that are waiting for an operator's decision.
     pub fn waiting(&self) -> Vec<Letter> {
         self.letters.lock().values().filter(|letter| letter.fate == Fate::Parked).cloned().collect()
     }
 
-    /// Those that were applied and may not be in a snapshot yet.
+    /// Returns the dead letters that were replayed but may not be in a snapshot yet.
     pub fn replayed(&self) -> Vec<Letter> {
         let letters = self.letters.lock();
         letters.values().filter(|letter| matches!(letter.fate, Fate::Replayed(_))).cloned().collect()
     }
 
-    /// Their bytes, settled ones included, and how many there may be.
+    /// Returns the bytes in use, including replayed and dropped dead letters, and the size limit.
     pub fn bytes(&self) -> (u64, u64) {
         (self.store.bytes(), self.store.most_bytes())
     }
 
-    /// The error when dead letters do not fit; None: they fit, or are stored already.
+    /// Returns the error for `letters` that would exceed the size limit, or `None` if they fit or are already stored.
     pub fn refuse(&self, letters: &[Letter]) -> Option<Error> {
         let known = self.letters.lock();
         let fresh = letters.iter().filter(|letter| !known.contains_key(&letter.name()));

@@ -12,41 +12,44 @@ use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
 
 pub(super) const MAGIC: u32 = u32::from_le_bytes(*b"TWB1");
 pub(super) const VERSION: u16 = 1;
-/// The length of the fixed part at the start of a block.
+/// The length of a block's fixed header in bytes.
 pub const FIXED_BYTES: usize = 40;
 pub(super) const RUN_BYTES: usize = 14;
 const RUNS_AT: usize = FIXED_BYTES + 2;
 pub(super) const DEP_BYTES: usize = 16;
-/// Bytes of a partition in the table of a filtered block: where its range ends, too, and when.
+/// The size of a partition's entry in a filtered block, which adds the end offset and the last HLC.
 pub(super) const FILTERED_RUN_BYTES: usize = RUN_BYTES + 16;
 pub(super) const FLAG_DEPS: u16 = 2;
 pub(super) const FLAG_FILTERED: u16 = 4;
-/// Bytes of the offset in front of each record of a filtered block.
+/// The size in bytes of the offset that precedes each record of a filtered block.
 pub const FILTERED_RECORD_BYTES: usize = 8;
 
-/// The records of one partition in a block: dense offsets from `first`; of a filtered block some of a range, or none.
+/// The records of one partition in a block.
+///
+/// Their offsets are consecutive, starting at `first`. A filtered block covers a range of offsets, and may contain only
+/// some of its records, or none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionRun {
     /// The partition.
     pub partition: PartitionId,
-    /// How many records of it the block holds.
+    /// The number of records of this partition in the block.
     pub count: u32,
-    /// The offset of the first of them; of a filtered block where its range begins.
+    /// The offset of the first record. In a filtered block, this is the start of the covered range.
     pub first: Offset,
     end: Offset,
-    /// Of a filtered block the HLC of the last record that it covers of the partition, though it may not hold that one. Zero:
-    /// not known, or the block is not filtered.
+    /// In a filtered block, the HLC of the last covered record of the partition, even if that record was filtered out.
+    /// Zero if it is unknown or the block is not filtered.
     pub last: Hlc,
 }
 
 impl PartitionRun {
-    /// Where what the block covers of the partition ends: the offset after the last record.
+    /// Returns the offset after the last record that the block covers in this partition.
     pub fn end(&self) -> Offset {
         self.end
     }
 }
 
-/// A block whose header has been read. Cheap to clone.
+/// An immutable run of encoded records from one origin, with a parsed header. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Block {
     bytes: Bytes,
@@ -73,20 +76,20 @@ fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
 
 const SHORT: FormatError = FormatError::Short("a block");
 
-/// The result of checking a block: its records are readable and match its header.
+/// A summary of a block whose records are readable and match its header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Checked {
-    /// Bytes of its largest record, as limits count them.
+    /// The payload size of the largest record in bytes, as counted by the limits.
     pub largest: usize,
-    /// Whether a mark is among them.
+    /// Whether the block contains a [`Kind::Mark`] record.
     pub marks: bool,
 }
 
 impl Block {
-    /// Reads the header of exactly one block. Touches no record and no checksum.
+    /// Parses the header of a block. Does not read the records or verify the checksum.
     ///
     /// # Errors
-    /// When the bytes are not one whole block of version 1.
+    /// Fails if `bytes` is not exactly one complete block of version 1.
     pub fn parse(bytes: Bytes) -> Result<Self, FormatError> {
         if u32_at(&bytes, 0).ok_or(SHORT)? != MAGIC {
             return Err(FormatError::Magic("block"));
@@ -97,10 +100,10 @@ impl Block {
         }
         let flags = u16_at(&bytes, 6).ok_or(SHORT)?;
         if flags & !(FLAG_DEPS | FLAG_FILTERED) != 0 {
-            return Err(FormatError::Field("a block has a flag that is not known here"));
+            return Err(FormatError::Field("a block has an unknown flag"));
         }
         if u32_at(&bytes, 16).ok_or(SHORT)? as usize != bytes.len() {
-            return Err(FormatError::Field("a block's length is not that of its bytes"));
+            return Err(FormatError::Field("a block's length field does not match its size"));
         }
         let count = u32_at(&bytes, 20).ok_or(SHORT)?;
         let filtered = flags & FLAG_FILTERED != 0;
@@ -109,7 +112,7 @@ impl Block {
         if flags & FLAG_DEPS != 0 {
             let entries = usize::from(u16_at(&bytes, deps_at).ok_or(SHORT)?);
             if entries > MAX_KNOWN_CLUSTERS {
-                return Err(FormatError::Field("a block depends on more clusters than can be known"));
+                return Err(FormatError::Field("a block depends on too many sites"));
             }
             records_at += 2 + entries * DEP_BYTES;
         }
@@ -128,11 +131,11 @@ impl Block {
         })
     }
 
-    /// Looks through the partition table; answers where it ends.
+    /// Validates the partition table and returns the offset of its end.
     fn check_runs(bytes: &[u8], count: u32, filtered: bool) -> Result<usize, FormatError> {
         let present = u16_at(bytes, FIXED_BYTES).ok_or(SHORT)?;
         if present > MAX_PARTITIONS {
-            return Err(FormatError::Field("a block has more partitions than can be"));
+            return Err(FormatError::Field("a block has too many partitions"));
         }
         let end = RUNS_AT + usize::from(present) * run_bytes(filtered);
         let mut last = None;
@@ -148,15 +151,15 @@ impl Block {
             last = Some(run.partition);
         }
         if total != u64::from(count) || count == 0 {
-            return Err(FormatError::Field("a block's partition table does not add up"));
+            return Err(FormatError::Field("a block's partition table does not match its record count"));
         }
         Ok(end)
     }
 
-    /// Compares the checksum, seeded with the incarnation of the origin's log.
+    /// Verifies the checksum, which is seeded with the incarnation of the origin's log.
     ///
     /// # Errors
-    /// `Checksum` when it does not match.
+    /// Returns `Checksum` if it does not match.
     pub fn verify(&self, incarnation: Incarnation) -> Result<(), FormatError> {
         let end = self.bytes.len() - 4;
         if checksum(incarnation.get(), &[&self.bytes[..end]]) == self.stored_crc() {
@@ -165,11 +168,13 @@ impl Block {
         Err(FormatError::Checksum("a block"))
     }
 
-    /// Reads every record and compares it with its kind and with the header: keys and ranges, order of HLCs, counts of
-    /// partitions, partitions of keys. For blocks that come from elsewhere.
+    /// Validates every record of a block that comes from another site.
+    ///
+    /// This checks keys and ranges against the record kind, the order of HLCs, the record count of each partition, and
+    /// the partition of each key.
     ///
     /// # Errors
-    /// The first thing that does not fit.
+    /// Returns the first inconsistency found.
     pub fn check(&self, partitions: u16) -> Result<Checked, FormatError> {
         let mut checked = Checked::default();
         let mut counts = [0_u32; MAX_PARTITIONS as usize];
@@ -189,12 +194,12 @@ impl Block {
                 };
                 let reached = &mut reached[record.partition.index()];
                 if offset < *reached || !self.run(record.partition).is_some_and(covers) {
-                    return Err(FormatError::Field("a record lies outside of what its block covers"));
+                    return Err(FormatError::Field("a record is outside the range that its block covers"));
                 }
                 *reached = offset.next();
             }
             if record.hlc < last || (seen == 0 && record.hlc != self.first_hlc) {
-                return Err(FormatError::Field("records are not in the order of their clock"));
+                return Err(FormatError::Field("a block's records are not in timestamp order"));
             }
             last = record.hlc;
             seen += 1;
@@ -202,54 +207,54 @@ impl Block {
         }
         let adds_up = self.runs().all(|run| counts[run.partition.index()] == run.count);
         if !adds_up || seen != self.count || last != self.last_hlc {
-            return Err(FormatError::Field("a block's records do not fit its header"));
+            return Err(FormatError::Field("a block's records do not match its header"));
         }
         Ok(checked)
     }
 
-    /// The checksum as it is stored.
+    /// Returns the stored checksum.
     pub fn stored_crc(&self) -> u32 {
         u32_at(&self.bytes, self.bytes.len() - 4).expect("parse saw the end of the block")
     }
 
-    /// The bytes, as they are on every disk and link.
+    /// Returns the encoded block, as it is stored on disk and sent over links.
     pub fn bytes(&self) -> &Bytes {
         &self.bytes
     }
 
-    /// Where its records were first committed.
+    /// Returns the site where the records were first committed.
     pub fn origin(&self) -> OriginTag {
         self.origin
     }
 
-    /// How many records it holds.
+    /// Returns the number of records.
     pub fn count(&self) -> u32 {
         self.count
     }
 
-    /// The HLC of the first record.
+    /// Returns the HLC of the first record.
     pub fn first_hlc(&self) -> Hlc {
         self.first_hlc
     }
 
-    /// The HLC of the last record.
+    /// Returns the HLC of the last record.
     pub fn last_hlc(&self) -> Hlc {
         self.last_hlc
     }
 
-    /// The partitions that occur, in order, with their offsets.
+    /// Returns the partitions of the block and their offsets, sorted by partition.
     pub fn runs(&self) -> Runs<'_> {
         let present = usize::from(u16_at(&self.bytes, FIXED_BYTES).expect("parse saw the partition table"));
         let end = RUNS_AT + present * run_bytes(self.filtered);
         Runs { rest: &self.bytes[RUNS_AT..end], filtered: self.filtered }
     }
 
-    /// The records of one partition, if there are any.
+    /// Returns the run of `partition`, if the block has one.
     pub fn run(&self, partition: PartitionId) -> Option<PartitionRun> {
         self.runs().find(|run| run.partition == partition)
     }
 
-    /// The writes of other origins that its writers may have seen.
+    /// Returns the block's dependencies: the writes of other origins that its writers may have seen.
     pub fn deps(&self) -> VersionVector {
         let entries = &self.bytes[self.deps_at..self.records_at];
         let pairs = entries.get(2..).unwrap_or_default().chunks_exact(DEP_BYTES);
@@ -261,31 +266,32 @@ impl Block {
             .collect()
     }
 
-    /// The same as it is encoded; empty if there is nothing.
+    /// Returns the encoded dependencies, which are empty if there are none.
     pub(super) fn deps_bytes(&self) -> &[u8] {
         &self.bytes[self.deps_at..self.records_at]
     }
 
-    /// Whether records were left out of it: it covers ranges, and each record says its own offset.
+    /// Returns `true` if the block is filtered. A filtered block covers ranges of offsets, and each of its records
+    /// carries its own offset.
     pub fn is_filtered(&self) -> bool {
         self.filtered
     }
 
-    /// Whether it covers and holds nothing: a mark alone.
+    /// Returns `true` if the block is a *cover*, which covers offsets but contains only a mark.
     pub fn is_cover(&self) -> bool {
         let mut records = self.records();
         self.filtered && records.all(|record| record.is_ok_and(|record| record.kind == Kind::Mark))
     }
 
-    /// Bytes of its records, counted from the first one.
+    /// Returns a range of the encoded records. The range is relative to the start of the first record.
     ///
     /// # Panics
-    /// When there are no such bytes.
+    /// Panics if the range is out of bounds.
     pub fn record_bytes(&self, range: std::ops::Range<usize>) -> &[u8] {
         &self.bytes[self.records_at..self.bytes.len() - 4][range]
     }
 
-    /// The records in order. Ends after the first that cannot be read.
+    /// Returns the records in order. The iterator ends after the first error.
     pub fn records(&self) -> Records<'_> {
         Records { rest: &self.bytes[self.records_at..self.bytes.len() - 4], filtered: self.filtered }
     }
@@ -342,12 +348,12 @@ impl<'a> Records<'a> {
         Self { rest, filtered: false }
     }
 
-    /// Bytes of the records that are still to come.
+    /// Returns the size of the remaining records in bytes.
     pub fn left(&self) -> usize {
         self.rest.len()
     }
 
-    /// Bytes in front of each record that are not part of it: its offset, in a filtered block.
+    /// Returns the size in bytes of the prefix before each record: its offset in a filtered block, and otherwise zero.
     pub fn lead(&self) -> usize {
         if self.filtered { FILTERED_RECORD_BYTES } else { 0 }
     }

@@ -1,6 +1,6 @@
-//! [`BlockBuilder`]: encodes records into one buffer, and puts the header in front of them when it is sealed.
+//! [`BlockBuilder`], which encodes records into one buffer and prepends the header when the block is sealed.
 //!
-//! The buffer starts with room for the largest header that can come, so that sealing copies no record.
+//! The buffer starts with space for the largest expected header, so that sealing does not copy the records.
 
 use bytes::Bytes;
 
@@ -18,7 +18,7 @@ struct OffsetRun {
     first: Offset,
 }
 
-/// A block in the making: of one origin, in HLC order.
+/// A builder for a block of records from one origin, in HLC order.
 pub struct BlockBuilder {
     origin: OriginTag,
     buffer: Vec<u8>,
@@ -36,7 +36,7 @@ impl std::fmt::Debug for BlockBuilder {
 }
 
 impl BlockBuilder {
-    /// An empty block of an origin, with room for about `bytes` of records and for `deps` dependencies.
+    /// Creates an empty builder with capacity for about `bytes` bytes of records and `deps` dependencies.
     pub fn new(origin: OriginTag, partitions: u16, deps: usize, bytes: usize) -> Self {
         let runs = usize::from(partitions.min(MAX_PARTITIONS)) * RUN_BYTES;
         let start = FIXED_BYTES + 2 + runs + 2 + deps * DEP_BYTES;
@@ -53,7 +53,10 @@ impl BlockBuilder {
         }
     }
 
-    /// Appends the record of a mutation. HLCs must not fall, and offsets of a partition must be dense.
+    /// Appends the record of a mutation.
+    ///
+    /// # Panics
+    /// Panics if `hlc` is lower than the previous HLC, or if the offsets of a partition are not consecutive.
     pub fn push(
         &mut self,
         mutation: &Mutation,
@@ -77,27 +80,28 @@ impl BlockBuilder {
         view::encode(&mut self.buffer, mutation, partition, hlc, in_batch);
     }
 
-    /// Bytes of the records so far.
+    /// Returns the size of the records so far in bytes.
     pub fn bytes(&self) -> usize {
         self.buffer.len() - self.start
     }
 
-    /// How many records it holds.
+    /// Returns the number of records.
     pub fn count(&self) -> u32 {
         self.count
     }
 
-    /// Whether it holds no record.
+    /// Returns `true` if no record has been added.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// The records so far, in order.
+    /// Returns the records so far, in order.
     pub fn records(&self) -> Records<'_> {
         Records::of(&self.buffer[self.start..])
     }
 
-    /// Finishes the block: what its writers may have seen, and the incarnation of this log as seed of the checksum.
+    /// Finishes the block. `deps` are the writes that its writers may have seen, and this log's `incarnation` seeds the
+    /// checksum.
     pub fn seal(self, deps: &VersionVector, incarnation: Incarnation) -> Block {
         assert!(deps.len() <= MAX_KNOWN_CLUSTERS, "peers over the limit are refused when they are added");
         let mut header = Vec::with_capacity(self.start + deps.len() * 16);
@@ -143,7 +147,7 @@ impl BlockBuilder {
         self.buffer[block_at..self.start].copy_from_slice(header);
         let crc = checksum(incarnation.get(), &[&self.buffer[block_at..]]);
         self.buffer.extend_from_slice(&crc.to_le_bytes());
-        // Recent groups stay in memory, bounded by their length: the short last block of one must not hold the room of a full one.
+        // The cache of recent groups counts lengths, not capacities, so a short block must not keep a full-size buffer.
         if self.buffer.len() < self.buffer.capacity() / 2 {
             self.buffer.shrink_to_fit();
         }

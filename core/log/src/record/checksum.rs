@@ -1,8 +1,8 @@
-//! CRC-32C with a seed in front, so that bytes of another log never pass for bytes of this one.
+//! Seeded CRC-32C, which keeps data from another log from being accepted as data of this log.
 
 use crc_fast::{CrcAlgorithm, Digest};
 
-/// CRC-32C (Castagnoli) of the seed, little endian, followed by the parts.
+/// Returns the CRC-32C (Castagnoli) of the little-endian `seed` followed by `parts`.
 pub fn checksum(seed: u64, parts: &[&[u8]]) -> u32 {
     let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
     digest.update(&seed.to_le_bytes());

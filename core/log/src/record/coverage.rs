@@ -1,9 +1,8 @@
-//! [`Coverage`]: the offsets that a filtered stream left out and has not yet covered with a block; and the blocks that
-//! cover them.
+//! [`Coverage`], which tracks the offsets that filtered replication has skipped and builds the blocks that cover them.
 //!
-//! Only a filtered block is encoded anew: it covers ranges of offsets, and each of its records carries its own offset.
-//! A block that covers offsets and holds no data, a *cover*, has a mark as its one record, so that it has a position in
-//! a log. Byte by byte: `docs/format.md`.
+//! Filtered blocks are the only blocks that are re-encoded. They cover ranges of offsets, and each record carries its
+//! own offset. A *cover* is a block that covers offsets but holds no data. Its only record is a mark, which gives it a
+//! position in a log. See `docs/format.md` for the byte layout.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +25,7 @@ struct Range {
     last: Hlc,
 }
 
-/// Ranges of offsets of one origin that a receiver is to cover without their records.
+/// Ranges of one origin's offsets that a receiver should cover without receiving their records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Coverage {
     ranges: BTreeMap<PartitionId, Range>,
@@ -35,14 +34,14 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// The offsets that a block covers.
+    /// Returns the offsets that `block` covers.
     pub fn of(block: &Block) -> Self {
         let mut coverage = Self::default();
         coverage.add(block);
         coverage
     }
 
-    /// Adds what a block covers, which lies behind what was added before.
+    /// Adds the offsets that `block` covers. They must come after those already added.
     pub fn add(&mut self, block: &Block) {
         let mut last = [Hlc::ZERO; MAX_PARTITIONS as usize];
         if !block.is_filtered() {
@@ -66,21 +65,21 @@ impl Coverage {
         self.last = self.last.max(behind.last);
     }
 
-    /// Adds what lies behind it.
+    /// Adds the ranges of `other`, which must come after these.
     pub fn join(&mut self, other: &Self) {
         other.ranges.iter().for_each(|(partition, range)| self.put(*partition, *range));
         self.last = self.last.max(other.last);
     }
 
-    /// Whether there is nothing in it.
+    /// Returns `true` if no offsets are covered.
     pub fn is_empty(&self) -> bool {
         self.ranges.is_empty()
     }
 
-    /// A block that covers it and holds nothing.
+    /// Builds a block that covers these offsets and contains no data.
     ///
     /// # Panics
-    /// When it is empty.
+    /// Panics if the coverage is empty.
     pub fn cover(&self, origin: OriginTag, incarnation: Incarnation) -> Block {
         let (partition, range) = self.ranges.first_key_value().expect("there is something to cover");
         let mark = Mutation { kind: Kind::Mark, ..Mutation::set(Bytes::new(), Bytes::new()) };
@@ -91,8 +90,8 @@ impl Coverage {
             .seal(&self.ranges, incarnation)
     }
 
-    /// Encodes the part of a block that an interest keeps. The new block also covers the offsets that were left out
-    /// before it.
+    /// Builds a block with the records of `block` that `interest` keeps. The new block also covers the offsets that
+    /// were skipped before it.
     pub fn filter(&self, block: &Block, interest: &Interest, incarnation: Incarnation) -> Block {
         let mut all = self.clone();
         all.add(block);

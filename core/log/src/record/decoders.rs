@@ -14,7 +14,7 @@ const INCARNATION: Incarnation = Incarnation::new(0x1122_3344_5566_7788);
 const SEED: u64 = 77;
 const FIXED_BYTES: usize = 16 * 1024;
 
-/// Everything that reads records, blocks and frames.
+/// The decoders of records, blocks and frames.
 pub const DECODERS: &[Decoder] = &[
     Decoder {
         name: "record",
@@ -42,7 +42,8 @@ pub const DECODERS: &[Decoder] = &[
     },
 ];
 
-/// Blocks of a few shapes, all of one origin and incarnation: also for the rooms that frame and ship them.
+/// Returns sample blocks of several shapes with one origin and incarnation. Tests of framing and replication also use
+/// them.
 pub fn sample_blocks(incarnation: Incarnation, origin: OriginTag) -> Vec<Block> {
     let deps: VersionVector =
         [(OriginTag::new(5), Hlc::new(6)), (OriginTag::new(9), Hlc::new(40))].into_iter().collect();
@@ -151,7 +152,7 @@ fn decode_frame(bytes: &[u8]) -> Result<(), String> {
     if FRAME_BYTES + frame.length as usize == bytes.len() {
         decode_block(&bytes[FRAME_BYTES..])
     } else {
-        Err("bytes behind it".to_owned())
+        Err("trailing bytes after the block".to_owned())
     }
 }
 

@@ -1,31 +1,31 @@
-//! [`FormatError`]: why bytes are not what they claim to be.
+//! [`FormatError`], the error for malformed data.
 
-/// Why bytes are not a block, record, frame or segment.
+/// The reason why bytes are not a valid block, record, frame or segment.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
-    /// The structure does not start with its magic.
-    #[error("no {0} starts here")]
+    /// The structure does not start with its magic number.
+    #[error("expected the start of a {0}")]
     Magic(&'static str),
-    /// A version that this program does not know.
-    #[error("{what} version {found} is not known here, only {known}; a newer Tidewire wrote it")]
+    /// The structure has an unsupported version.
+    #[error("{what} version {found} is not supported, only version {known}; a newer Tidewire wrote it")]
     Version {
-        /// Which structure.
+        /// The name of the structure.
         what: &'static str,
         /// The version in the bytes.
         found: u16,
-        /// The version that is known.
+        /// The supported version.
         known: u16,
     },
-    /// Fewer bytes than the structure needs.
-    #[error("{0} is cut short")]
+    /// The structure is truncated.
+    #[error("{0} is truncated")]
     Short(&'static str),
     /// The checksum does not match.
     #[error("checksum of {0} does not match")]
     Checksum(&'static str),
-    /// A field has a value that cannot be.
+    /// A field has an invalid value.
     #[error("{0}")]
     Field(&'static str),
-    /// A record kind that this program does not know.
-    #[error("record kind {0} is not known here")]
+    /// The record kind is unknown.
+    #[error("unknown record kind {0}")]
     Kind(u8),
 }

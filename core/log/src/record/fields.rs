@@ -1,5 +1,5 @@
-//! [`Fields`]: the byte reader for every stored format. It reads little-endian numbers and byte strings from the front of
-//! a slice, and never past its end.
+//! [`Fields`], the byte reader for every stored format. It reads little-endian numbers and byte strings from the front
+//! of a slice, and never past its end.
 
 use super::FormatError;
 
@@ -45,7 +45,7 @@ impl<'a> Fields<'a> {
         self.array().map(|bytes| u64::from_le_bytes(*bytes))
     }
 
-    /// The next `count` bytes, without copying them.
+    /// Reads the next `count` bytes without copying them.
     #[inline]
     pub fn bytes(&mut self, count: usize) -> Result<&'a [u8], FormatError> {
         let (head, rest) = self.rest.split_at_checked(count).ok_or(FormatError::Short(self.what))?;
@@ -53,22 +53,22 @@ impl<'a> Fields<'a> {
         Ok(head)
     }
 
-    /// A length in 32 bits, then that many bytes.
+    /// Reads a 32-bit length, followed by that many bytes.
     #[inline]
     pub fn string(&mut self) -> Result<&'a [u8], FormatError> {
         let length = self.u32()?;
         self.bytes(length as usize)
     }
 
-    /// A 32-bit count of items that take at least `least` bytes each. Fails if that many cannot follow, so that a damaged
-    /// count cannot cause a large allocation.
+    /// Reads a 32-bit count of items that take at least `least` bytes each. Fails if that many items cannot fit in the
+    /// remaining bytes, so that a damaged count cannot cause a large allocation.
     #[inline]
     pub fn count(&mut self, least: usize) -> Result<usize, FormatError> {
         let count = self.u32()? as usize;
         if count > self.rest.len() / least { Err(FormatError::Short(self.what)) } else { Ok(count) }
     }
 
-    /// The unread rest.
+    /// Returns the unread bytes.
     #[inline]
     pub fn rest(&self) -> &'a [u8] {
         self.rest
@@ -79,13 +79,13 @@ impl<'a> Fields<'a> {
         self.rest.is_empty()
     }
 
-    /// Nothing may be left.
+    /// Fails if any bytes are unread.
     #[inline]
     pub fn finish(self) -> Result<(), FormatError> {
         if self.rest.is_empty() {
             Ok(())
         } else {
-            Err(FormatError::Field("a structure of a snapshot is longer than its fields"))
+            Err(FormatError::Field("a snapshot structure has trailing bytes"))
         }
     }
 }

@@ -1,10 +1,10 @@
-//! [`Frame`]: where a block lies in one log. Local; never shipped.
+//! [`Frame`], the position of a block in one log. Frames are local and are never replicated.
 
 use super::checksum::checksum;
 use super::error::FormatError;
 use crate::id::{GroupSequence, Hlc, Lsn};
 
-/// Bytes of a frame.
+/// The size of an encoded frame in bytes.
 pub const FRAME_BYTES: usize = 48;
 
 pub(crate) const MAGIC: u32 = u32::from_le_bytes(*b"TWF1");
@@ -15,22 +15,23 @@ const VERSION: u16 = 1;
 pub struct Frame {
     /// The group that the block belongs to.
     pub sequence: GroupSequence,
-    /// The place of the block in its group, from 0.
+    /// The zero-based index of the block in its group.
     pub index: u16,
-    /// How many blocks the group has.
+    /// The number of blocks in the group.
     pub frames: u16,
-    /// Bytes of the block.
+    /// The size of the block in bytes.
     pub length: u32,
     /// The LSN of the block's first record.
     pub first_lsn: Lsn,
-    /// Up to here the block's origin is complete with the group the block came in.
+    /// The closed timestamp of the group in which the block arrived. With that group, the origin's writes are complete
+    /// up to this HLC.
     pub closed: Hlc,
-    /// How many leading records of the block were covered already when it was written, and do not count.
+    /// The number of leading records to ignore, because they were already covered when the block was written.
     pub skip: u16,
 }
 
 impl Frame {
-    /// The bytes of the frame in front of a block whose last four bytes are `block_crc`.
+    /// Encodes the frame for a block whose last four bytes are `block_crc`.
     pub fn encode(&self, seed: u64, block_crc: &[u8]) -> [u8; FRAME_BYTES] {
         let mut bytes = [0; FRAME_BYTES];
         bytes[0..4].copy_from_slice(&MAGIC.to_le_bytes());
@@ -47,11 +48,11 @@ impl Frame {
         bytes
     }
 
-    /// Reads the frame at the front of `bytes`, and checks it against the checksum at the end of the block that
-    /// follows it. The block itself is not checked.
+    /// Parses the frame at the start of `bytes`, and verifies it against the stored checksum of the block that follows.
+    /// The block itself is not verified.
     ///
     /// # Errors
-    /// When no whole frame with its block starts here.
+    /// Fails if `bytes` does not start with a valid frame and its complete block.
     pub fn parse(bytes: &[u8], seed: u64) -> Result<Self, FormatError> {
         let head: &[u8; FRAME_BYTES] = bytes.first_chunk().ok_or(FormatError::Short("a frame"))?;
         let frame = Self::parse_header(head)?;
@@ -60,16 +61,16 @@ impl Frame {
         if Self::belongs(head, block_crc, seed) { Ok(frame) } else { Err(FormatError::Checksum("a frame")) }
     }
 
-    /// Whether the checksum in the bytes of a frame is that of the frame and of a block that ends with `block_crc`.
+    /// Returns `true` if the checksum in `head` matches the frame and a block that ends with `block_crc`.
     pub fn belongs(head: &[u8; FRAME_BYTES], block_crc: &[u8], seed: u64) -> bool {
         checksum(seed, &[&head[..44], block_crc])
             == u32::from_le_bytes([head[44], head[45], head[46], head[47]])
     }
 
-    /// Reads the fields without checking them: enough to know how many bytes the block needs.
+    /// Parses the fields without verifying the checksum, which is enough to learn the block's length.
     ///
     /// # Errors
-    /// When this is no frame of version 1.
+    /// Fails if `head` is not a frame of version 1.
     pub fn parse_header(head: &[u8; FRAME_BYTES]) -> Result<Self, FormatError> {
         let half = |at: usize| u16::from_le_bytes([head[at], head[at + 1]]);
         let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
@@ -90,7 +91,7 @@ impl Frame {
             skip: half(40),
         };
         if frame.index >= frame.frames || frame.length < 4 {
-            return Err(FormatError::Field("a frame's fields cannot be"));
+            return Err(FormatError::Field("a frame has invalid fields"));
         }
         Ok(frame)
     }

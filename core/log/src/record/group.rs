@@ -1,31 +1,31 @@
-//! [`Group`]: the records that one write and one sync make durable, all or nothing.
+//! [`Group`], the records that one write and one sync make durable atomically.
 
 use super::block::Block;
 use super::frame::Frame;
 use crate::id::{GroupSequence, Lsn};
 
-/// A block with its place in this log.
+/// A block and its position in the local log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FramedBlock {
-    /// Where it lies.
+    /// The position of the block in the log.
     pub frame: Frame,
     /// The committed block.
     pub block: Block,
 }
 
 impl FramedBlock {
-    /// How many records of the block count here.
+    /// Returns the number of records in the block, excluding skipped ones.
     pub fn records(&self) -> u64 {
         u64::from(self.block.count()) - u64::from(self.frame.skip)
     }
 
-    /// The LSN after the block's last record.
+    /// Returns the LSN after the block's last record.
     pub fn next_lsn(&self) -> Lsn {
         self.frame.first_lsn.advanced(self.records())
     }
 }
 
-/// A whole group, as read from a log.
+/// A sequence of blocks that a log makes durable atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
     blocks: Vec<FramedBlock>,
@@ -33,7 +33,10 @@ pub struct Group {
 }
 
 impl Group {
-    /// A group of its blocks, in order. There is at least one.
+    /// Creates a group from its blocks, in order.
+    ///
+    /// # Panics
+    /// Panics if `blocks` is empty.
     pub fn new(blocks: Vec<FramedBlock>) -> Self {
         assert!(!blocks.is_empty(), "a group has at least one block");
         let stored_bytes =
@@ -41,32 +44,32 @@ impl Group {
         Self { blocks, stored_bytes }
     }
 
-    /// Its number.
+    /// Returns the sequence number of the group.
     pub fn sequence(&self) -> GroupSequence {
         self.blocks[0].frame.sequence
     }
 
-    /// The LSN of its first record.
+    /// Returns the LSN of the first record.
     pub fn first_lsn(&self) -> Lsn {
         self.blocks[0].frame.first_lsn
     }
 
-    /// The LSN after its last record.
+    /// Returns the LSN after the last record.
     pub fn next_lsn(&self) -> Lsn {
         self.blocks[self.blocks.len() - 1].next_lsn()
     }
 
-    /// Its blocks in order.
+    /// Returns the blocks in order.
     pub fn blocks(&self) -> &[FramedBlock] {
         &self.blocks
     }
 
-    /// Bytes it takes in the log, frames included.
+    /// Returns the size of the group in the log in bytes, including frames.
     pub fn stored_bytes(&self) -> u64 {
         self.stored_bytes
     }
 
-    /// How many records it holds.
+    /// Returns the number of records, excluding skipped ones.
     pub fn records(&self) -> u64 {
         self.blocks.iter().map(FramedBlock::records).sum()
     }

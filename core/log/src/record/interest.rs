@@ -1,7 +1,7 @@
-//! [`Interest`]: which keys a cluster holds of a tree, by their prefixes. Pure.
+//! [`Interest`], the key prefixes of a tree that a site holds. This module does no I/O.
 //!
-//! It is declared once for the tree of the receiving cluster, and is the same on each link into it, so coverage means
-//! the same on every path. Senders leave out records of other keys, and still cover their offsets.
+//! The receiving site declares its interest once per tree, and it applies to every incoming link, so coverage has the
+//! same meaning on every path. Senders omit the records of other keys, but still cover their offsets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,21 +13,24 @@ use super::mutation::{Kind, Mutation};
 use super::view::RecordView;
 use crate::limits::{MAX_INTEREST_BYTES, MAX_INTEREST_PREFIXES, MAX_KEY_BYTES, MAX_PARTITIONS};
 
-/// Why prefixes are no interest.
+/// The reason why a list of prefixes is not a valid [`Interest`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InterestError {
-    /// A prefix of no bytes.
-    #[error("a prefix has at least one byte; leave the list empty to hold all keys")]
+    /// A prefix is empty.
+    #[error("a prefix must not be empty; to hold all keys, leave the list empty")]
     Empty,
-    /// A prefix that no key can have.
-    #[error("a prefix of {0} bytes is longer than a key may be, {MAX_KEY_BYTES} bytes")]
+    /// A prefix is longer than the maximum key length.
+    #[error("a prefix of {0} bytes is longer than the maximum key length of {MAX_KEY_BYTES} bytes")]
     Long(usize),
-    /// Too many of them.
-    #[error("{0} prefixes, at most {MAX_INTEREST_PREFIXES} can be; name what they have in common")]
-    Many(usize),
-    /// Too many bytes together.
+    /// There are too many prefixes.
     #[error(
-        "prefixes of {0} bytes together, at most {MAX_INTEREST_BYTES} can be; name what they have in common"
+        "{0} prefixes exceed the limit of {MAX_INTEREST_PREFIXES}; replace several with a prefix that they share"
+    )]
+    Many(usize),
+    /// The total size of the prefixes is too large.
+    #[error(
+        "the prefixes total {0} bytes, but the limit is {MAX_INTEREST_BYTES}; replace several with a prefix \
+         that they share"
     )]
     Large(usize),
 }
@@ -35,28 +38,29 @@ pub enum InterestError {
 /// The part of a block that an interest keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kept {
-    /// Every record.
+    /// All records are kept.
     Whole,
-    /// Some of them.
+    /// Some records are kept.
     Part,
-    /// None.
+    /// No records are kept.
     Nothing,
 }
 
-/// Prefixes of the keys that are held, in order, none of them the prefix of another; without any: all keys.
+/// The keys of a tree that a site holds, as a sorted list of prefixes. No prefix starts with another one, and an empty
+/// list means all keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Interest(Arc<[Bytes]>);
 
 impl Interest {
-    /// All keys.
+    /// Returns the interest in all keys.
     pub fn all() -> Self {
         Self::default()
     }
 
-    /// The keys with one of these prefixes; all keys if there are none.
+    /// Creates an interest in the keys that start with one of `prefixes`, or in all keys if there are no prefixes.
     ///
     /// # Errors
-    /// When a prefix cannot be, or there are too many of them.
+    /// Fails if a prefix is empty or too long, or if the number or total size of the prefixes exceeds its limit.
     pub fn new<P: Into<Bytes>>(prefixes: impl IntoIterator<Item = P>) -> Result<Self, InterestError> {
         let mut given: Vec<Bytes> = prefixes.into_iter().map(Into::into).collect();
         given.sort_unstable();
@@ -82,17 +86,17 @@ impl Interest {
         Ok(Self(kept.into()))
     }
 
-    /// Whether it is all keys.
+    /// Returns `true` if the interest includes all keys.
     pub fn is_all(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The prefixes, in order; none: all keys.
+    /// Returns the sorted prefixes. An empty slice means all keys.
     pub fn prefixes(&self) -> &[Bytes] {
         &self.0
     }
 
-    /// Whether a key is held.
+    /// Returns `true` if the interest includes `key`.
     pub fn contains(&self, key: &[u8]) -> bool {
         self.is_all() || self.prefix_of(key).is_some()
     }
@@ -103,18 +107,18 @@ impl Interest {
         self.0[..after].last().filter(|prefix| key.starts_with(prefix))
     }
 
-    /// Whether any key from one up to, and without, another can be held.
+    /// Returns `true` if the interest includes any key in the range `from..to`.
     pub fn overlaps(&self, from: &[u8], to: &[u8]) -> bool {
         let after = self.0.partition_point(|prefix| &prefix[..] < from);
         self.contains(from) || self.0.get(after).is_some_and(|prefix| &prefix[..] < to)
     }
 
-    /// Whether every key that another interest holds is held.
+    /// Returns `true` if this interest includes every key of `other`.
     pub fn includes(&self, other: &Self) -> bool {
         self.is_all() || !other.is_all() && other.0.iter().all(|prefix| self.contains(prefix))
     }
 
-    /// The keys that both hold; None if there are none.
+    /// Returns the intersection of two interests, or `None` if it is empty.
     pub fn common(&self, other: &Self) -> Option<Self> {
         if self.is_all() || other.is_all() {
             return Some(if self.is_all() { other.clone() } else { self.clone() });
@@ -127,7 +131,8 @@ impl Interest {
         (!both.is_empty()).then(|| Self(both.into()))
     }
 
-    /// Whether a record may concern a key that is held: of a range any part. Maintenance never does.
+    /// Returns `true` if `record` may affect an included key. A range delete needs only to overlap the interest.
+    /// Maintenance records never match.
     pub fn wants(&self, record: &RecordView<'_>) -> bool {
         match (record.kind, record.end_key) {
             (Kind::Mark, _) => false,
@@ -136,7 +141,7 @@ impl Interest {
         }
     }
 
-    /// Whether a write concerns no key but such as are held: a range lies under one prefix.
+    /// Returns `true` if `mutation` affects only included keys. A range must lie within a single prefix.
     pub fn allows(&self, mutation: &Mutation) -> bool {
         let Some(to) = &mutation.end_key else { return self.contains(&mutation.key) };
         let below =
@@ -144,8 +149,8 @@ impl Interest {
         self.is_all() || self.prefix_of(&mutation.key).is_some_and(below)
     }
 
-    /// The part of a block that it keeps. A block with an unreadable record or wrong counts is kept whole, because its
-    /// keys are unknown.
+    /// Returns how much of `block` the interest keeps. A block with an unreadable record or wrong counts is kept whole,
+    /// because its keys are unknown.
     pub fn keeps(&self, block: &Block) -> Kept {
         if self.is_all() && !block.is_cover() {
             return Kept::Whole;
@@ -180,7 +185,7 @@ fn end_of(prefix: &[u8]) -> Option<Vec<u8>> {
 }
 
 impl fmt::Display for Interest {
-    /// For people: the prefixes as a configuration lists them.
+    /// Lists the prefixes as they appear in a configuration file.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_all() {
             return f.write_str("all keys");

@@ -1,8 +1,8 @@
-//! [`MergeMode`]: how concurrent writes of one key are merged. Fixed when the log is created.
+//! [`MergeMode`], the rule for merging concurrent writes of one key. It is fixed when the log is created.
 
 use std::fmt;
 
-/// How concurrent writes of one key become one.
+/// The rule for merging concurrent writes of one key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MergeMode {
     /// The greatest version wins.
@@ -11,14 +11,14 @@ pub enum MergeMode {
 }
 
 impl MergeMode {
-    /// The name in configuration and in Hello.
+    /// Returns the name used in the configuration and in the `Hello` message.
     pub const fn name(self) -> &'static str {
         match self {
             Self::LastWriterWins => "lww",
         }
     }
 
-    /// The mode of a name.
+    /// Returns the mode with the given name, if there is one.
     pub fn from_name(name: &str) -> Option<Self> {
         (name == "lww").then_some(Self::LastWriterWins)
     }

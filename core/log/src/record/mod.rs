@@ -1,8 +1,8 @@
-//! The bytes of committed writes: mutations, records, blocks and frames.
+//! The encoding of committed writes: mutations, records, blocks and frames.
 //!
-//! A block is immutable from its first write: the same bytes on every disk and every link. Its header, and the
-//! header of each record, can be read without the values. A frame says where a block lies in one log and never
-//! leaves that log. Byte by byte: `docs/format.md`.
+//! A block is immutable once written, and has the same bytes on every disk and link. Its header and the headers of its
+//! records can be read without reading the values. A frame gives the position of a block in one log, and never leaves
+//! that log. See `docs/format.md` for the byte layout.
 
 mod block;
 mod builder;

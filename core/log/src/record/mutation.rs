@@ -1,4 +1,4 @@
-//! [`Mutation`]: a change of a key that a caller asks for, before it has a position in the log.
+//! [`Mutation`], a requested change to a key that has no position in the log yet.
 
 use bytes::Bytes;
 
@@ -12,17 +12,17 @@ pub enum Kind {
     Set = 1,
     /// Deletes a key.
     Delete = 2,
-    /// Deletes the keys of a range that have a lower version, also those that arrive later.
+    /// Deletes the keys in a range that have a lower version, including writes that arrive later.
     DeleteRange = 3,
-    /// Maintenance of this log; never shipped.
+    /// A maintenance record of the local log, which is never replicated.
     Mark = 4,
 }
 
 impl Kind {
-    /// The kind of a byte.
+    /// Decodes a kind from its byte.
     ///
     /// # Errors
-    /// `Kind` for a byte that is none, so that a newer writer is refused and not misread.
+    /// Returns `Kind` for an unknown byte, so that data from a newer version is rejected instead of misread.
     pub fn from_byte(byte: u8) -> Result<Self, FormatError> {
         match byte {
             1 => Ok(Self::Set),
@@ -34,38 +34,38 @@ impl Kind {
     }
 }
 
-/// A change of one key, or of a range of them.
+/// A change to one key or to a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mutation {
     /// The effect on the key.
     pub kind: Kind,
     /// The key, or the first key of a range.
     pub key: Bytes,
-    /// The key after the last one of a range.
+    /// The exclusive end of a range.
     pub end_key: Option<Bytes>,
     /// The new value; empty for a delete.
     pub value: Bytes,
-    /// When the value expires, in milliseconds since 1970.
+    /// The time at which the value expires, in milliseconds since the Unix epoch.
     pub deadline_ms: Option<u64>,
 }
 
 impl Mutation {
-    /// Sets a key.
+    /// Creates a mutation that sets a key.
     pub fn set(key: impl Into<Bytes>, value: impl Into<Bytes>) -> Self {
         Self { kind: Kind::Set, key: key.into(), end_key: None, value: value.into(), deadline_ms: None }
     }
 
-    /// Deletes a key.
+    /// Creates a mutation that deletes a key.
     pub fn delete(key: impl Into<Bytes>) -> Self {
         Self { kind: Kind::Delete, ..Self::set(key, Bytes::new()) }
     }
 
-    /// Deletes the keys from `from` up to, and without, `to`.
+    /// Creates a mutation that deletes the keys in the range `from..to`.
     pub fn delete_range(from: impl Into<Bytes>, to: impl Into<Bytes>) -> Self {
         Self { kind: Kind::DeleteRange, end_key: Some(to.into()), ..Self::set(from, Bytes::new()) }
     }
 
-    /// How many bytes its record takes.
+    /// Returns the size of the encoded record in bytes.
     pub fn record_bytes(&self) -> usize {
         let deadline = if self.deadline_ms.is_some() { 8 } else { 0 };
         let end_key = self.end_key.as_ref().map_or(0, |end_key| 4 + end_key.len());

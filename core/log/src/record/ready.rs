@@ -3,16 +3,18 @@
 use super::block::Block;
 use crate::id::{Hlc, Incarnation, OriginTag};
 
-/// A group of one origin whose turn has come: not covered here, no gap before it, its dependencies applied here or
-/// earlier in the same call.
+/// A group from another origin that is ready to be appended.
+///
+/// The group is not covered yet, and no gap precedes it. Its dependencies are either applied or come earlier in the
+/// same call.
 #[derive(Clone, Debug)]
 pub struct ReadyGroup {
-    /// Where it was committed.
+    /// The site where the group was first committed.
     pub origin: OriginTag,
-    /// The incarnation of that cluster's log.
+    /// The incarnation of the origin's log.
     pub incarnation: Incarnation,
     /// The HLC up to which the origin is complete once the group is applied.
     pub closed: Hlc,
-    /// Its blocks, checked, with how many leading records of each are covered already.
+    /// The validated blocks, each with the number of its leading records that are already covered.
     pub blocks: Vec<(Block, u16)>,
 }

@@ -1,4 +1,4 @@
-//! Claims about the bytes: round trips, golden bytes, and what damage is called.
+//! Tests of the encoding: round trips, golden bytes, and the errors for damaged data.
 
 use bytes::Bytes;
 use proptest::prelude::*;

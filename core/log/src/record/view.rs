@@ -7,7 +7,7 @@ use super::mutation::{Kind, Mutation};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::limits::MAX_KEY_BYTES;
 
-/// Bytes of a record in front of its deadline, keys and value.
+/// The size of a record's fixed header in bytes. The deadline, the keys and the value follow it.
 pub const RECORD_HEADER_BYTES: usize = 20;
 
 const HAS_TTL: u8 = 1;
@@ -16,36 +16,36 @@ const HAS_BATCH: u8 = 4;
 const EXTENDED: u8 = 8;
 const KNOWN_FLAGS: u8 = HAS_TTL | HAS_END_KEY | HAS_BATCH | EXTENDED;
 
-/// One record of a block. Slices of the block's bytes.
+/// A record that borrows its keys and value from a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordView<'a> {
-    /// Its effect.
+    /// The effect of the record.
     pub kind: Kind,
-    /// The partition of its key.
+    /// The partition of the key.
     pub partition: PartitionId,
-    /// When it was committed at its origin.
+    /// The time at which the record was committed at its origin.
     pub hlc: Hlc,
-    /// Whether it belongs to an atomic batch: the records around it with the same HLC.
+    /// Whether the record is part of an atomic batch, which consists of the adjacent records with the same HLC.
     pub in_batch: bool,
-    /// When its value expires, in milliseconds since 1970.
+    /// The time at which the value expires, in milliseconds since the Unix epoch.
     pub deadline_ms: Option<u64>,
     /// The key.
     pub key: &'a [u8],
     /// The exclusive end of a range.
     pub end_key: Option<&'a [u8]>,
-    /// Rarely used fields, as protobuf.
+    /// Rarely used fields, encoded as protobuf.
     pub extended: Option<&'a [u8]>,
     /// The value.
     pub value: &'a [u8],
-    /// Its offset, if its block is a filtered one; else it follows from its place in the block.
+    /// The offset of a record in a filtered block. In other blocks, the offset follows from the record's position.
     pub offset: Option<Offset>,
 }
 
 impl<'a> RecordView<'a> {
-    /// Reads the record at the front of `bytes`, and says how long it is.
+    /// Parses the record at the start of `bytes`, and returns it with its encoded length.
     ///
     /// # Errors
-    /// When the bytes are no record of a known kind.
+    /// Fails if `bytes` does not start with a complete record of a known kind.
     #[inline]
     pub fn parse(bytes: &'a [u8]) -> Result<(Self, usize), FormatError> {
         let mut fields = Fields::new("a record", bytes);
@@ -53,7 +53,7 @@ impl<'a> RecordView<'a> {
         let kind = Kind::from_byte(head[0])?;
         let flags = head[1];
         if flags & !KNOWN_FLAGS != 0 {
-            return Err(FormatError::Field("a record has a flag that is not known here"));
+            return Err(FormatError::Field("a record has an unknown flag"));
         }
         let word = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]);
         let key_length = usize::try_from(word(4)).map_err(|_| FormatError::Field("a key is too long"))?;
@@ -81,17 +81,19 @@ impl<'a> RecordView<'a> {
 }
 
 impl RecordView<'_> {
-    /// Bytes of keys, value and what else it carries: what limits count.
+    /// Returns the size that limits apply to: the total bytes of the keys, the value and the extended fields.
     pub fn payload_bytes(&self) -> usize {
         let parts = [Some(self.key), self.end_key, self.extended, Some(self.value)];
         parts.into_iter().flatten().map(<[u8]>::len).sum()
     }
 
-    /// Whether it can be a record of a block of a tree with that many partitions: its fields are those of its kind, and it
-    /// is in the partition of its key. The mark of a filtered block has no key.
+    /// Validates the record as part of `block`, in a tree with `partitions` partitions.
+    ///
+    /// The fields must fit the record's kind, and the record must be in the partition of its key. The mark of a
+    /// filtered block has no key.
     ///
     /// # Errors
-    /// Says which field cannot be.
+    /// Returns an error that names the invalid field.
     pub fn check_in(&self, block: &Block, partitions: u16) -> Result<(), FormatError> {
         if self.kind == Kind::Mark && block.is_filtered() {
             let bare = self.payload_bytes() == 0 && self.deadline_ms.is_none() && self.end_key.is_none();
@@ -99,7 +101,7 @@ impl RecordView<'_> {
             return if bare && alone {
                 Ok(())
             } else {
-                Err(FormatError::Field("a mark that covers is not alone in its block"))
+                Err(FormatError::Field("the mark of a filtered block must be empty and its only record"))
             };
         }
         self.check()?;
@@ -109,23 +111,25 @@ impl RecordView<'_> {
         Err(FormatError::Field("a record is not in the partition of its key"))
     }
 
-    /// Whether its fields are those of its kind: for records that come from elsewhere.
+    /// Checks that the fields fit the record's kind. Use this for records that come from another site.
     ///
     /// # Errors
-    /// Says which field cannot be.
+    /// Returns an error that names the invalid field.
     pub fn check(&self) -> Result<(), FormatError> {
         if self.key.is_empty() || self.key.len() > MAX_KEY_BYTES {
             return Err(FormatError::Field("a record's key is empty or over the limit"));
         }
         match (self.kind, self.end_key) {
             (Kind::DeleteRange, Some(end)) if end.len() > MAX_KEY_BYTES => {
-                return Err(FormatError::Field("the end of a range is over the limit of a key"));
+                return Err(FormatError::Field("the end of a range exceeds the maximum key length"));
             }
             (Kind::DeleteRange, Some(end)) if self.key < end => {}
             (Kind::DeleteRange, _) => {
-                return Err(FormatError::Field("a range has no end behind its beginning"));
+                return Err(FormatError::Field("the end of a range is missing or not after its start"));
             }
-            (_, Some(_)) => return Err(FormatError::Field("a record that is no range has an end")),
+            (_, Some(_)) => {
+                return Err(FormatError::Field("a record has an end key but is not a range delete"));
+            }
             (_, None) => {}
         }
         let deletes = matches!(self.kind, Kind::Delete | Kind::DeleteRange);
