@@ -1,12 +1,12 @@
-//! The hybrid logical clock of a cluster, with its durable ceiling.
+//! The hybrid logical clock of a site, and its durable ceiling.
 //!
-//! Readings follow the wall clock and never go back (Kulkarni et al., "Logical Physical Clocks", 2014). No reading
-//! above the durable ceiling is given out, and a restart begins at the ceiling: so no reading is given out twice, and
-//! no closed timestamp is broken by a wall clock that was set back. The first caller that finds little of it left
-//! renews the ceiling, and only while the clock is used.
+//! Readings follow the wall clock and never decrease (Kulkarni et al., "Logical Physical Clocks", 2014). The clock
+//! never issues a reading above a durably stored ceiling, and resumes from that ceiling after a restart. As a result,
+//! no reading is issued twice, and setting the wall clock back cannot violate a closed timestamp. The first caller that
+//! finds the clock near the ceiling renews it, so an idle clock does no I/O.
 //!
-//! A wall clock that nobody would agree with is doubted: then no local write is taken, and readings go on from what the
-//! other clocks say.
+//! If other clocks contradict the wall clock, it is *distrusted*. Local writes are then rejected, and readings follow
+//! the other clocks.
 
 mod judgement;
 #[cfg(test)]
@@ -24,7 +24,7 @@ use self::watch::{ClockWatch, Look};
 use crate::error::{Error, ErrorKind, MetaError};
 use crate::id::{ClusterId, Hlc};
 
-/// How far above the wall clock a new ceiling lies.
+/// The distance between the wall clock and a new ceiling.
 const CEILING_LEAD_MS: u64 = 2_000;
 /// A ceiling nearer to the wall clock than this is renewed.
 const CEILING_MARGIN_MS: u64 = 1_000;
@@ -34,19 +34,20 @@ const AHEAD_MARGIN: u64 = 1 << 15;
 /// that a crash loop adds milliseconds and not the whole lead.
 const AHEAD_LEAD: u64 = 1 << 16;
 
-/// Readings that an operator has confirmed are stored as such in steps of so much.
+/// The granularity with which operator-confirmed readings are stored.
 const ACCEPTED_STEP_MS: u64 = 3_600_000;
 
-/// How long a write waits for the first peer that says what time it is.
+/// The time that a write waits for the first peer to report its clock.
 const PEER_WAIT: Duration = Duration::from_secs(5);
 
-/// Where the time of day comes from. One per cluster, so that a simulation can let clocks drift apart.
+/// A source of wall-clock time. Each site has its own, so that a simulation can let clocks drift apart.
 pub trait WallClock: Send + Sync + 'static {
-    /// Milliseconds since 1970. May jump in either direction.
+    /// Returns the milliseconds since the Unix epoch. The value may jump in either direction.
     fn now_millis(&self) -> u64;
 
-    /// Milliseconds since any moment, by a clock that nobody sets and that goes on while the machine sleeps: a jump of the
-    /// time of day shows against it. Without one, no jump is noticed.
+    /// Returns the milliseconds since an arbitrary instant, from a monotonic clock that keeps running during suspend.
+    ///
+    /// This is used to detect jumps of the wall clock. The default returns the wall clock, so no jump is detected.
     fn steady_millis(&self) -> u64 {
         self.now_millis()
     }
@@ -73,27 +74,28 @@ impl WallClock for SystemClock {
     }
 }
 
-/// Where the ceiling is kept. The metadata store implements it.
+/// Durable storage for the clock's ceiling, normally backed by the metadata store.
 #[async_trait]
 pub trait CeilingStore: Send + Sync + 'static {
-    /// The stored ceiling, [`Hlc::ZERO`] if none was ever stored.
+    /// Returns the stored ceiling, or [`Hlc::ZERO`] if none has been stored.
     async fn load(&self) -> Result<Hlc, MetaError>;
 
-    /// Stores a ceiling; durable when it returns. Repeating it is harmless.
+    /// Stores the ceiling durably. Must be idempotent.
     async fn store(&self, ceiling: Hlc) -> Result<(), MetaError>;
 
-    /// Up to where an operator has confirmed readings that are ahead; [`Hlc::ZERO`] if that never happened.
+    /// Returns the highest reading that an operator has confirmed, or [`Hlc::ZERO`] if there is none.
     async fn load_accepted(&self) -> Result<Hlc, MetaError> {
         Ok(Hlc::ZERO)
     }
 
-    /// Stores that; durable when it returns. A store without it has the operator asked again after each start.
+    /// Durably stores the highest confirmed reading. The default stores nothing, so the operator has to confirm the
+    /// clock again after each start.
     async fn store_accepted(&self, _accepted: Hlc) -> Result<(), MetaError> {
         Ok(())
     }
 }
 
-/// The clock of a cluster: shared by all its trees.
+/// The hybrid logical clock of a site, shared by all of its trees.
 pub struct HybridClock {
     wall: Arc<dyn WallClock>,
     store: Arc<dyn CeilingStore>,
@@ -102,9 +104,9 @@ pub struct HybridClock {
     renewing: tokio::sync::Mutex<()>,
     max_skew: Duration,
     watch: ClockWatch,
-    /// An operator has confirmed this clock, and whatever peers have written.
+    /// Whether an operator has confirmed this clock and all timestamps written by peers.
     accepts: bool,
-    /// Up to where it is stored that readings were confirmed.
+    /// The highest confirmed reading that has been stored.
     accepted: AtomicU64,
 }
 
@@ -115,10 +117,10 @@ impl std::fmt::Debug for HybridClock {
 }
 
 impl HybridClock {
-    /// Opens the clock at its stored ceiling.
+    /// Opens the clock, starting at its stored ceiling.
     ///
     /// # Errors
-    /// When the ceiling cannot be read.
+    /// Fails if the ceiling cannot be read.
     pub async fn open(
         wall: Arc<dyn WallClock>,
         store: Arc<dyn CeilingStore>,
@@ -140,11 +142,13 @@ impl HybridClock {
         })
     }
 
-    /// The same clock, confirmed by an operator: it is believed as it is, until it jumps. Readings that were given out
-    /// before are confirmed with it, and until the next start those of peers, however far ahead they are.
+    /// Marks the clock as confirmed by an operator, so that it is trusted until it jumps.
+    ///
+    /// This also confirms all earlier readings and, until the next start, the readings of peers, however far ahead they
+    /// are.
     ///
     /// # Errors
-    /// When that cannot be stored.
+    /// Fails if the confirmation cannot be stored.
     pub async fn accepting(self) -> Result<Self, Error> {
         let now = self.look();
         self.watch.confirm(now);
@@ -162,28 +166,32 @@ impl HybridClock {
         Look { wall: self.wall.now_millis(), steady: self.wall.steady_millis(), last: self.last().millis() }
     }
 
-    /// The last reading that was given out or observed.
+    /// Returns the highest reading that has been issued or observed.
     pub fn last(&self) -> Hlc {
         Hlc::new(self.last.load(Ordering::Acquire))
     }
 
-    /// The highest reading that may be given out now.
+    /// Returns the highest reading that may currently be issued.
     pub fn ceiling(&self) -> Hlc {
         Hlc::new(self.ceiling.load(Ordering::Acquire))
     }
 
-    /// The wall clock, in milliseconds since 1970; while it is doubted, what other clocks say.
+    /// Returns the wall-clock time in milliseconds since the Unix epoch. While the wall clock is distrusted, returns an
+    /// estimate from other clocks.
     pub fn wall_millis(&self) -> u64 {
         self.judged().0
     }
 
-    /// The same, with why the wall clock is doubted. While it is believed and has moved little, no other clock is asked.
+    /// Returns the time and, if the wall clock is distrusted, the reason. Skips the other clocks while the wall clock
+    /// is trusted and has moved little.
     fn judged(&self) -> (u64, Option<Doubt>) {
         let wall = self.wall.now_millis();
         if self.watch.is_near(wall) { (wall, None) } else { self.watch.look(self.look()) }
     }
 
-    /// The moment by which readers are shown what has expired: the wall clock also after a long absence, in which no peer has
+    /// Returns the time that decides which values readers see as expired.
+    ///
+    /// Unlike [`wall_millis`](Self::wall_millis), this uses the wall clock after a long downtime even if no peer has
     /// confirmed it yet.
     pub fn shown_millis(&self) -> u64 {
         match self.judged() {
@@ -192,22 +200,23 @@ impl HybridClock {
         }
     }
 
-    /// Why the wall clock is doubted, if it is: the error of every write meanwhile.
+    /// Returns the error that writes fail with while the wall clock is distrusted, or `None` if it is trusted.
     pub fn doubt(&self) -> Option<Error> {
         self.watch.look(self.look()).1.map(|doubt| {
             let said = format!(
-                "{doubt}; no write is taken until it is right, or confirmed by a start with `tidewire serve --accept-clock`"
+                "{doubt}; writes are rejected until the clock is corrected, or confirmed by restarting with \
+                 `tidewire serve --accept-clock`"
             );
             Error::new(ErrorKind::Unavailable, said)
         })
     }
 
-    /// Takes over who the peers are: their clocks speak for or against the one here. None: they are not known yet.
+    /// Sets the peers whose clocks are compared with the local one. `None` means that the peers are not known yet.
     pub fn declare_peers(&self, peers: Option<&[ClusterId]>) {
         self.watch.declare_peers(peers);
     }
 
-    /// Takes over what the clock of a peer says now, in milliseconds since 1970; 0: it does not know.
+    /// Records the current time of a peer, in milliseconds since the Unix epoch. Zero means unknown and is ignored.
     pub fn hear(&self, peer: &ClusterId, millis: u64) {
         if millis > 0 {
             let now = self.look();
@@ -216,8 +225,8 @@ impl HybridClock {
         }
     }
 
-    /// The time here as it is reported to peers, in milliseconds since 1970; 0 while a peer's clock or the readings here
-    /// speak against it.
+    /// Returns the time to report to peers, in milliseconds since the Unix epoch. Returns 0 while a peer's clock or
+    /// earlier local readings contradict the wall clock.
     pub fn reported_millis(&self) -> u64 {
         match self.judged() {
             (time, None) => time,
@@ -227,12 +236,13 @@ impl HybridClock {
         }
     }
 
-    /// Makes sure that [`tick`](Self::tick) has room below the ceiling. Call it before each use, outside locks; it
-    /// waits only when a ceiling has to be stored. Dropping it half way is harmless. Answers the wall clock as it was
-    /// when this began, for [`tick_at`](Self::tick_at).
+    /// Renews the ceiling if necessary, so that [`tick`](Self::tick) can issue a reading.
+    ///
+    /// Call this before each tick, without holding locks. It waits only if a ceiling has to be stored, and is
+    /// cancel-safe. Returns the wall-clock time at the start of the call, for [`tick_at`](Self::tick_at).
     ///
     /// # Errors
-    /// `Unavailable` when nothing is left below the ceiling and a new one cannot be stored.
+    /// Returns `Unavailable` if the ceiling has been reached and a new one cannot be stored.
     pub async fn ready(&self) -> Result<u64, Error> {
         let wall = self.wall_millis();
         if self.due(wall).is_some() {
@@ -241,10 +251,11 @@ impl HybridClock {
         Ok(wall)
     }
 
-    /// The same before a local write. After a long absence it waits a moment for the first peer.
+    /// Prepares the clock for a local write, like [`ready`](Self::ready). After a long downtime, it also waits briefly
+    /// for the first peer to report its time.
     ///
     /// # Errors
-    /// As [`ready`](Self::ready), and `Unavailable` while the wall clock is doubted.
+    /// Fails like [`ready`](Self::ready), and with `Unavailable` while the wall clock is distrusted.
     pub async fn ready_to_write(&self) -> Result<u64, Error> {
         let wall = self.ready().await?;
         if !self.watch.is_doubted() {
@@ -261,7 +272,7 @@ impl HybridClock {
     }
 
     async fn renew(&self) -> Result<(), Error> {
-        // About once a second: small steps of the clock never add up to a jump.
+        // This runs about once a second, so small steps of the clock never add up to a jump.
         let (wall, _) = self.watch.look(self.look());
         let Some((_, room)) = self.due(wall) else { return Ok(()) };
         let guard = if room {
@@ -281,12 +292,12 @@ impl HybridClock {
         match stored {
             Ok(()) => Ok(()),
             Err(error) if room => {
-                tracing::warn!(%error, "clock ceiling not renewed, some room is left");
+                tracing::warn!(%error, "cannot renew the clock ceiling; the current one is still usable");
                 Ok(())
             }
             Err(error) => Err(Error::new(
                 ErrorKind::Unavailable,
-                "the clock's ceiling cannot be stored, so no write is taken; check the disk of data_dir",
+                "cannot store the clock's ceiling, so writes are rejected; check the disk that holds data_dir",
             )
             .with_source(error)),
         }
@@ -313,24 +324,24 @@ impl HybridClock {
         }
     }
 
-    /// Whether a reading can be given out below the ceiling.
+    /// Returns `true` if another reading can be issued without exceeding the ceiling.
     pub fn has_room(&self) -> bool {
         self.last() < self.ceiling()
     }
 
-    /// A reading above every one given out or observed before.
+    /// Issues a reading that is higher than every reading issued or observed before.
     ///
     /// # Errors
-    /// `Unavailable` when the ceiling is reached, which [`ready`](Self::ready) prevents.
+    /// Returns `Unavailable` if the ceiling has been reached. Call [`ready`](Self::ready) first to prevent this.
     pub fn tick(&self) -> Result<Hlc, Error> {
         self.tick_at(self.wall_millis())
     }
 
-    /// The same by a wall clock that was read a moment ago, in milliseconds since 1970: one look at it serves both
-    /// [`ready`](Self::ready) and this, which is called under locks.
+    /// Issues a reading like [`tick`](Self::tick), using the wall-clock time that [`ready`](Self::ready) returned. This
+    /// avoids reading the wall clock again while locks are held.
     ///
     /// # Errors
-    /// As [`tick`](Self::tick).
+    /// Fails like [`tick`](Self::tick).
     pub fn tick_at(&self, wall_millis: u64) -> Result<Hlc, Error> {
         let wall = Hlc::from_millis(wall_millis).get();
         let mut last = self.last.load(Ordering::Acquire);
@@ -351,11 +362,11 @@ impl HybridClock {
         }
     }
 
-    /// How far a remote reading is ahead of the wall, if that is more than this cluster accepts.
+    /// Returns how far `remote` is ahead of the wall clock, if that exceeds the skew that this site accepts.
     pub fn excess_skew(&self, remote: Hlc) -> Option<Duration> {
         let now = self.wall_millis();
         let excess = self.excess(remote, now).filter(|_| !self.accepts)?;
-        // What an operator has confirmed is followed by readings that are as far ahead.
+        // After an operator has confirmed readings that are ahead, later readings are ahead by the same amount.
         let (last, accepted) = (self.last(), self.watch.accepted());
         let is_confirmed = accepted > now && last.millis() <= accepted.saturating_add(FAR);
         if is_confirmed { self.excess(remote, now.max(last.millis())).map(|_| excess) } else { Some(excess) }
@@ -367,15 +378,16 @@ impl HybridClock {
         (ahead > self.max_skew).then_some(ahead)
     }
 
-    /// Merges a remote reading: later ones are larger. Check [`excess_skew`](Self::excess_skew) first.
+    /// Merges a remote reading, so that all later readings are higher. Check [`excess_skew`](Self::excess_skew) first.
     pub fn observe(&self, remote: Hlc) {
         self.last.fetch_max(remote.get(), Ordering::AcqRel);
     }
 
-    /// Stores the exact reading, so that the next start continues from it. Only when nothing ticks any more.
+    /// Stores the last reading as the ceiling, so that the next start resumes exactly there. Call this only after the
+    /// last tick.
     ///
     /// # Errors
-    /// When the store fails; the next start then begins at the ceiling, which is safe.
+    /// Fails if the store fails. The next start then resumes from the previous ceiling, which is safe.
     pub async fn close(&self) -> Result<(), Error> {
         let guard = self.renewing.lock().await;
         let last = self.last();

@@ -1,38 +1,37 @@
-//! The error of the library and those of its replaceable parts (disk, metadata, transport, sink): each has a coarse
-//! kind, a context in words, and a source.
+//! The library's error type, and those of its pluggable parts: storage, metadata, transports and sinks.
 //!
-//! A kind exists only where a caller acts differently. [`ErrorKind`] fixes the HTTP status and the exit code, so
-//! every surface says the same thing.
+//! Each error has a kind, a message and an optional source. Kinds are distinct only where callers react differently.
+//! [`ErrorKind`] determines the HTTP status and the exit code, so all interfaces agree.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// What a caller can do about an error.
+/// The category of an [`Error`], which tells the caller how to react.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
-    /// The request is wrong, whatever the state of the system.
+    /// The request is invalid, regardless of the state of the system.
     Invalid,
     /// A credential is missing or wrong.
     Unauthorized,
-    /// Understood, and not allowed.
+    /// The request is valid but not allowed.
     Refused,
-    /// There is no such thing.
+    /// The requested item does not exist.
     NotFound,
-    /// It does not fit the present state.
+    /// The request conflicts with the current state.
     Conflict,
-    /// Over a limit that the message names.
+    /// The request exceeds a limit, which the message names.
     TooLarge,
-    /// At a bound; the same request may succeed in a moment.
+    /// A resource is temporarily exhausted. The same request may succeed shortly.
     Busy,
-    /// The log failed, the disk is full, or the cluster is stopping: the write did not happen, unless the error's detail
-    /// is [`ErrorDetail::OutcomeUnknown`].
+    /// The log failed, the disk is full, or the site is shutting down. The write did not happen, unless the error's
+    /// detail is [`ErrorDetail::OutcomeUnknown`].
     Unavailable,
     /// Stored bytes are damaged.
     Corrupt,
 }
 
 impl ErrorKind {
-    /// Every kind.
+    /// All error kinds.
     pub const ALL: [Self; 9] = [
         Self::Invalid,
         Self::Unauthorized,
@@ -45,7 +44,7 @@ impl ErrorKind {
         Self::Corrupt,
     ];
 
-    /// The name of the kind in JSON.
+    /// Returns the name of the kind in JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Invalid => "invalid",
@@ -60,7 +59,7 @@ impl ErrorKind {
         }
     }
 
-    /// The HTTP status of the kind.
+    /// Returns the HTTP status of the kind.
     pub const fn http_status(self) -> u16 {
         match self {
             Self::Invalid => 400,
@@ -75,7 +74,7 @@ impl ErrorKind {
         }
     }
 
-    /// The exit code of the kind on the command line.
+    /// Returns the command-line exit code of the kind.
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::Invalid | Self::Unauthorized | Self::TooLarge => 2,
@@ -85,22 +84,22 @@ impl ErrorKind {
     }
 }
 
-/// What a caller may want to know beyond the [`ErrorKind`]. It has a name, an HTTP status and an exit code of its own.
+/// A refinement of an [`ErrorKind`], with its own name, HTTP status and exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorDetail {
-    /// The disk was given the write and did not confirm it: it may have happened. Read it when writes work again.
+    /// The disk did not confirm the write, so it may have happened. Read the key to find out once writes work again.
     OutcomeUnknown,
-    /// A condition of the write does not hold: nothing was written.
+    /// A condition of the write was not met. Nothing was written.
     ConditionFailed,
-    /// The place in a stream does not exist any more: it was trimmed, or the stream was deleted.
+    /// The position in the stream does not exist, because it was trimmed or the stream was deleted.
     FellOff,
-    /// The lease of a consumer is over, or was never given: nothing was written. Another holder goes on.
+    /// The consumer's lease has ended or was never granted. Nothing was written, and another worker takes over.
     Fenced,
 }
 
 impl ErrorDetail {
-    /// The name of the detail in JSON, in the place of that of the kind.
+    /// Returns the name of the detail in JSON, which replaces the name of the kind.
     pub const fn name(self) -> &'static str {
         match self {
             Self::OutcomeUnknown => "outcome_unknown",
@@ -110,7 +109,7 @@ impl ErrorDetail {
         }
     }
 
-    /// The HTTP status of the detail.
+    /// Returns the HTTP status of the detail.
     pub const fn http_status(self) -> u16 {
         match self {
             Self::OutcomeUnknown => 504,
@@ -120,7 +119,7 @@ impl ErrorDetail {
         }
     }
 
-    /// The exit code of the detail on the command line.
+    /// Returns the command-line exit code of the detail.
     pub const fn exit_code(self) -> u8 {
         match self {
             Self::OutcomeUnknown => 3,
@@ -129,7 +128,14 @@ impl ErrorDetail {
     }
 }
 
-/// The error of the library. Cheap to clone: every caller that waited for the failed operation gets the same one.
+/// The library's error type. It is cheap to clone, so all callers that waited for a failed operation share one.
+///
+/// ```
+/// use tidewire_core_log::error::{Error, ErrorKind};
+///
+/// let error = Error::condition_failed("the key has changed");
+/// assert_eq!((error.kind(), error.http_status()), (ErrorKind::Conflict, 412));
+/// ```
 #[derive(Clone)]
 pub struct Error {
     kind: ErrorKind,
@@ -139,70 +145,70 @@ pub struct Error {
 }
 
 impl Error {
-    /// An error of a kind, with what happened, where, and what to do.
+    /// Creates an error. `context` should say what failed, where, and what to do.
     pub fn new(kind: ErrorKind, context: impl Into<String>) -> Self {
         Self { kind, detail: None, context: context.into().into(), source: None }
     }
 
-    /// The error of a write that may have happened.
+    /// Creates the error for a write that may or may not have happened.
     pub fn outcome_unknown(context: impl Into<String>) -> Self {
         Self { detail: Some(ErrorDetail::OutcomeUnknown), ..Self::new(ErrorKind::Unavailable, context) }
     }
 
-    /// The error of a write with a condition that does not hold.
+    /// Creates the error for a write whose condition was not met.
     pub fn condition_failed(context: impl Into<String>) -> Self {
         Self { detail: Some(ErrorDetail::ConditionFailed), ..Self::new(ErrorKind::Conflict, context) }
     }
 
-    /// The error of a former holder of a consumer.
+    /// Creates the error for a worker that has lost the lease of its consumer.
     pub fn fenced(context: impl Into<String>) -> Self {
         Self { detail: Some(ErrorDetail::Fenced), ..Self::new(ErrorKind::Conflict, context) }
     }
 
-    /// The error of a reader whose place in a stream is gone.
+    /// Creates the error for a position that a stream does not contain any more.
     pub fn fell_off(context: impl Into<String>) -> Self {
         Self { detail: Some(ErrorDetail::FellOff), ..Self::new(ErrorKind::Conflict, context) }
     }
 
-    /// Adds what caused it.
+    /// Sets the underlying cause of the error.
     #[must_use]
     pub fn with_source(mut self, source: impl std::error::Error + Send + Sync + 'static) -> Self {
         self.source = Some(Arc::new(source));
         self
     }
 
-    /// The same error in other words: for one that says where it happened.
+    /// Returns an error with the same kind and detail, a new message, and no source.
     #[must_use]
     pub fn reworded(&self, context: impl Into<String>) -> Self {
         Self { detail: self.detail, ..Self::new(self.kind, context) }
     }
 
-    /// What a caller can do.
+    /// Returns the kind of the error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
     }
 
-    /// What else is known, if there is more to say than the kind does.
+    /// Returns the detail that refines the kind, if there is one.
     pub fn detail(&self) -> Option<ErrorDetail> {
         self.detail
     }
 
-    /// Its name in JSON: that of the detail or, without one, of the kind.
+    /// Returns the JSON name of the detail, or of the kind if there is no detail.
     pub fn name(&self) -> &'static str {
         self.detail.map_or_else(|| self.kind.name(), ErrorDetail::name)
     }
 
-    /// Its HTTP status, from the same source.
+    /// Returns the HTTP status of the detail, or of the kind if there is no detail.
     pub fn http_status(&self) -> u16 {
         self.detail.map_or_else(|| self.kind.http_status(), ErrorDetail::http_status)
     }
 
-    /// Its exit code, from the same source.
+    /// Returns the exit code of the detail, or of the kind if there is no detail.
     pub fn exit_code(&self) -> u8 {
         self.detail.map_or_else(|| self.kind.exit_code(), ErrorDetail::exit_code)
     }
 
-    /// Whether a full disk is behind it: it passes when there is room.
+    /// Returns `true` if the cause is a full disk or an exceeded quota. Freeing space resolves such an error.
     pub fn is_disk_full(&self) -> bool {
         let mut cause: Option<&(dyn std::error::Error + 'static)> = std::error::Error::source(self);
         while let Some(error) = cause {
@@ -215,15 +221,15 @@ impl Error {
         false
     }
 
-    /// The error of everything that is asked of a stopping cluster.
+    /// Creates the error for a request to a site that is shutting down.
     pub fn shutting_down() -> Self {
         Self::new(
             ErrorKind::Unavailable,
-            "shutting down: no new writes are taken; retry on another cluster or after the restart",
+            "shutting down: new writes are rejected; retry on another site or after the restart",
         )
     }
 
-    /// Whether this is [`Error::shutting_down`].
+    /// Returns `true` if this error is [`Error::shutting_down`].
     pub fn is_shutting_down(&self) -> bool {
         self.kind == ErrorKind::Unavailable && self.context.starts_with("shutting down")
     }
@@ -253,7 +259,7 @@ impl std::error::Error for Error {
 
 macro_rules! seam_error {
     ($(#[$doc:meta])* $name:ident, $kind:ident { $($(#[$variant_doc:meta])* $variant:ident => $as_kind:ident),* $(,)? }) => {
-        #[doc = concat!("What a caller can do about a [`", stringify!($name), "`].")]
+        #[doc = concat!("The category of a [`", stringify!($name), "`].")]
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum $kind {
             $($(#[$variant_doc])* $variant,)*
@@ -268,19 +274,19 @@ macro_rules! seam_error {
         }
 
         impl $name {
-            /// An error of a kind, with what happened and what to do.
+            /// Creates an error. `context` should say what failed and what to do.
             pub fn new(kind: $kind, context: impl Into<String>) -> Self {
                 Self { kind, context: context.into().into(), source: None }
             }
 
-            /// Adds what caused it.
+            /// Sets the underlying cause of the error.
             #[must_use]
             pub fn with_source(mut self, source: impl std::error::Error + Send + Sync + 'static) -> Self {
                 self.source = Some(Arc::new(source));
                 self
             }
 
-            /// What a caller can do.
+            /// Returns the kind of the error.
             pub fn kind(&self) -> $kind {
                 self.kind
             }
@@ -320,21 +326,21 @@ macro_rules! seam_error {
 }
 
 seam_error!(
-    /// The error of a log provider or a disk.
+    /// An error from a log provider or a disk.
     StorageError, StorageErrorKind {
-        /// The file system is full; the same write works when there is room.
+        /// The file system is full. The same write can succeed once space is freed.
         Full => Unavailable,
         /// The operating system reported a failure.
         Io => Unavailable,
         /// The provider took longer than the writer's deadline.
         Deadline => Unavailable,
-        /// Stored bytes do not match their checksum; the message names the place and the repair.
+        /// Stored bytes do not match their checksum. The message gives the location and the remedy.
         Corrupt => Corrupt,
-        /// A position below what is retained.
+        /// The position is before the retained part of the log.
         Trimmed => Conflict,
         /// Another process holds the directory.
         Locked => Conflict,
-        /// Written by a newer version, or under another identity.
+        /// The data was written by a newer version, or under a different identity.
         Unsupported => Refused,
         /// The provider is closed.
         Closed => Unavailable,
@@ -342,96 +348,96 @@ seam_error!(
 );
 
 seam_error!(
-    /// The error of a transport or a link.
+    /// An error from a transport or a link.
     LinkError, LinkErrorKind {
-        /// The far side cannot be reached, or the link broke; dialling again may help.
+        /// The peer is unreachable, or the link broke. Reconnecting may help.
         Unreachable => Unavailable,
-        /// The far side broke the protocol or a limit.
+        /// The peer violated the protocol or a limit.
         Protocol => Refused,
-        /// The address or the settings cannot work.
+        /// The address or the settings are invalid.
         Config => Invalid,
-        /// This side is closed.
+        /// The local side is closed.
         Closed => Unavailable,
     }
 );
 
 seam_error!(
-    /// The error of a sink; its kind says whose fault it is.
+    /// An error from a sink. Its kind identifies the cause and determines how the sink reacts.
     SinkError, SinkErrorKind {
-        /// This record can never be delivered; only such a record may be parked.
+        /// The record can never be delivered. Only this kind allows a record to become a dead letter.
         Record => Refused,
-        /// The destination is down or refuses; retried for ever, visibly.
+        /// The destination is down or rejects requests. The sink reports this and retries indefinitely.
         Destination => Unavailable,
-        /// The settings cannot work; stops until they are changed.
+        /// The settings are invalid. The sink stops until they are changed.
         Config => Invalid,
-        /// A passing fault; retried.
+        /// A temporary fault occurred. The sink retries.
         Transient => Unavailable,
     }
 );
 
-/// How the text of [`SinkError::destination_changed`] begins.
+/// The message prefix of [`SinkError::destination_changed`].
 const DESTINATION_CHANGED: &str = "this is not the destination that the sink has written to";
-/// The same for [`SinkError::destination_gone`].
+/// The message prefix of [`SinkError::destination_gone`].
 const DESTINATION_GONE: &str = "nothing is left of the destination that the sink has written to";
-/// The same for [`SinkError::new_run`].
+/// The message prefix of [`SinkError::new_run`].
 const NEW_RUN: &str = "the sink asks for a new run";
-/// How the text of [`SinkError::log_went_back`] begins.
+/// The message prefix of [`SinkError::log_went_back`].
 const LOG_WENT_BACK: &str = "the destination has changes that this tree lost";
 
 impl SinkError {
-    /// The answer to `PositionCheck::LogWentBack`. Of kind `Config`: the sink halts until an operator accepts the
-    /// destination or resets the sink, however long the log has grown by then.
+    /// Creates the `Config` error for `PositionCheck::LogWentBack`. The sink stops until an operator accepts the
+    /// destination or resets the sink, even if the log grows past the sink's position.
     pub fn log_went_back() -> Self {
         let said = format!("{LOG_WENT_BACK}, because its log was restored from an older copy");
         Self::new(SinkErrorKind::Config, said)
     }
 
-    /// Whether this is [`SinkError::log_went_back`].
+    /// Returns `true` if this error is [`SinkError::log_went_back`].
     pub fn is_log_went_back(&self) -> bool {
         self.kind() == SinkErrorKind::Config && self.to_string().starts_with(LOG_WENT_BACK)
     }
 
-    /// The position of the sink does not belong to this destination, which was replaced, emptied, or exchanged in the
-    /// settings; `found` says how that shows. Of kind `Config`: the sink halts until an operator decides.
+    /// Creates the `Config` error for a destination that was replaced, emptied or reconfigured, and so does not match
+    /// the sink's position. `found` describes the evidence. The sink stops until an operator decides.
     pub fn destination_changed(found: impl AsRef<str>) -> Self {
         Self::new(SinkErrorKind::Config, format!("{DESTINATION_CHANGED}: {}", found.as_ref()))
     }
 
-    /// The same where the destination was deleted or is empty, so that nothing of others can be there: after a halt of 30 s
-    /// the sink delivers everything anew by itself.
+    /// Creates the `Config` error for a destination that was deleted or is empty, and so holds no one else's data. The
+    /// sink stops for 30 s and then delivers everything again.
     pub fn destination_gone(found: impl AsRef<str>) -> Self {
         Self::new(SinkErrorKind::Config, format!("{DESTINATION_GONE}: {}", found.as_ref()))
     }
 
-    /// The run ends on purpose, because a new connection is due for instance: the next one begins at once, and nothing is
-    /// logged as a failure. Of kind `Transient`.
+    /// Creates a `Transient` error that ends the run on purpose, for example to reconnect. The next run starts
+    /// immediately, and no failure is logged.
     pub fn new_run(why: impl AsRef<str>) -> Self {
         Self::new(SinkErrorKind::Transient, format!("{NEW_RUN}: {}", why.as_ref()))
     }
 
-    /// Whether this is [`SinkError::new_run`].
+    /// Returns `true` if this error is [`SinkError::new_run`].
     pub fn is_new_run(&self) -> bool {
         self.kind == SinkErrorKind::Transient && self.context.starts_with(NEW_RUN)
     }
 
-    /// Whether this is [`SinkError::destination_changed`], or [`SinkError::destination_gone`].
+    /// Returns `true` if this error is [`SinkError::destination_changed`] or [`SinkError::destination_gone`].
     pub fn is_destination_changed(&self) -> bool {
         self.is_destination_gone()
             || self.kind == SinkErrorKind::Config && self.context.starts_with(DESTINATION_CHANGED)
     }
 
-    /// Whether this is [`SinkError::destination_gone`].
+    /// Returns `true` if this error is [`SinkError::destination_gone`].
     pub fn is_destination_gone(&self) -> bool {
         self.kind == SinkErrorKind::Config && self.context.starts_with(DESTINATION_GONE)
     }
 }
 
 seam_error!(
-    /// The error of a metadata store.
+    /// An error from a metadata store.
     MetaError, MetaErrorKind {
-        /// An expectation of the transaction did not hold; nothing was written.
+        /// An expectation of the transaction was not met. Nothing was written.
         Conflict => Conflict,
-        /// The store failed; a transaction is written whole or not at all, and reading says which.
+        /// The store failed. A transaction was written completely or not at all; read its keys to find out.
         Io => Unavailable,
         /// Stored bytes are damaged.
         Corrupt => Corrupt,

@@ -1,6 +1,6 @@
-//! Identities and positions, each a type of its own, so that none can be taken for another.
+//! Identifiers and positions. Each has its own type, so that they cannot be confused.
 //!
-//! Every position counts: an exclusive end is the position of the next thing. Raw integers appear only in codecs.
+//! Ranges of positions are half-open: the end is the position of the next item. Only codecs use raw integers.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,12 +18,12 @@ macro_rules! number {
             /// The lowest value.
             pub const ZERO: Self = Self(0);
 
-            /// Wraps a raw number; for codecs and tests.
+            /// Wraps a raw number. Intended for codecs and tests.
             pub const fn new(raw: $raw) -> Self {
                 Self(raw)
             }
 
-            /// The raw number; for codecs.
+            /// Returns the raw number. Intended for codecs.
             pub const fn get(self) -> $raw {
                 self.0
             }
@@ -42,19 +42,19 @@ macro_rules! position {
         number!($(#[$doc])* $name, u64);
 
         impl $name {
-            /// The position after this one.
+            /// Returns the next position.
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0 + 1)
             }
 
-            /// The position `count` further on.
+            /// Returns the position `count` steps after this one.
             #[must_use]
             pub const fn advanced(self, count: u64) -> Self {
                 Self(self.0 + count)
             }
 
-            /// How far this position is after `earlier`; zero if it is not.
+            /// Returns the distance from `earlier` to this position, or zero if `earlier` is later.
             pub const fn since(self, earlier: Self) -> u64 {
                 self.0.saturating_sub(earlier.0)
             }
@@ -63,15 +63,16 @@ macro_rules! position {
 }
 
 position!(
-    /// Position in a partition at its origin: dense from 0, never reused.
+    /// The position of a record in a partition at its origin. Offsets count up from 0 and are never reused.
     Offset
 );
 position!(
-    /// Position in this cluster's log of a tree, over all partitions and origins, in commit order.
+    /// A log sequence number: the position of a record in this site's log of a tree. LSNs follow commit order across
+    /// all partitions and origins.
     Lsn
 );
 position!(
-    /// Number of a group in this cluster's log of a tree: one more each.
+    /// The number of a group in this site's log of a tree. Groups are numbered consecutively.
     GroupSequence
 );
 number!(
@@ -80,7 +81,7 @@ number!(
     u16
 );
 number!(
-    /// The 64-bit xxh3 of a cluster's name: how an origin appears in bytes.
+    /// The compact form of a site's name in stored and transmitted data: its 64-bit xxh3 hash.
     OriginTag,
     u64
 );
@@ -90,66 +91,67 @@ number!(
     u64
 );
 number!(
-    /// A random id of one run of a cluster's process.
+    /// A random id for one run of a site's process.
     BootId,
     u64
 );
 number!(
-    /// Number that the receiver gives to one session of a link.
+    /// The number that the receiver assigns to one session of a link.
     SessionNumber,
     u64
 );
 number!(
-    /// Number of a grant of a lease: larger with each, never given out twice.
+    /// The number of a lease grant. Each grant has a higher number, and none is reused.
     Epoch,
     u64
 );
 number!(
-    /// A random id that a sink gets when it starts from nothing; zero: none.
+    /// A random id that a sink receives when it starts from scratch. Zero means none.
     SinkInstance,
     u64
 );
 position!(
-    /// Number of a page within a session.
+    /// The number of a page within a session.
     PageId
 );
 position!(
-    /// Number of the last seed that a tree has taken over: zero before the first one, larger with each.
+    /// The number of the last seed that a tree has applied. It is zero before the first seed and increases with each
+    /// one.
     SeedNumber
 );
 
-/// Hybrid logical clock reading: 48 bits of milliseconds since 1970, 16 bits of counter.
+/// A hybrid logical clock reading: 48 bits of milliseconds since the Unix epoch, followed by a 16-bit counter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Hlc(u64);
 
 impl Hlc {
-    /// Before every write.
+    /// The reading before every write.
     pub const ZERO: Self = Self(0);
-    /// After every write that can exist.
+    /// The reading after every possible write.
     pub const MAX: Self = Self(u64::MAX);
 
-    /// Wraps a raw reading; for codecs and tests.
+    /// Wraps a raw reading. Intended for codecs and tests.
     pub const fn new(raw: u64) -> Self {
         Self(raw)
     }
 
-    /// The raw reading; for codecs.
+    /// Returns the raw reading. Intended for codecs.
     pub const fn get(self) -> u64 {
         self.0
     }
 
-    /// The first reading of a millisecond. Times beyond 48 bits are held at the end of the range.
+    /// Returns the first reading of the given millisecond. Times that exceed 48 bits saturate.
     pub const fn from_millis(millis: u64) -> Self {
         const LAST: u64 = (1 << 48) - 1;
         Self((if millis > LAST { LAST } else { millis }) << 16)
     }
 
-    /// The millisecond of this reading.
+    /// Returns the time of this reading in milliseconds since the Unix epoch.
     pub const fn millis(self) -> u64 {
         self.0 >> 16
     }
 
-    /// The next reading; a full counter moves into the next millisecond.
+    /// Returns the next reading. A full counter carries into the next millisecond.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -162,22 +164,22 @@ impl fmt::Display for Hlc {
     }
 }
 
-/// The version of a write: its HLC, then the tag of its origin. Of all writes of a key the greatest version wins, on
-/// every cluster.
+/// The version of a write, ordered by HLC and then by origin tag. On every site, the write of a key with the greatest
+/// version wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// When the write was committed at its origin.
+    /// The time at which the write was committed at its origin.
     pub hlc: Hlc,
-    /// Where it was committed.
+    /// The site where the write was first committed.
     pub origin: OriginTag,
 }
 
-/// The identity of a write, everywhere and for ever.
+/// The permanent identity of a write, which is the same on every site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Dot {
-    /// The cluster where the write was first committed.
+    /// The site where the write was first committed.
     pub origin: OriginTag,
-    /// The incarnation of that cluster's log.
+    /// The incarnation of the origin's log.
     pub incarnation: Incarnation,
     /// The partition of the key.
     pub partition: PartitionId,
@@ -194,7 +196,8 @@ fn check_name(what: &str, name: &str) -> Result<(), Error> {
     Err(Error::new(
         ErrorKind::Invalid,
         format!(
-            "{what} name {name:?} must match [a-z0-9][a-z0-9_.-]{{0,62}}: lower-case letters, digits, '_', '.' and '-', at most {MAX_NAME_BYTES}"
+            "{what} name {name:?} must match [a-z0-9][a-z0-9_.-]{{0,62}}: lower-case letters, digits, '_', \
+             '.' and '-', at most {MAX_NAME_BYTES} characters"
         ),
     ))
 }
@@ -206,16 +209,17 @@ macro_rules! name {
         pub struct $name(std::sync::Arc<str>);
 
         impl $name {
-            /// Checks and wraps a name.
+            /// Validates and wraps a name. A name has 1 to 63 characters from `a-z`, `0-9`, `_`, `.` and `-`, and its
+            /// first character is alphanumeric.
             ///
             /// # Errors
-            /// `Invalid` when the name is empty, too long, or has a character that is not allowed.
+            /// Returns `Invalid` if the name breaks these rules.
             pub fn new(name: impl AsRef<str>) -> Result<Self, Error> {
                 check_name($what, name.as_ref())?;
                 Ok(Self(name.as_ref().into()))
             }
 
-            /// The name as text.
+            /// Returns the name as a string slice.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -238,35 +242,55 @@ macro_rules! name {
 }
 
 name!(
-    /// The name of a cluster: one site, with one clock and one data directory.
+    /// The name of a site, as set by `cluster.id`. A site has one clock and one data directory.
+    ///
+    /// # Examples
+    /// ```
+    /// use tidewire_core_log::id::ClusterId;
+    ///
+    /// let site = ClusterId::new("eu-west")?;
+    /// assert_eq!(site.as_str(), "eu-west");
+    /// assert!(ClusterId::new("EU West").is_err());
+    /// # Ok::<(), tidewire_core_log::error::Error>(())
+    /// ```
     ClusterId,
     "cluster"
 );
 name!(
-    /// The name of a tree: a key space, the unit of configuration, replication and retention.
+    /// The name of a tree. A tree is a key space, and the unit of configuration, replication and retention.
+    ///
+    /// # Examples
+    /// ```
+    /// use tidewire_core_log::id::TreeName;
+    ///
+    /// let tree: TreeName = "orders".parse()?;
+    /// assert_eq!(tree.to_string(), "orders");
+    /// assert!(TreeName::new("orders/eu").is_err());
+    /// # Ok::<(), tidewire_core_log::error::Error>(())
+    /// ```
     TreeName,
     "tree"
 );
 name!(
-    /// The name of a sink of a tree: its position is kept under it.
+    /// The name of a tree's sink. The sink's position is stored under this name.
     SinkName,
     "sink"
 );
 name!(
-    /// The name of a reader of a tree's changes: the log is kept for it.
+    /// The name of a named reader, for which the tree retains its log.
     ReaderName,
     "reader"
 );
 
 impl ClusterId {
-    /// How this cluster appears in bytes.
+    /// Returns the tag that represents this site in stored and transmitted data.
     pub fn tag(&self) -> OriginTag {
         OriginTag::new(xxhash_rust::xxh3::xxh3_64(self.0.as_bytes()))
     }
 }
 
 impl PartitionId {
-    /// The partition of a key: FNV-1a of its bytes, modulo the number of partitions.
+    /// Returns the partition of `key`: its FNV-1a hash modulo the number of partitions.
     pub fn of(key: &[u8], partitions: u16) -> Self {
         let hash = key.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)
@@ -275,7 +299,7 @@ impl PartitionId {
         Self(u16::try_from(index).expect("a remainder of a u16 fits a u16"))
     }
 
-    /// The place of this partition in an array of partitions.
+    /// Returns the partition number as an array index.
     pub const fn index(self) -> usize {
         self.0 as usize
     }

@@ -1,6 +1,7 @@
-//! [`Latest`]: a value that many tasks follow, which wakes them in the order in which they began to wait.
+//! [`Latest`], a shared value that wakes its followers in the order in which they started waiting.
 //!
-//! Tokio's `watch` wakes its receivers in a random order that no seed of ours decides; a simulation could not be repeated.
+//! Tokio's `watch` wakes its receivers in a random order that cannot be seeded, which would make simulations
+//! unrepeatable.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -32,12 +33,12 @@ impl Drop for Waiter<'_> {
     }
 }
 
-/// The side that sets the value.
+/// The sending side of a shared value that tasks can follow.
 #[derive(Debug)]
 pub struct Latest<T>(Arc<FollowedValue<T>>);
 
 impl<T: Clone> Latest<T> {
-    /// Starts with a value.
+    /// Creates a shared value with the initial `value`.
     pub fn new(value: T) -> Self {
         Self(Arc::new(FollowedValue {
             value: Mutex::new((0, value)),
@@ -46,12 +47,12 @@ impl<T: Clone> Latest<T> {
         }))
     }
 
-    /// The value.
+    /// Returns a clone of the current value.
     pub fn get(&self) -> T {
         self.0.value.lock().1.clone()
     }
 
-    /// Whether a task waits for the next value, or was woken by one and has not run since.
+    /// Returns `true` if a task is waiting for the next value, or has been woken and has not run yet.
     pub fn is_awaited(&self) -> bool {
         self.0.waiting.load(Ordering::Acquire) > 0
     }
@@ -71,13 +72,13 @@ impl<T: Clone> Latest<T> {
         self.modify(|now| *now = value);
     }
 
-    /// Follows the value from now on.
+    /// Returns a follower that waits for changes made after this call.
     pub fn follow(&self) -> Follower<T> {
         Follower { shared: self.0.clone(), seen: self.0.value.lock().0 }
     }
 }
 
-/// Follows the value, for one task.
+/// The receiving side of a [`Latest`], for use by one task.
 #[derive(Debug)]
 pub struct Follower<T> {
     shared: Arc<FollowedValue<T>>,
@@ -85,14 +86,14 @@ pub struct Follower<T> {
 }
 
 impl<T: Clone> Follower<T> {
-    /// The value, which is seen now.
+    /// Returns a clone of the current value and marks it as seen.
     pub fn get(&mut self) -> T {
         let now = self.shared.value.lock();
         self.seen = now.0;
         now.1.clone()
     }
 
-    /// Waits until the value is another than the last one seen. Cancel-safe.
+    /// Waits until the value has been updated since it was last seen. Cancel-safe.
     pub async fn changed(&self) {
         loop {
             let mut changed = std::pin::pin!(self.shared.changed.notified());

@@ -1,129 +1,149 @@
-//! Every bound of the system in one place, each with its reason.
+//! The limits of the system, each with its reason.
 //!
-//! Fields of [`Limits`] can be configured; the constants are fixed, some of them as the range of a field.
+//! The fields of [`Limits`] are configurable. The constants are fixed, and some of them define the valid range of a
+//! field.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Longest name of a tree or cluster in bytes: it becomes a folder name and a metric label.
+/// The maximum length of a tree or site name in bytes. Names are used as directory names and metric labels.
 pub const MAX_NAME_BYTES: usize = 63;
-/// Longest key in bytes: keys live in memory and in every filter, so they stay small.
+/// The maximum length of a key in bytes. Keys are held in memory and in every filter, so they must be small.
 pub const MAX_KEY_BYTES: usize = 4 * 1024;
-/// Largest value of `max_record_bytes` that a configuration may ask for.
+/// The highest value that `max_record_bytes` can be set to.
 pub const MAX_RECORD_BYTES_CEILING: usize = 16 * 1024 * 1024;
-/// A block is closed when it holds this many bytes; a larger record has a block of its own.
+/// The size in bytes at which a block is closed. A larger record gets its own block.
 pub const BLOCK_BYTES: usize = 256 * 1024;
-/// Most partitions of a tree: each costs 14 bytes in a block that touches it.
+/// The maximum number of partitions of a tree. Each partition in a block adds 14 bytes to it.
 pub const MAX_PARTITIONS: u16 = 64;
-/// Partitions of a tree that says nothing else.
+/// The default number of partitions of a tree.
 pub const DEFAULT_PARTITIONS: u16 = 8;
-/// Most clusters that a cluster can know: bounds the dependency vector of a block at 4 KiB.
+/// The maximum number of sites that a site can know. This limits the dependency vector of a block to 4 KiB.
 pub const MAX_KNOWN_CLUSTERS: usize = 256;
-/// Most prefixes of the keys that a cluster holds of a tree: each key of a block is looked up among them.
+/// The maximum number of prefixes that select which keys of a tree a site holds. Every key of a block is looked up
+/// among them.
 pub const MAX_INTEREST_PREFIXES: usize = 64;
-/// Most bytes of such prefixes together: they travel in every hello and its answer.
+/// The maximum total size of those key prefixes in bytes. They are sent in every hello message and its reply.
 pub const MAX_INTEREST_BYTES: usize = 8 * 1024;
-/// Longest state of a sink in bytes: it is stored beside the position whenever it changes.
+/// The maximum size of a sink's state in bytes. The state is stored with the position whenever it changes.
 pub const MAX_SINK_STATE_BYTES: usize = 4 * 1024;
-/// Most operations in one atomic batch.
+/// The maximum number of operations in an atomic batch.
 pub const MAX_BATCH_OPERATIONS: usize = 10_000;
-/// Most frames in one group: the frame header counts them in 16 bits.
+/// The maximum number of frames in a group. The frame header stores the count in 16 bits.
 pub const MAX_GROUP_FRAMES: usize = 60_000;
-/// Most groups that a writer has in flight, where the log's provider takes more than one: each may hold as much as may
-/// be pending.
+/// The maximum number of groups that a writer has in flight, if the log provider accepts more than one. Each group can
+/// be as large as the limit on pending writes.
 pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
 
-/// The bounds that a configuration can change.
+/// The configurable limits.
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::limits::Limits;
+///
+/// // Allow records of up to 4 MiB, and keep the other defaults.
+/// let limits = Limits { max_record_bytes: 4 << 20, ..Limits::default() };
+/// assert_eq!(limits.commit_deadline.as_secs(), 15);
+/// ```
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Key, value and header of one record together, in bytes. Above it a write is refused (413).
+    /// The maximum size of a record in bytes, including key, value and header. Larger writes are rejected (HTTP 413).
     pub max_record_bytes: usize,
-    /// Bytes that may wait for the committer in one tree; at the bound an append waits.
+    /// The maximum number of bytes waiting to be committed in one tree. At the limit, appends wait.
     pub pending_bytes: usize,
-    /// Records that may wait for the committer in one tree.
+    /// The maximum number of records waiting to be committed in one tree.
     pub pending_records: usize,
-    /// How long one group may take to become durable before it is given up on.
+    /// The time that a group may take to become durable before the writer abandons it.
     pub commit_deadline: Duration,
-    /// How long a stopping tree may take to make durable what is pending.
+    /// The time that a stopping tree may take to make its pending writes durable.
     pub drain_budget: Duration,
-    /// How far ahead of the wall clock a remote write may be before it is refused.
+    /// The maximum time by which a remote write may be ahead of the wall clock. Writes further ahead are rejected.
     pub max_clock_skew: Duration,
-    /// Recent groups kept in memory for followers, bytes per tree.
+    /// The number of bytes of recent groups that each tree keeps in memory for followers of its log.
     pub recent_bytes: usize,
-    /// Bytes that one read of the log aims at.
+    /// The target size of one log read in bytes.
     pub read_bytes: usize,
-    /// Bytes that a filtered read takes from a segment at once. They should fit the cache of one core.
+    /// The number of bytes that a filtered read loads from a segment at a time. This should fit in the cache of one
+    /// core.
     pub read_piece_bytes: u64,
-    /// A filtered read of at least this many bytes is split in two halves, which are read in parallel.
+    /// The size in bytes from which a filtered read is split into two halves that run in parallel.
     pub parallel_read_bytes: usize,
-    /// Bytes of a segment between two entries of its index. A read starts at the nearest entry before its position.
+    /// The distance in bytes between two index entries of a segment. A read starts at the nearest entry before its
+    /// position.
     pub index_interval_bytes: u64,
-    /// Smallest segment file in bytes; segments double from here.
+    /// The size of the first segment file in bytes. Each later segment doubles in size, up to the maximum.
     pub segment_bytes_min: u64,
-    /// Largest segment file in bytes.
+    /// The maximum size of a segment file in bytes.
     pub segment_bytes_max: u64,
-    /// A segment's file grows by slices of so many bytes of zeros, ahead of use; 0 fills nothing.
+    /// The number of bytes by which a segment file is extended with zeros ahead of use. Zero disables this prefilling.
     pub fill_slice_bytes: usize,
-    /// Nothing is filled while the groups of a log are as long as this on average: it would cost more than it saves.
+    /// The average group size in bytes at which prefilling stops, because it would cost more than it saves.
     pub fill_below_bytes: usize,
-    /// Bytes a second that are filled at most.
+    /// The maximum rate of prefilling in bytes per second.
     pub fill_bytes_per_second: u64,
-    /// Most keys that one range delete removes at its origin, in keys that hold a value: each becomes a tombstone
-    /// while the tree stands still, and a message in a sink that has no ranges.
+    /// The maximum number of live keys that one range delete may remove at its origin. Each key becomes a tombstone
+    /// while the tree is blocked, and a separate message in sinks that do not support ranges.
     pub range_delete_keys: usize,
-    /// How long the runner of a sink may show no sign of life before another one takes over, and it stops itself.
+    /// The time that a sink's runner may go without renewing its lease. After that, it stops and another runner takes
+    /// over.
     pub lease_ttl: Duration,
-    /// A snapshot is written when the log since the last one has more bytes than this, and than that snapshot.
+    /// The log growth in bytes that triggers a snapshot. The growth since the last snapshot must also exceed that
+    /// snapshot's size.
     pub snapshot_log_bytes: u64,
-    /// A clean stop writes a snapshot when the log since the last one has so many bytes: about a second of replay.
+    /// The log growth in bytes since the last snapshot that triggers a snapshot at a clean shutdown. The default takes
+    /// about a second to replay.
     pub snapshot_stop_bytes: u64,
-    /// Or so many records.
+    /// The number of records since the last snapshot that triggers a snapshot at a clean shutdown.
     pub snapshot_stop_records: u64,
-    /// Bytes of entries in one chunk of a snapshot.
+    /// The number of bytes of entries in one chunk of a snapshot.
     pub snapshot_chunk_bytes: usize,
-    /// Bytes of entries a second that a snapshot takes up while writes go on, so that they hardly notice; 0 is no bound.
+    /// The maximum rate in bytes per second at which a snapshot copies entries during writes, to keep those writes
+    /// fast. Zero means no limit.
     pub snapshot_bytes_per_second: u64,
-    /// How long the log is left alone after a look whether a snapshot is due.
+    /// The pause between two checks of whether a snapshot is due.
     pub snapshot_pause: Duration,
-    /// Shortest time between two passes of the collector over a log by itself.
+    /// The minimum interval between automatic passes of the collector over a log.
     pub gc_floor: Duration,
-    /// Longest time.
+    /// The maximum interval between automatic passes of the collector over a log.
     pub gc_ceiling: Duration,
-    /// Entries older than this may be trimmed though a consumer needs them; zero: none are.
+    /// The age after which records may be trimmed even if a peer, sink or named reader still needs them. Zero means
+    /// never.
     pub wal_retention: Duration,
-    /// A log that retains more bytes raises an alarm and is collected with urgency; zero: no bound. Never trims past a
-    /// consumer.
+    /// The retained log size in bytes above which an alarm is raised and collection becomes urgent. This never trims
+    /// records that are still needed. Zero means no limit.
     pub wal_max_bytes: u64,
-    /// How long a write of another cluster may wait for what it depends on before neighbours that forward on demand are
-    /// asked for it; zero: none is ever asked.
+    /// The time that a remote write may wait for its dependencies before they are requested from peers that relay on
+    /// demand. Zero disables these requests.
     pub relay_after: Duration,
-    /// Bytes of other clusters' writes that may wait in a tree to be applied, for room or for what they depend on. Then
-    /// peers wait; each session may bring one page all the same.
+    /// The maximum number of bytes of remote writes in a tree that are waiting for log capacity or for their
+    /// dependencies. At the limit, peers wait, but each session may still deliver one page.
     pub apply_buffer_bytes: u64,
-    /// How long tombstones are kept at least, though no older write can arrive: a cluster that joins and writes before
-    /// it has heard of them is not refused unless its clock lags by more than this.
+    /// The minimum time that tombstones are kept, even if no older write can arrive. A new site that writes before it
+    /// has received them is rejected only if its clock lags by more than this.
     pub reap_after: Duration,
-    /// Entries that reaping looks at under one lock.
+    /// The number of entries that tombstone reaping examines each time it takes the lock.
     pub reap_slots: usize,
-    /// Bytes of keys and values that the streams of a tree may keep: above it appends are refused; zero: no bound.
+    /// The maximum number of bytes of keys and values in the streams of a tree. Above it, appends are rejected. Zero
+    /// means no limit.
     pub stream_bytes: u64,
-    /// Which items of streams are trimmed by themselves.
+    /// The rules for trimming streams automatically.
     pub stream_rules: Vec<StreamRule>,
-    /// Longest time that a committer waits for more writers before it writes a group.
+    /// The maximum time that a committer waits for more writers before it writes a group.
     pub linger: Duration,
-    /// How much memory the process may use; all trees share it.
+    /// The memory limit of the process, shared by all trees.
     pub memory: Arc<MemoryBound>,
 }
 
-/// What the streams keep whose paths begin so. Of several rules for a path that with the longest prefix counts, alone.
+/// A retention rule for the streams under a path prefix. Only the rule with the longest matching prefix applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamRule {
-    /// What the paths begin with.
+    /// The prefix of the stream paths that the rule applies to.
     pub prefix: String,
-    /// Items that were appended longer ago are trimmed.
+    /// The age after which items are trimmed.
     pub max_age: Option<Duration>,
-    /// The oldest items are trimmed while a stream has more bytes of keys and values than this; the last one stays.
+    /// The maximum number of bytes of keys and values in a stream. Above it, the oldest items are trimmed, but the last
+    /// item is always kept.
     pub max_bytes: Option<u64>,
 }
 
@@ -171,8 +191,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// Tiny bounds, so that rollover, splitting and waiting happen all the time. For tests and simulation. The collector
-    /// hardly comes by itself: most tests read whole logs.
+    /// Returns very small limits for tests and simulation, so that rollover, splitting and waiting happen constantly.
+    /// The collector rarely runs automatically, because most tests read whole logs.
     pub fn tiny() -> Self {
         Self {
             max_record_bytes: 64 * 1024,
@@ -197,8 +217,8 @@ impl Limits {
         }
     }
 
-    /// [`tiny`](Self::tiny), with an index and reads that are small enough to divide a tiny segment into several pieces.
-    /// For the unit tests of the log and the tree.
+    /// Returns [`tiny`](Self::tiny) limits with an index and reads small enough to divide a tiny segment into several
+    /// pieces. Intended for the unit tests of the log and the tree.
     #[cfg(any(test, feature = "test-util"))]
     #[doc(hidden)]
     pub fn tiny_with_small_reads() -> Self {
@@ -206,33 +226,36 @@ impl Limits {
     }
 }
 
-/// Bytes of records after which the memory of the process is looked at again.
+/// The number of record bytes between two measurements of memory usage.
 const MEMORY_LOOK_BYTES: u64 = 1024 * 1024;
 
-/// How much memory a process may use; all trees of a cluster share it. At the bound they refuse what would make them larger,
-/// before the system ends the process. It is looked at while there are writes, so an idle process does nothing for it.
+/// The memory limit of a process, shared by all trees of a site.
+///
+/// At the limit, trees reject writes that would make them grow, before the operating system kills the process. Usage is
+/// measured during writes, so an idle process does no work for it.
 #[derive(Debug, Default)]
 pub struct MemoryBound {
     most: u64,
     usage: Option<fn() -> Option<u64>>,
     used: AtomicU64,
-    /// Bytes of records since the last look.
+    /// The number of record bytes since the last measurement.
     taken: AtomicU64,
     is_full: AtomicBool,
 }
 
 impl MemoryBound {
-    /// A bound in bytes, and what says how many the process uses; zero is no bound.
+    /// Creates a limit of `most` bytes, where zero means no limit. `usage` returns the current memory usage of the
+    /// process in bytes.
     pub fn new(most: u64, usage: fn() -> Option<u64>) -> Self {
         Self { most, usage: Some(usage), ..Self::default() }
     }
 
-    /// The bound in bytes; zero is none.
+    /// Returns the limit in bytes, or zero if there is no limit.
     pub fn most(&self) -> u64 {
         self.most
     }
 
-    /// Looks how many bytes the process uses.
+    /// Measures and returns the memory usage of the process in bytes.
     pub fn look(&self) -> u64 {
         self.taken.store(0, Ordering::Relaxed);
         let used = self.usage.and_then(|usage| usage()).unwrap_or(0);
@@ -240,7 +263,8 @@ impl MemoryBound {
         used
     }
 
-    /// Why there is no room for so many bytes of records, with what to do; None: there is.
+    /// Accounts for `bytes` of new records. Returns a message with the reason and the remedy if memory is full, and
+    /// `None` otherwise.
     pub fn refuses(&self, bytes: u64) -> Option<String> {
         if self.most == 0 {
             return None;
@@ -251,15 +275,16 @@ impl MemoryBound {
         let is_full = used >= self.most;
         let said = is_full.then(|| {
             format!(
-                "memory is full: the process uses {} MiB, and limits.max_memory_bytes is {} MiB; no value is taken. Delete keys on this cluster, or give the process more memory",
+                "memory is full: the process uses {} MiB, and limits.max_memory_bytes is {} MiB, so new \
+                 values are rejected; delete keys on this site, or give the process more memory",
                 used >> 20,
                 self.most >> 20
             )
         });
         if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
             match &said {
-                Some(reason) => tracing::warn!(reason, "memory is full: values are refused"),
-                None => tracing::info!("there is memory again: values are taken"),
+                Some(reason) => tracing::warn!(reason, "memory is full: new values are rejected"),
+                None => tracing::info!("memory is below the limit again: new values are accepted"),
             }
         }
         said

@@ -1,7 +1,7 @@
-//! The metrics registry of one cluster, and core's own metrics.
+//! The metrics registry of a site, and the buffer metrics.
 //!
-//! There is no global: three clusters share a process in the demo and in tests. Counters are looked up in their family
-//! once, and incremented per group or page, never per record.
+//! There is no global registry, because several sites share one process in the demo and in tests. Each counter is
+//! looked up in its family once, and is incremented per group or page, never per record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
-/// Labels of one series.
+/// The labels of one time series.
 pub type Labels = Vec<(&'static str, String)>;
 
 #[derive(Debug, Default)]
@@ -24,12 +24,12 @@ struct Families {
     gauges: BTreeMap<String, Family<Labels, Gauge>>,
 }
 
-/// The registry that a cluster hands down. Cheap to clone.
+/// The metrics registry that a site passes to its components. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics(Arc<Mutex<Families>>);
 
 impl Metrics {
-    /// A family of counters, registered by the first who asks for it; the name is given without its `_total`.
+    /// Returns a family of counters, registering it on first use. `name` omits the `_total` suffix.
     #[doc(hidden)]
     pub fn counters(&self, name: &str, help: &str) -> Family<Labels, Counter> {
         let Families { registry, counters, .. } = &mut *self.0.lock();
@@ -41,7 +41,7 @@ impl Metrics {
         family.clone()
     }
 
-    /// A family of gauges, registered by the first who asks for it: parts of different kinds share one.
+    /// Returns a family of gauges, registering it on first use. Different components can share one family.
     #[doc(hidden)]
     pub fn gauges(&self, name: &str, help: &str) -> Family<Labels, Gauge> {
         let Families { registry, gauges, .. } = &mut *self.0.lock();
@@ -62,7 +62,7 @@ impl Metrics {
         family
     }
 
-    /// Everything in the text format that Prometheus reads.
+    /// Renders all metrics in the text format that Prometheus scrapes.
     pub fn render(&self) -> String {
         let mut text = String::new();
         encode(&mut text, &self.0.lock().registry).expect("writing to a string does not fail");
@@ -70,7 +70,7 @@ impl Metrics {
     }
 }
 
-/// Bytes in the buffers of a cluster, and the bound of each buffer. Cheap to clone.
+/// Gauges for the size and the limit of each buffer of a site. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct BufferMetrics {
     bytes: Family<Labels, Gauge>,
@@ -81,19 +81,19 @@ impl BufferMetrics {
     /// Registers both families.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
-            bytes: metrics.gauges("tidewire_buffer_bytes", "Bytes that wait in a buffer"),
-            budget: metrics.gauges("tidewire_buffer_budget_bytes", "Bytes that may wait in a buffer"),
+            bytes: metrics.gauges("tidewire_buffer_bytes", "Bytes waiting in a buffer"),
+            budget: metrics.gauges("tidewire_buffer_budget_bytes", "Capacity of a buffer in bytes"),
         }
     }
 
-    /// Shows a buffer of a tree no more.
+    /// Removes the gauges of one buffer of a tree.
     pub fn forget(&self, tree: &str, buffer: &str) {
         let labels = vec![("tree", tree.to_owned()), ("buffer", buffer.to_owned())];
         self.bytes.remove(&labels);
         self.budget.remove(&labels);
     }
 
-    /// Shows one buffer of a tree as it is now.
+    /// Sets the current size and the limit of one buffer of a tree.
     pub fn show(&self, tree: &str, buffer: &str, bytes: u64, budget: u64) {
         let labels = vec![("tree", tree.to_owned()), ("buffer", buffer.to_owned())];
         let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);

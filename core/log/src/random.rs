@@ -1,46 +1,46 @@
-//! Seeded randomness, handed down from the top, so that a simulation can be repeated.
+//! Seeded randomness. Components receive their generator from their caller, so that simulations are repeatable.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// A generator of random numbers. Cheap to clone; clones share one sequence.
+/// A random number generator. Cheap to clone; clones share one sequence.
 #[derive(Clone, Debug)]
 pub struct Random(Arc<Mutex<fastrand::Rng>>);
 
 impl Random {
-    /// A generator whose sequence is fixed by the seed.
+    /// Creates a generator whose sequence is determined by `seed`.
     pub fn from_seed(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(fastrand::Rng::with_seed(seed))))
     }
 
-    /// A generator seeded by the operating system.
+    /// Creates a generator with a random seed.
     pub fn from_os() -> Self {
         Self(Arc::new(Mutex::new(fastrand::Rng::new())))
     }
 
-    /// A generator of its own, seeded from this one.
+    /// Creates an independent generator, seeded from this one.
     #[must_use]
     pub fn fork(&self) -> Self {
         Self::from_seed(self.next_u64())
     }
 
-    /// The next number.
+    /// Returns the next random number.
     pub fn next_u64(&self) -> u64 {
         self.0.lock().u64(..)
     }
 
-    /// A number that is not zero: for ids, where zero means none.
+    /// Returns a nonzero random number, for ids in which zero means none.
     pub fn id(&self) -> u64 {
         self.0.lock().u64(1..)
     }
 
-    /// A number below `bound`; zero if the bound is zero.
+    /// Returns a random number below `bound`, or zero if `bound` is zero.
     pub fn below(&self, bound: u64) -> u64 {
         if bound == 0 { 0 } else { self.0.lock().u64(..bound) }
     }
 
-    /// True with the given probability, from 0 to 1.
+    /// Returns `true` with the given probability, from 0 to 1.
     pub fn chance(&self, probability: f64) -> bool {
         self.0.lock().f64() < probability
     }

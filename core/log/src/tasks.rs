@@ -1,6 +1,6 @@
-//! The tasks of one cluster: named, owned, joined, and their panics surface.
+//! Task management for a site. Tasks are named, owned and joined, and their panics are reported.
 //!
-//! Nothing else spawns. Work that blocks goes through [`Tasks::blocking`], which a simulation runs in place.
+//! No other module spawns tasks. Blocking work goes through [`Tasks::blocking`], which a simulation runs inline.
 
 use std::any::Any;
 use std::future::Future;
@@ -17,12 +17,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::{Error, ErrorKind};
 
-/// Where blocking work runs.
+/// The place where blocking work runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Threads {
-    /// On threads of their own: production.
+    /// On separate threads, as in production.
     Spawn,
-    /// In the caller's task, one after the other: simulation.
+    /// Sequentially in the caller's task, as in a simulation.
     Inline,
 }
 
@@ -31,7 +31,7 @@ struct TaskSet {
     running: Mutex<JoinSet<()>>,
     panics: Mutex<Vec<String>>,
     threads: Threads,
-    /// Sets that end with this one at the latest.
+    /// The child sets, which stop no later than this one.
     parts: Mutex<Vec<Tasks>>,
 }
 
@@ -53,12 +53,13 @@ impl std::fmt::Debug for Tasks {
 }
 
 impl Tasks {
-    /// An empty set.
+    /// Creates an empty set.
     pub fn new(threads: Threads) -> Self {
         Self(Arc::new(TaskSet::new(CancellationToken::new(), threads)))
     }
 
-    /// A set of its own for something that may end before the rest: what is done with this set is done with that one too.
+    /// Creates a child set that can be stopped separately. Stopping, joining or aborting this set also affects the
+    /// child.
     #[must_use]
     pub fn part(&self) -> Self {
         let part = Self(Arc::new(TaskSet::new(self.0.stop.child_token(), self.0.threads)));
@@ -68,24 +69,24 @@ impl Tasks {
         part
     }
 
-    /// This set, its parts, and theirs.
+    /// Returns this set and all of its descendants.
     fn all(&self) -> Vec<Self> {
         let parts = self.0.parts.lock().clone();
         std::iter::once(self.clone()).chain(parts.iter().flat_map(Self::all)).collect()
     }
 
-    /// Where blocking work runs.
+    /// Returns where blocking work runs.
     pub fn threads(&self) -> Threads {
         self.0.threads
     }
 
-    /// The stop signal. A child token stops one part alone.
+    /// Returns the stop signal. Use a child token to stop a single component.
     pub fn stop_token(&self) -> CancellationToken {
         self.0.stop.clone()
     }
 
-    /// Starts a task. It ends by itself or when it sees the stop signal. A panic is logged and kept in
-    /// [`panics`](Self::panics); it ends this task only.
+    /// Spawns a task, which must end on its own or when it sees the stop signal. A panic ends only this task, and is
+    /// logged and recorded in [`panics`](Self::panics).
     pub fn spawn(&self, name: impl Into<String>, task: impl Future<Output = ()> + Send + 'static) {
         let name = name.into();
         let inner = Arc::downgrade(&self.0);
@@ -102,10 +103,10 @@ impl Tasks {
         });
     }
 
-    /// Does work to its end in a task of its own, though its caller may be gone.
+    /// Runs `work` to completion in its own task and returns the result. Dropping the future does not stop the work.
     ///
     /// # Errors
-    /// Those of the work; `Unavailable` if it panicked or the tasks were dropped. Dropping the future does not stop the work.
+    /// Returns the error of `work`, or `Unavailable` if it panicked or the tasks were dropped.
     pub async fn finish<T: Send + 'static>(
         &self,
         name: impl Into<String>,
@@ -118,10 +119,11 @@ impl Tasks {
         answer.await.unwrap_or_else(|_| Err(Error::shutting_down()))
     }
 
-    /// Runs work that blocks, on a thread for such work, or in place under [`Threads::Inline`].
+    /// Runs blocking work on a blocking thread, or inline under [`Threads::Inline`]. Dropping the future does not stop
+    /// the work.
     ///
     /// # Errors
-    /// `Unavailable` when the work panicked or the runtime is going down. Dropping the future does not stop the work.
+    /// Returns `Unavailable` if the work panicked or the runtime is shutting down.
     pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -138,8 +140,7 @@ impl Tasks {
         }
     }
 
-    /// Starts blocking work and returns at once, without waiting for it. Under [`Threads::Inline`] it is done when this
-    /// returns.
+    /// Starts blocking work without waiting for it. Under [`Threads::Inline`], the work finishes before this returns.
     pub fn begin_blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Begun<T> {
         match self.0.threads {
             Threads::Inline => Begun(BegunState::Done(Some(work()))),
@@ -151,7 +152,7 @@ impl Tasks {
         }
     }
 
-    /// What panicked so far, as `name: message`.
+    /// Returns the panics so far, each formatted as `name: message`.
     pub fn panics(&self) -> Vec<String> {
         self.all().iter().flat_map(|set| set.0.panics.lock().clone()).collect()
     }
@@ -177,13 +178,13 @@ impl Tasks {
         }
     }
 
-    /// Drops every task where it stands, as a crash would.
+    /// Aborts every task at its current await point, as a crash would.
     pub fn abort(&self) {
         self.stop();
         self.all().iter().for_each(|set| set.0.running.lock().abort_all());
     }
 
-    /// Drops every task where it stands and waits until all are gone.
+    /// Aborts every task and waits until all have been dropped.
     pub async fn abort_and_join(&self) {
         self.abort();
         self.join().await;
@@ -195,7 +196,7 @@ enum BegunState<T> {
     Running(JoinHandle<T>),
 }
 
-/// Work that has begun; as a future, its result. Dropping it does not stop the work.
+/// A future for the result of blocking work that has already started. Dropping it does not stop the work.
 pub struct Begun<T>(BegunState<T>);
 
 impl<T> std::fmt::Debug for Begun<T> {
@@ -220,7 +221,7 @@ impl<T> Future for Begun<T> {
     }
 }
 
-/// The message of a panic, as far as it has one.
+/// Returns the message of a panic payload, or a placeholder if it has none.
 pub fn panic_text(panic: &(dyn Any + Send)) -> String {
     panic
         .downcast_ref::<&str>()

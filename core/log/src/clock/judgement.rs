@@ -1,8 +1,8 @@
-//! [`judge`]: whether the wall clock is believed. Pure.
+//! [`judge`], a pure function that decides whether to trust the wall clock.
 //!
-//! A clock alone cannot tell a month in which the machine was off from a month that it is ahead. Others can: the clocks
-//! of peers, the steady clock of the machine, and the readings that were given out before. The wall clock is doubted
-//! when more of them speak against it than for it.
+//! A clock alone cannot distinguish a month of downtime from being a month ahead. That takes other evidence: the clocks
+//! of peers, the machine's monotonic clock, and earlier readings. The wall clock is distrusted if more of these
+//! contradict it than support it.
 
 use std::fmt;
 
@@ -13,51 +13,52 @@ const HOUR: u64 = 3_600 * SECOND;
 const DAY: u64 = 24 * HOUR;
 const YEAR: u64 = 366 * DAY;
 
-/// With peers, the clock may be off by so much from the last reading before one of them has to confirm it. A clock that
-/// is wrong by less cuts replication off for no longer than this.
+/// With peers, the maximum distance from the last reading that needs no confirmation by a peer. A smaller clock error
+/// interrupts replication for at most this long.
 pub(super) const FAR: u64 = DAY;
-/// What nobody can deny is believed up to here: nothing is switched off for longer.
+/// The largest gap that is trusted without other evidence. No machine is expected to be off for longer.
 const ABSURD: u64 = YEAR;
-/// 2026: a clock before it is that of a machine which does not know the time yet, so nothing is compared with it.
+/// The start of 2026. An earlier time means that the machine's clock has not been set yet, so it is not compared.
 const KNOWN_SINCE: u64 = 1_767_225_600 * SECOND;
-/// How long a cluster whose clock was corrected while it ran waits for what a peer says.
+/// The time that a site waits for a peer's clock after its own was corrected while running.
 const PATIENCE: u64 = 30 * SECOND;
 
-/// What a clock says that was looked at a while ago.
+/// The estimated current time of a clock that was sampled earlier.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Estimate {
-    /// The time that it said, and what has passed since by the steady clock of this machine.
+    /// The sampled time plus the time elapsed since on the local monotonic clock.
     pub(super) time: u64,
-    /// By how much the steady clock may have drifted meanwhile.
+    /// The maximum drift of the monotonic clock since the sample.
     pub(super) drift: u64,
-    /// It was looked at before the wall clock was believed last, so it says no more than that did.
+    /// Whether the sample predates the last time that the wall clock was trusted, and so adds no evidence.
     pub(super) is_old: bool,
 }
 
-/// What speaks for and against a wall clock, in milliseconds; times since 1970.
+/// The evidence for and against the wall clock. Values are milliseconds, and times count from the Unix epoch.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
-    /// What the clock says.
+    /// The wall-clock time.
     pub(super) wall: u64,
-    /// What it would say had it gone on steadily since it was last believed; None: it never was since the start.
+    /// The wall-clock time extrapolated from when it was last trusted, or `None` if it has not been trusted since
+    /// startup.
     pub(super) steady: Option<Estimate>,
-    /// An operator has confirmed it at the start.
+    /// Whether an operator confirmed the wall clock at startup.
     pub(super) confirmed: bool,
-    /// A peer or the last reading before the start has spoken for it.
+    /// Whether a peer or the last reading before startup has agreed with the wall clock.
     pub(super) supported: bool,
-    /// The last reading before the start; 0: this is the first one.
+    /// The last reading before startup, or 0 on the first start.
     pub(super) stored: u64,
     /// The highest reading that was given out or observed.
     pub(super) last: u64,
     /// Readings up to here were confirmed by an operator.
     pub(super) accepted: u64,
-    /// What the clocks of peers say.
+    /// The estimated times of peers.
     pub(super) peers: Vec<(ClusterId, Estimate)>,
     /// Whether there are peers, heard or not.
     pub(super) has_peers: bool,
     /// For how long the clock has been doubted.
     pub(super) doubted_for: u64,
-    /// By how much two clocks may differ and agree.
+    /// The maximum difference between two clocks that agree.
     pub(super) max_skew: u64,
 }
 
@@ -75,13 +76,13 @@ pub(super) enum Doubt {
     BehindReadings { by: u64 },
     /// It moved while the machine's steady clock did not.
     Jumped { by: u64, ahead: bool },
-    /// The clock of a peer says otherwise.
+    /// A peer's clock disagrees.
     Peer { peer: ClusterId, by: u64, ahead: bool },
-    /// So much has passed since the last reading that a peer is waited for.
+    /// The last reading is so old that a peer has to confirm the time.
     Away { by: u64 },
 }
 
-/// Why the wall clock is not believed, if that is so.
+/// Returns the reason to distrust the wall clock, or `None` if it is trusted.
 pub(super) fn judge(known: &Evidence) -> Option<Doubt> {
     let Evidence { wall, has_peers, .. } = *known;
     if known.confirmed && known.steady.is_none_or(|steady| known.agrees(&steady)) {
@@ -97,15 +98,15 @@ pub(super) fn judge(known: &Evidence) -> Option<Doubt> {
     let moved = known.steady.filter(|steady| !known.agrees(steady) && steady.time > KNOWN_SINCE);
     if let Some(Estimate { time: steady, .. }) = moved {
         let by = steady.abs_diff(wall);
-        // Without peers it cuts nobody off, and a machine whose clock is set after its start is nothing unusual.
+        // Without peers, a jump cannot interrupt replication, and setting the clock after boot is common.
         let matters = has_peers || by > ABSURD;
         let denied = against.iter().filter(|(_, clock)| !clock.is_old).count();
-        // As after a restart: nobody says otherwise.
+        // No peer has objected in time, so treat the jump like a restart.
         let settled = by <= FAR && denied + agreeing == 0 && known.doubted_for >= PATIENCE;
         return (matters && denied >= agreeing && !settled)
             .then_some(Doubt::Jumped { by, ahead: wall > steady });
     }
-    // Of two clocks that nothing else speaks for, the one that is ahead does the harm.
+    // If two unsupported clocks disagree, distrust the one that is ahead, because it does the damage.
     let is_harmless = against.iter().all(|(_, clock)| clock.time > wall && clock.time - wall <= FAR);
     let agreeing_with = agreeing + usize::from(known.supported) + usize::from(is_harmless);
     if let Some((peer, clock)) = against.first().filter(|_| against.len() > agreeing_with) {
@@ -124,28 +125,29 @@ impl fmt::Display for Doubt {
         match self {
             Self::BehindReadings { by } => write!(
                 f,
-                "the clock here is {} behind the last write: it is wrong, or it was ahead before",
+                "the local clock is {} behind the last write: it is wrong, or it was ahead earlier",
                 span(*by)
             ),
             Self::Jumped { by, ahead } => write!(
                 f,
-                "the clock here was set {} by {} while the server ran, and no peer confirms it",
+                "the local clock was set {} by {} while the server was running, and no peer confirms the new time",
                 if *ahead { "forward" } else { "back" },
                 span(*by)
             ),
             Self::Peer { peer, by, ahead } => {
-                write!(f, "the clock here is {} {} that of {peer}", span(*by), side(ahead))
+                write!(f, "the local clock is {} {} the clock of {peer}", span(*by), side(ahead))
             }
             Self::Away { by } => write!(
                 f,
-                "the clock here is {} ahead of the last write: the server was off for so long, or the clock is wrong, and no peer has confirmed it yet",
+                "the local clock is {} ahead of the last write, and no peer has confirmed it yet: either the \
+                 server was down for that long or the clock is wrong",
                 span(*by)
             ),
         }
     }
 }
 
-/// A time for people, rounded down.
+/// Formats a duration for messages, rounded down.
 fn span(millis: u64) -> String {
     match millis {
         0..HOUR => format!("{} s", millis / SECOND),

@@ -1,4 +1,4 @@
-//! Claims about the hybrid clock over a wall clock that a test sets.
+//! Tests of the hybrid clock, using a wall clock that the test controls.
 
 use parking_lot::Mutex;
 

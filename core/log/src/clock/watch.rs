@@ -1,4 +1,4 @@
-//! [`ClockWatch`]: collects what speaks for and against the wall clock, and says what time it is while that is doubted.
+//! [`ClockWatch`], which collects evidence about the wall clock and estimates the time while it is distrusted.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use tokio::sync::futures::Notified;
 use super::judgement::{Doubt, Estimate, Evidence, FAR, judge};
 use crate::id::ClusterId;
 
-/// A look at both clocks of the machine, in milliseconds.
+/// A sample of the machine's wall clock and monotonic clock, in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Look {
     /// The time of day.
@@ -24,38 +24,38 @@ pub(super) struct Look {
 
 #[derive(Debug, Default)]
 struct Known {
-    /// The look when the clock was opened, and when it was last believed.
+    /// The samples from when the clock was opened and when it was last trusted.
     opened: Look,
     believed: Option<Look>,
     confirmed: bool,
     supported: bool,
     accepted: u64,
-    /// What a peer's clock said, and the steady clock here at that moment.
+    /// The time that each peer reported, with the local monotonic time of the report.
     peers: BTreeMap<ClusterId, (u64, u64)>,
     has_peers: bool,
     /// Not all peers are known yet.
     is_starting: bool,
     doubt: Option<Doubt>,
-    /// The steady clock when that began.
+    /// The monotonic time at which the doubt began.
     doubted_since: Option<u64>,
 }
 
-/// What is known about the wall clock of a cluster.
+/// The evidence about the wall clock of a site.
 #[derive(Debug)]
 pub(super) struct ClockWatch {
     max_skew: u64,
     doubted: AtomicBool,
-    /// The time of day at the last look that found it right.
+    /// The wall-clock time of the last trusted sample.
     looked: AtomicU64,
     known: Mutex<Known>,
     /// A peer has said what time it is.
     heard: Notify,
 }
 
-/// A steady clock drifts by up to one part in so many: 9 s a day.
+/// The monotonic clock is assumed to drift by at most one part in this many, or about 9 s a day.
 const DRIFT: u64 = 10_000;
 
-/// What a clock says now that said a time when the steady clock here stood at `steady`.
+/// Extrapolates a clock that read `time` at the monotonic time `steady` to the monotonic time `now`.
 fn moved_on((time, steady): (u64, u64), now: u64) -> Estimate {
     let passed = now.abs_diff(steady);
     let time = if now >= steady { time.saturating_add(passed) } else { time.saturating_sub(passed) };
@@ -76,7 +76,7 @@ impl ClockWatch {
         }
     }
 
-    /// Whether the clock was doubted at the last look, or has to be looked at anew.
+    /// Returns `true` if the clock was distrusted at the last check, or must be checked again.
     pub(super) fn is_doubted(&self) -> bool {
         self.doubted.load(Ordering::Acquire)
     }
@@ -99,7 +99,7 @@ impl ClockWatch {
         self.known.lock().accepted
     }
 
-    /// Takes over who the peers are; None: that is not known yet.
+    /// Sets the peers. `None` means that they are not known yet.
     pub(super) fn declare_peers(&self, peers: Option<&[ClusterId]>) {
         let mut known = self.known.lock();
         known.has_peers = peers.is_none_or(|peers| !peers.is_empty());
@@ -110,11 +110,11 @@ impl ClockWatch {
         if let Some(peers) = peers {
             known.peers.retain(|peer, _| peers.contains(peer));
         }
-        // What was believed before may not be now.
+        // The new set of peers may change the verdict.
         self.doubted.store(true, Ordering::Release);
     }
 
-    /// Takes over what the clock of a peer says now.
+    /// Records the current time of a peer.
     pub(super) fn hear(&self, peer: &ClusterId, time: u64, now: Look) {
         self.known.lock().peers.insert(peer.clone(), (time, now.steady));
         self.heard.notify_waiters();
@@ -125,7 +125,7 @@ impl ClockWatch {
         self.heard.notified()
     }
 
-    /// Judges the clock anew. Returns the time: that of the wall clock if it is believed.
+    /// Re-evaluates the wall clock. Returns its time if it is trusted, and otherwise an estimate and the reason.
     pub(super) fn look(&self, now: Look) -> (u64, Option<Doubt>) {
         let mut known = self.known.lock();
         let opened = known.opened;
@@ -169,8 +169,10 @@ impl ClockWatch {
         drop(known);
         match (&before, &doubt) {
             _ if is_starting => {}
-            (None, Some(doubt)) => tracing::error!(%doubt, "the clock is doubted: no write is taken"),
-            (Some(_), None) => tracing::info!("the clock is believed again"),
+            (None, Some(doubt)) => {
+                tracing::error!(%doubt, "the local clock is not trusted; writes are rejected")
+            }
+            (Some(_), None) => tracing::info!("the local clock is trusted again"),
             _ => {}
         }
         (doubt.as_ref().map_or(now.wall, |doubt| evidence.best_guess(doubt)), doubt)
@@ -178,7 +180,7 @@ impl ClockWatch {
 }
 
 impl Evidence {
-    /// What time it may be while the wall clock is doubted: never far ahead of what any other clock says.
+    /// Estimates the time while the wall clock is distrusted. The estimate is never far ahead of any other clock.
     fn best_guess(&self, doubt: &Doubt) -> u64 {
         let steady = self.steady.filter(|_| matches!(doubt, Doubt::Jumped { .. }));
         let peers = self.peers.iter().map(|(_, clock)| clock.time).min();

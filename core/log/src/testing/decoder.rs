@@ -1,19 +1,20 @@
-//! [`Decoder`]: a function that reads bytes from outside, in the shape that fuzz tests need.
+//! [`Decoder`], which describes a parser of untrusted bytes for fuzz tests.
 
-/// A decoder with samples of what it reads. Each room that decodes anything lists its own.
+/// A decoder with sample inputs. Each module that decodes data lists its decoders.
 #[derive(Clone, Copy)]
 pub struct Decoder {
-    /// What is decoded: the folder of its corpus.
+    /// The name of the format, which is also the directory of its corpus.
     pub name: &'static str,
-    /// Real encodings, the same ones every time.
+    /// Returns valid encodings. The result must be deterministic.
     pub samples: fn() -> Vec<Vec<u8>>,
-    /// Reads all of the bytes, down to the last field.
+    /// Decodes the input completely, including every field.
     pub decode: fn(&[u8]) -> Result<(), String>,
-    /// Makes the checksum of changed bytes right again, so that what is behind it is reached. None where there is none.
+    /// Recomputes the checksum of mutated bytes, so that fuzzing reaches the code after the check. `None` if the format
+    /// has no checksum.
     pub seal: Option<fn(&mut [u8])>,
-    /// Bytes of memory that decoding may take for each byte of input, besides `fixed_bytes`.
+    /// The memory that decoding may use per input byte, in addition to `fixed_bytes`.
     pub bytes_per_byte: usize,
-    /// Bytes of memory that decoding may take whatever the input: texts of errors, small tables, buffers.
+    /// The memory in bytes that decoding may use for any input, such as for error messages, small tables and buffers.
     pub fixed_bytes: usize,
 }
 
@@ -24,13 +25,13 @@ impl std::fmt::Debug for Decoder {
 }
 
 impl Decoder {
-    /// What went wrong, as text: for the end of a `decode`.
+    /// Converts a result to the return type of `decode`.
     #[doc(hidden)]
     pub fn said<T, E: std::fmt::Display>(result: Result<T, E>) -> Result<(), String> {
         result.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Replaces the last four bytes by the checksum of all before them.
+    /// Replaces the last four bytes with the checksum of the preceding bytes.
     #[doc(hidden)]
     pub fn seal_end(bytes: &mut [u8], checksum: impl Fn(&[u8]) -> u32) {
         if let Some((body, end)) = bytes.split_last_chunk_mut::<4>() {

@@ -1,5 +1,5 @@
-//! Shared parts of random tests: their seeds and running time, damaged bytes, and the decoders that must survive them.
-//! For tests and simulation, of this crate and of others.
+//! Utilities for randomized tests and simulation in this and other crates: seeds and run time, byte mutation, and
+//! decoders to fuzz.
 
 mod decoder;
 mod mutation;

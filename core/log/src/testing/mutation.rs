@@ -1,4 +1,4 @@
-//! Damaged bytes for tests: by chance, as a disk damages them, and on purpose, as an attacker does.
+//! Byte mutations for tests, which imitate both random disk damage and crafted input.
 
 use crate::random::Random;
 
@@ -6,8 +6,10 @@ use crate::random::Random;
 const EDGES: [u64; 12] =
     [0, 1, 2, 0x7f, 0x80, 0xff, 0xffff, 0x10000, 0x7fff_ffff, 0xffff_ffff, 1 << 62, u64::MAX];
 
-/// Changes bytes in one to three places: flipped bits, cut and added ends, parts taken out, said twice or brought from
-/// another sample, and numbers at the edges of their types. The answer is never empty and may be what it was.
+/// Returns a copy of `bytes` with one to three random mutations.
+///
+/// A mutation flips bits, truncates or extends the input, removes or duplicates a range, copies a range from `other`,
+/// or writes a boundary value. The result is never empty, and may equal the input.
 pub fn mutate(bytes: &[u8], other: &[u8], random: &Random) -> Vec<u8> {
     let mut changed = bytes.to_vec();
     for _ in 0..1 + random.below(3) {

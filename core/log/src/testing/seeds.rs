@@ -1,8 +1,8 @@
-//! [`Seeds`]: the seeds of one random test, one after the other, until its time is up.
+//! [`Seeds`], which yields the seeds of a randomized test until its time is up.
 
 use std::time::{Duration, Instant};
 
-/// The first seed; alone it means that seed and no other: a failure is seen again.
+/// The first seed. Without the other variables it is the only seed, which reproduces a failure.
 const FIRST: &str = "TIDEWIRE_SEED";
 /// How many seeds, however long they take.
 const COUNT: &str = "TIDEWIRE_SEEDS";
@@ -19,16 +19,17 @@ enum RunLength {
     Time(Duration),
 }
 
-/// The seeds of a test. Each is printed before it is used; dropped in a panic, this prints how to repeat the run.
+/// An iterator over the seeds of a randomized test.
 ///
-/// A plain run takes the time that the test says; the environment asks for more:
+/// Each seed is printed before use. If the iterator is dropped during a panic, it prints the command that repeats the
+/// run. By default, the test chooses the run time. These environment variables override it:
 ///
-/// | variable | what |
+/// | Variable | Meaning |
 /// |---|---|
-/// | `TIDEWIRE_SEED` | the first seed, 0 if not given; without one of the others it is the only one |
-/// | `TIDEWIRE_SEEDS` | how many seeds |
-/// | `TIDEWIRE_PROOF_OPERATIONS` | until so many operations are done |
-/// | `TIDEWIRE_PROOF_SECONDS` | for so long, times the share of the test |
+/// | `TIDEWIRE_SEED` | The first seed, 0 by default. If no other variable is set, it is the only seed. |
+/// | `TIDEWIRE_SEEDS` | The number of seeds. |
+/// | `TIDEWIRE_PROOF_OPERATIONS` | The minimum number of operations. |
+/// | `TIDEWIRE_PROOF_SECONDS` | The run time in seconds, multiplied by the test's share. |
 #[derive(Debug)]
 pub struct Seeds {
     claim: &'static str,
@@ -40,8 +41,8 @@ pub struct Seeds {
 }
 
 impl Seeds {
-    /// The seeds of the test of that name, for so long if nothing else is asked for. `share`: what it takes of the time
-    /// that is asked for; 1 for those that need all of it.
+    /// Creates the seeds for the test named `claim`, which runs for `plain` by default. `share` is the fraction of
+    /// `TIDEWIRE_PROOF_SECONDS` that the test uses, where 1 means all of it.
     pub fn new(claim: &'static str, plain: Duration, share: f64) -> Self {
         Self::with(claim, plain, share, |name| std::env::var(name).ok().and_then(|text| text.parse().ok()))
     }
@@ -59,12 +60,12 @@ impl Seeds {
         Self { claim, first, next: first, end, operations: 0, began: now() }
     }
 
-    /// Counts what was done with the present seed.
+    /// Adds to the number of operations performed.
     pub fn did(&mut self, operations: u64) {
         self.operations += operations;
     }
 
-    /// How many seeds were handed out.
+    /// Returns the number of seeds yielded so far.
     pub fn taken(&self) -> u64 {
         self.next - self.first
     }
@@ -100,7 +101,7 @@ impl Drop for Seeds {
         if std::thread::panicking() {
             let package = std::env::var("CARGO_PKG_NAME").unwrap_or_else(|_| "PACKAGE".to_owned());
             println!(
-                "{claim} failed; again with: {FIRST}={last} cargo test --all-features -p {package} {claim}"
+                "{claim} failed; to reproduce, run: {FIRST}={last} cargo test --all-features -p {package} {claim}"
             );
         } else {
             let (count, operations) = (self.taken(), self.operations);

@@ -1,8 +1,8 @@
-//! Amounts as people write them: numbers with units, such as `30s`, `1h 30m` or `1.5 GiB`.
+//! Parsing of numbers with units, such as `30s`, `1h 30m` or `1.5 GiB`.
 
-/// The sum of all parts of a text, in the smallest unit. `unit` says how many of these a unit is.
+/// Parses `text` and returns the sum of its parts in the smallest unit. `unit` maps a unit's name to its size.
 ///
-/// None if it is no amount, does not fit, or is no whole number of the smallest unit.
+/// Returns `None` if the text is malformed, overflows, or is not a whole number of the smallest unit.
 pub(super) fn parse(text: &str, unit: impl Fn(&str) -> Option<u64>) -> Option<u64> {
     let (mut total, mut rest) = (0_u64, text.trim());
     loop {

@@ -1,4 +1,4 @@
-//! [`HumanDuration`]: a span of time as people write it.
+//! [`HumanDuration`], a duration in human-readable form.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,16 +18,26 @@ const UNITS: [(&str, u64); 6] = [
     ("us", 1),
 ];
 
-/// A span of time, written as a number and a unit, or several: `"30s"`, `"1h30m"`, `"1.5 h"`. Exact to the microsecond.
+/// A duration written as one or more numbers with units, such as `"30s"`, `"1h30m"` or `"1.5 h"`. It has microsecond
+/// precision.
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::units::HumanDuration;
+///
+/// let timeout: HumanDuration = "1h30m".parse()?;
+/// assert_eq!(timeout.get().as_secs(), 5400);
+/// # Ok::<(), String>(())
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HumanDuration(Duration);
 
 impl HumanDuration {
-    /// The part of the error for a wrong value that says what is allowed.
+    /// A description of the accepted syntax, for error messages.
     pub const ALLOWED: &'static str =
         "a number with a unit (us, ms, s, m, h, d), such as \"30s\" or \"1h30m\"";
 
-    /// The duration.
+    /// Returns the duration.
     pub const fn get(self) -> Duration {
         self.0
     }

@@ -1,4 +1,4 @@
-//! How people write a span of time and a number of bytes in settings: numbers with units.
+//! Durations and byte sizes as they are written in settings: numbers with units.
 
 mod amount;
 mod duration;

@@ -1,4 +1,4 @@
-//! [`ByteSize`]: a number of bytes as people write it.
+//! [`ByteSize`], a number of bytes in human-readable form.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,26 +11,35 @@ const UNITS: [(&str, u64); 4] = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 <
 
 const DECIMAL_UNITS: [(&str, u64); 3] = [("GB", 1_000_000_000), ("MB", 1_000_000), ("KB", 1_000)];
 
-/// A number of bytes, written as a number and a unit: `"64MiB"`, `"1.5 GiB"`, `"512B"`. A GB is a thousand MB.
+/// A size written as a number and a unit, such as `"64MiB"`, `"1.5 GiB"` or `"512B"`. KB, MB and GB are powers of 1000.
+///
+/// # Examples
+/// ```
+/// use tidewire_core_log::units::ByteSize;
+///
+/// let size: ByteSize = "1.5 KiB".parse()?;
+/// assert_eq!(size.get(), 1536);
+/// # Ok::<(), String>(())
+/// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ByteSize(u64);
 
 impl ByteSize {
-    /// The part of the error for a wrong value that says what is allowed.
+    /// A description of the accepted syntax, for error messages.
     pub const ALLOWED: &'static str =
         "a number with a unit (B, KiB, MiB, GiB, or KB, MB, GB), such as \"64MiB\"";
 
-    /// A number of bytes.
+    /// Creates a size from a number of bytes.
     pub const fn new(bytes: u64) -> Self {
         Self(bytes)
     }
 
-    /// The number of bytes.
+    /// Returns the number of bytes.
     pub const fn get(self) -> u64 {
         self.0
     }
 
-    /// The number of bytes as a length in memory; held at the largest one on a machine where it does not fit.
+    /// Returns the number of bytes as a `usize`, saturating if it does not fit.
     pub fn as_len(self) -> usize {
         usize::try_from(self.0).unwrap_or(usize::MAX)
     }
