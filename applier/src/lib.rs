@@ -62,5 +62,7 @@ pub use observe::blocked_origins::BlockedOrigin as Held;
 pub use observe::metrics::ApplierMetrics;
 pub use observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 pub use protocol::certificates::RefusedCaller;
+#[doc(hidden)]
+pub use protocol::refusal_cause::RefusalCause;
 pub use protocol::rights::PeerRights;
 pub use settings::Settings;

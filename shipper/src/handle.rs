@@ -10,6 +10,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Replica;
 
 use crate::append_link::AppendLink;
+use crate::error::ShipError;
 use crate::peer_client::PeerClient;
 use crate::sink::{Shipper, ShipperConfig};
 use crate::status::{ShipperState, ShipperStatus, StatusBoard};
@@ -80,6 +81,13 @@ impl ShipperHandle {
             _ => {}
         }
         status
+    }
+
+    /// Returns the error that ended the last session or connection attempt. Returns `None` once a new session is open,
+    /// and while the shipper is paused.
+    pub fn failure(&self) -> Option<ShipError> {
+        let running = self.pump.as_ref().is_some_and(|pump| pump.status().state != PumpState::Stopped);
+        self.board.failure().filter(|_| running)
     }
 
     /// Returns a client for the peer's copy of the tree, for comparing it with the local one.

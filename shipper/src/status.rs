@@ -84,6 +84,8 @@ pub struct ShipperStatus {
 struct CurrentStatus {
     state: ShipperState,
     reason: Option<String>,
+    /// The error that `reason` describes, if it describes one.
+    failure: Option<ShipError>,
     peer: Option<PeerMarks>,
     /// The origins that the link has to leave out, with reasons.
     left_out: Option<String>,
@@ -117,6 +119,7 @@ impl StatusBoard {
         let now = CurrentStatus {
             state: ShipperState::Connecting,
             reason: None,
+            failure: None,
             peer: None,
             left_out: None,
             compares: None,
@@ -135,7 +138,7 @@ impl StatusBoard {
         let mut now = self.now.lock();
         let before = now.left_out.take();
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
-        (now.state, now.reason) = (ShipperState::Streaming, None);
+        (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
         (now.peer, now.acked) = (Some(peer), Some(cursor));
         now.sessions += 1;
         now.left_out != before
@@ -144,6 +147,10 @@ impl StatusBoard {
     /// The peer has answered, and said whether its trees can be compared.
     pub(crate) fn greeted(&self, compares: bool) {
         self.now.lock().compares = Some(compares);
+    }
+
+    pub(crate) fn failure(&self) -> Option<ShipError> {
+        self.now.lock().failure.clone()
     }
 
     /// Whether its trees can be compared; None: it has not answered yet.
@@ -179,7 +186,7 @@ impl StatusBoard {
     /// Records the progress of a seed.
     pub(crate) fn seeding(&self, peer: &ClusterId, bytes: u64) {
         let mut now = self.now.lock();
-        now.state = ShipperState::Waiting;
+        (now.state, now.failure) = (ShipperState::Waiting, None);
         now.reason = Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent"));
     }
 
@@ -193,6 +200,7 @@ impl StatusBoard {
         {
             let mut now = self.now.lock();
             (now.state, now.reason) = (error.state(), Some(error.to_string()));
+            now.failure = Some(error.clone());
         }
         self.flows(false, None);
         self.read();

@@ -12,6 +12,7 @@ use tidewire_core::transport::wire::{Hello, PARTIAL, RELAY};
 use tidewire_core::transport::{PROTOCOLS, Protocols, ZSTD, common_capabilities};
 use tidewire_core::tree::TreeIdentity;
 
+use super::refusal_cause::RefusalCause;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The caller, once its names are well formed.
@@ -160,7 +161,8 @@ pub(crate) fn check(hello: &Hello, caller: &Caller, known: &Known<'_>) -> Result
         return refuse(RefusalKind::Paused, detail);
     }
     let Some((identity, held, incarnation)) = &known.tree else {
-        return refuse(RefusalKind::UnknownTree, format!("{me} has no tree {tree}; create it there"));
+        let cause = RefusalCause::NoSuchTree(me.clone());
+        return refuse(RefusalKind::UnknownTree, format!("{cause} {tree}; create it there"));
     };
     check_tree(hello, identity)?;
     check_interest(caller, identity, held)?;

@@ -7,5 +7,6 @@ pub(crate) mod heartbeat;
 pub(crate) mod hello;
 pub(crate) mod pause;
 pub(crate) mod refusal;
+pub(crate) mod refusal_cause;
 pub(crate) mod rights;
 pub(crate) mod session;

@@ -17,6 +17,7 @@ use tidewire_core::transport::pages::{Assembler, Page};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::SEED_PIECE_BYTES;
 
+use super::refusal_cause::RefusalCause;
 use crate::admission::faults;
 use crate::admission::faults::Fault;
 use crate::protocol::heartbeat::{Beyond, Heartbeat};
@@ -423,9 +424,9 @@ impl Session {
 /// Checks only the closed timestamp, because it is at or above the HLC of every record before it.
 fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Refusal> {
     let Some(ahead) = skew(closed) else { return Ok(()) };
-    // `tidewire/src/cluster/peers/clock_skew.rs` parses the words "the clock of NAME is".
+    let cause = RefusalCause::ClockAhead(origin.clone());
     let detail = format!(
-        "the clock of {origin} is {} ms ahead of the receiver's, which exceeds the limit; synchronize both \
+        "{cause} {} ms ahead of the receiver's, which exceeds the limit; synchronize both \
          clocks. If they already agree, that clock was ahead earlier: use `tidewire serve --accept-clock` to \
          accept its writes",
         ahead.as_millis()

@@ -73,17 +73,20 @@ pub(super) fn fatal(topic: &str, cause: RDKafkaErrorCode, reason: &str) -> SinkE
     SinkError::new(kind, said)
 }
 
-/// The prefix of the message of [`fenced`].
-const FENCED: &str = "fenced by a newer process that writes as this sink";
+/// The source of a [`fenced`] error, with the evidence.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}; retrying")]
+struct Fenced(String);
 
 /// Returns the error for a client that was fenced by a newer one with the same transactional ID.
 pub(super) fn fenced(found: &str) -> SinkError {
-    SinkError::new(SinkErrorKind::Transient, format!("{FENCED} ({found}); retrying"))
+    SinkError::new(SinkErrorKind::Transient, "fenced by a newer process that writes as this sink")
+        .with_source(Fenced(found.to_owned()))
 }
 
 /// Whether this is [`fenced`].
 pub(super) fn is_fenced(error: &SinkError) -> bool {
-    error.kind() == SinkErrorKind::Transient && error.to_string().contains(FENCED)
+    std::error::Error::source(error).is_some_and(|source| source.is::<Fenced>())
 }
 
 /// The error of a transaction that the brokers aborted because it lasted longer than this.

@@ -41,13 +41,12 @@ impl Cluster {
         let mut links = self.0.links.status();
         if self.catching_up().is_some() {
             for link in &mut links {
-                if let Some(reason) = link.reason.as_mut().filter(|reason| reason.starts_with("LogWentBack"))
-                {
-                    *reason = format!(
+                if self.0.links.log_went_back(link) {
+                    link.reason = Some(format!(
                         "this site was restored from a backup and is requesting its later writes from {0}; \
                          if {0} is not allowed to send here, allow it or seal it",
                         link.id
-                    );
+                    ));
                 }
             }
         }

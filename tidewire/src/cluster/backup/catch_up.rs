@@ -9,12 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire_applier::RefusalCause;
 use tidewire_core::cursors::Consumer;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
 use tidewire_core::tree::{SeedWish, Tree};
-use tidewire_shipper::ShipperState;
+use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
 use super::RESTORED;
@@ -137,15 +138,18 @@ impl Cluster {
     }
 }
 
-/// Returns whether a shipper's reason shows that the peer is running and has no writes from this log, because it has a
+/// Returns whether a shipper's failure shows that the peer is running and has no writes from this log, because it has a
 /// different tree of this name or none. A peer that has received writes before may still have them in files that are
 /// not open.
-fn has_another_tree(peer: &ClusterId, reason: Option<&str>, has_taken_writes: bool) -> bool {
-    let said = reason.and_then(|reason| reason.strip_prefix(peer.as_str())).unwrap_or_default();
-    if said.starts_with(" refused (unknown_tree)") {
-        return !has_taken_writes && said.contains(" has no tree ");
+fn has_another_tree(failure: &ShipError, has_taken_writes: bool) -> bool {
+    match failure {
+        ShipError::Refused { kind, detail, .. } if kind == "unknown_tree" => {
+            !has_taken_writes && matches!(RefusalCause::find(detail), Some(RefusalCause::NoSuchTree(_)))
+        }
+        ShipError::Refused { kind, .. } => kind == "incarnation",
+        ShipError::IncarnationChanged { .. } => true,
+        _ => false,
     }
-    [" refused (incarnation)", " holds writes of incarnation"].iter().any(|refusal| said.starts_with(refusal))
 }
 
 fn refusal(waits: &str) -> String {
@@ -169,15 +173,11 @@ impl Links {
             held.iter().filter(|consumer| consumer.stored.is_some()).filter_map(peer_of).collect();
         let held = held.iter().filter_map(peer_of);
         for peer in state.roll.receivers(tree).into_iter().chain(held).collect::<BTreeSet<_>>() {
-            let status = state.shippers.get(&(peer.clone(), tree.clone())).map(|shipper| shipper.status());
-            let went_back = |reason: &Option<String>| {
-                reason.as_ref().is_some_and(|reason| reason.starts_with("LogWentBack"))
-            };
-            match status {
-                Some(status) if went_back(&status.reason) => _ = missing.ahead.insert(peer),
-                Some(status) if has_another_tree(&peer, status.reason.as_deref(), takers.contains(&peer)) => {
-                }
-                Some(status)
+            let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
+            match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
+                (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
+                (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
+                (_, Some(status))
                     if status.sessions > 0
                         && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) => {}
                 _ => _ = missing.unheard.insert(peer),
@@ -194,17 +194,16 @@ mod tests {
     #[test]
     fn a_peer_without_the_tree_holds_nothing_unless_it_took_some_of_it() {
         let b = ClusterId::new("b").expect("a name");
-        let holds_nothing =
-            |said: &str, took: bool| has_another_tree(&b, Some(&format!("b refused {said}")), took);
-        let missing = "(unknown_tree): b has no tree t: create it there";
-        assert!(holds_nothing(missing, false) && !holds_nothing(missing, true));
-        assert!(!holds_nothing(
-            "(unknown_tree): a may not ship tree t to b: add it to the peer's trees there",
-            false
-        ));
+        let holds_nothing = |kind: &str, detail: &str, took: bool| {
+            let (kind, detail) = (kind.to_owned(), detail.to_owned());
+            has_another_tree(&ShipError::Refused { peer: b.clone(), kind, detail, retry: false }, took)
+        };
+        let missing = "b has no tree t: create it there";
         assert!(
-            holds_nothing("(incarnation): another log", true) && !holds_nothing("(paused): it rests", false)
+            holds_nothing("unknown_tree", missing, false) && !holds_nothing("unknown_tree", missing, true)
         );
-        assert!(!has_another_tree(&b, None, false));
+        assert!(!holds_nothing("unknown_tree", "a may not ship tree t to b", false));
+        assert!(holds_nothing("incarnation", "another log", true) && !holds_nothing("paused", "", false));
+        assert!(!has_another_tree(&ShipError::LookAgain { peer: b.clone() }, false));
     }
 }

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidewire_applier::RefusalCause;
+use tidewire_core::id::ClusterId;
+
 use crate::status::{Direction, PeerState, PeerStatus};
 
 /// Returns a readiness reason if the local clock is the likely cause of refused links.
@@ -11,13 +14,13 @@ use crate::status::{Direction, PeerState, PeerStatus};
 pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<String> {
     let (mut refuse, mut refused, mut talk) = (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
     for link in links {
-        let reason = link.reason.as_deref().filter(|reason| reason.contains("clock_skew"));
+        let reason = link.reason.as_deref();
         match (link.state, reason.and_then(|reason| Some((whose(reason)?, reason)))) {
             (PeerState::Refused, Some((whose, reason))) => match link.direction {
-                Direction::Send if whose == me => _ = refuse.insert(link.id.as_str(), reason),
+                Direction::Send if whose.as_str() == me => _ = refuse.insert(link.id.as_str(), reason),
                 // A relay is refused for the clocks of others.
                 Direction::Send => {}
-                Direction::Receive => _ = refused.insert(whose),
+                Direction::Receive => _ = refused.insert(whose.to_string()),
             },
             (PeerState::Streaming | PeerState::CaughtUp | PeerState::Waiting, _) => {
                 talk.insert(link.id.as_str());
@@ -30,7 +33,7 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Stri
         let peers: Vec<&str> = refuse.keys().copied().collect();
         return Some(format!("this site's writes do not reach {}: {reason}", peers.join(", ")));
     }
-    let names: Vec<&str> = refused.iter().copied().collect();
+    let names: Vec<&str> = refused.iter().map(String::as_str).collect();
     (names.len() > agree + 1).then(|| {
         format!(
             "this site's clock is behind that of {}, so their writes are refused; correct the clock",
@@ -39,11 +42,12 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Stri
     })
 }
 
-/// Returns the site whose clock a refusal names.
-fn whose(reason: &str) -> Option<&str> {
-    // A seed that is refused says "the clock of this cluster", and is no cluster's clock.
-    let (name, rest) = reason.split_once("the clock of ")?.1.split_once(' ')?;
-    rest.starts_with("is ").then_some(name)
+/// Returns the site whose clock caused a refusal.
+fn whose(reason: &str) -> Option<ClusterId> {
+    match RefusalCause::find(reason)? {
+        RefusalCause::ClockAhead(site) => Some(site),
+        RefusalCause::NoSuchTree(_) => None,
+    }
 }
 
 #[cfg(test)]

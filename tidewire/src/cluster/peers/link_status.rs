@@ -3,7 +3,7 @@
 use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::LogView;
-use tidewire_shipper::ShipperStatus;
+use tidewire_shipper::{ShipError, ShipperStatus};
 
 use super::links::{Links, ReplicatedTree, consumer};
 use crate::status::{
@@ -21,6 +21,17 @@ impl Links {
             count: caller.count,
         });
         shown.collect()
+    }
+
+    /// Whether the peer of a sending link has writes of this site that the log here has lost.
+    pub(in crate::cluster) fn log_went_back(&self, link: &PeerStatus) -> bool {
+        let state = self.state.lock();
+        let mut shippers = state.shippers.iter();
+        link.direction == Direction::Send
+            && shippers.any(|((peer, tree), shipper)| {
+                (peer.as_str(), tree.as_str()) == (link.id.as_str(), link.tree.as_str())
+                    && matches!(shipper.failure(), Some(ShipError::LogWentBack { .. }))
+            })
     }
 
     /// Every link: one entry for each peer, tree and direction.

@@ -86,7 +86,10 @@ impl FailureCause {
     pub(super) fn shutting_down() -> Self {
         let in_doubt = "shutting down before the disk responded: the write may have happened; \
                         read the key after the restart to check";
-        Self { undone: Error::shutting_down(), in_doubt: Error::outcome_unknown(in_doubt) }
+        Self {
+            undone: Error::shutting_down(),
+            in_doubt: Error::outcome_unknown(in_doubt).caused_by_shutdown(),
+        }
     }
 }
 

@@ -3,8 +3,25 @@
 //! Each error has a kind, a message and an optional source. Kinds are distinct only where callers react differently.
 //! [`ErrorKind`] determines the HTTP status and the exit code, so all interfaces agree.
 
+mod components;
+
 use std::fmt;
 use std::sync::Arc;
+
+pub use components::{
+    LinkError, LinkErrorKind, MetaError, MetaErrorKind, SinkError, SinkErrorKind, StorageError,
+    StorageErrorKind,
+};
+
+/// A situation that callers recognize through an `is_` method, and that is more specific than the error's kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Condition {
+    ShuttingDown,
+    DestinationChanged,
+    DestinationGone,
+    NewRun,
+    LogWentBack,
+}
 
 /// The category of an [`Error`], which tells the caller how to react.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,6 +157,7 @@ impl ErrorDetail {
 pub struct Error {
     kind: ErrorKind,
     detail: Option<ErrorDetail>,
+    condition: Option<Condition>,
     context: Arc<str>,
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
 }
@@ -147,7 +165,7 @@ pub struct Error {
 impl Error {
     /// Creates an error. `context` should say what failed, where, and what to do.
     pub fn new(kind: ErrorKind, context: impl Into<String>) -> Self {
-        Self { kind, detail: None, context: context.into().into(), source: None }
+        Self { kind, detail: None, condition: None, context: context.into().into(), source: None }
     }
 
     /// Creates the error for a write that may or may not have happened.
@@ -180,7 +198,7 @@ impl Error {
     /// Returns an error with the same kind and detail, a new message, and no source.
     #[must_use]
     pub fn reworded(&self, context: impl Into<String>) -> Self {
-        Self { detail: self.detail, ..Self::new(self.kind, context) }
+        Self { detail: self.detail, condition: self.condition, ..Self::new(self.kind, context) }
     }
 
     /// Returns the kind of the error.
@@ -223,15 +241,18 @@ impl Error {
 
     /// Creates the error for a request to a site that is shutting down.
     pub fn shutting_down() -> Self {
-        Self::new(
-            ErrorKind::Unavailable,
-            "shutting down: new writes are rejected; retry on another site or after the restart",
-        )
+        let message = "shutting down: new writes are rejected; retry on another site or after the restart";
+        Self::new(ErrorKind::Unavailable, message).caused_by_shutdown()
+    }
+
+    /// Makes [`Error::is_shutting_down`] true for this error.
+    pub(crate) fn caused_by_shutdown(self) -> Self {
+        Self { condition: Some(Condition::ShuttingDown), ..self }
     }
 
     /// Returns `true` if this error is [`Error::shutting_down`].
     pub fn is_shutting_down(&self) -> bool {
-        self.kind == ErrorKind::Unavailable && self.context.starts_with("shutting down")
+        self.condition == Some(Condition::ShuttingDown)
     }
 }
 
@@ -256,192 +277,3 @@ impl std::error::Error for Error {
         self.source.as_ref().map(|source| source.as_ref() as &(dyn std::error::Error + 'static))
     }
 }
-
-macro_rules! seam_error {
-    ($(#[$doc:meta])* $name:ident, $kind:ident { $($(#[$variant_doc:meta])* $variant:ident => $as_kind:ident),* $(,)? }) => {
-        #[doc = concat!("The category of a [`", stringify!($name), "`].")]
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum $kind {
-            $($(#[$variant_doc])* $variant,)*
-        }
-
-        $(#[$doc])*
-        #[derive(Clone)]
-        pub struct $name {
-            kind: $kind,
-            context: Arc<str>,
-            source: Option<Arc<dyn std::error::Error + Send + Sync>>,
-        }
-
-        impl $name {
-            /// Creates an error. `context` should say what failed and what to do.
-            pub fn new(kind: $kind, context: impl Into<String>) -> Self {
-                Self { kind, context: context.into().into(), source: None }
-            }
-
-            /// Sets the underlying cause of the error.
-            #[must_use]
-            pub fn with_source(mut self, source: impl std::error::Error + Send + Sync + 'static) -> Self {
-                self.source = Some(Arc::new(source));
-                self
-            }
-
-            /// Returns the kind of the error.
-            pub fn kind(&self) -> $kind {
-                self.kind
-            }
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&self.context)?;
-                match &self.source {
-                    Some(source) => write!(f, ": {source}"),
-                    None => Ok(()),
-                }
-            }
-        }
-
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "{:?}({self})", self.kind)
-            }
-        }
-
-        impl std::error::Error for $name {
-            fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-                self.source.as_ref().map(|source| source.as_ref() as &(dyn std::error::Error + 'static))
-            }
-        }
-
-        impl From<$name> for Error {
-            fn from(error: $name) -> Self {
-                let kind = match error.kind {
-                    $($kind::$variant => ErrorKind::$as_kind,)*
-                };
-                Self { kind, detail: None, context: error.context, source: error.source }
-            }
-        }
-    };
-}
-
-seam_error!(
-    /// An error from a log provider or a disk.
-    StorageError, StorageErrorKind {
-        /// The file system is full. The same write can succeed once space is freed.
-        Full => Unavailable,
-        /// The operating system reported a failure.
-        Io => Unavailable,
-        /// The provider took longer than the writer's deadline.
-        Deadline => Unavailable,
-        /// Stored bytes do not match their checksum. The message gives the location and the remedy.
-        Corrupt => Corrupt,
-        /// The position is before the retained part of the log.
-        Trimmed => Conflict,
-        /// Another process holds the directory.
-        Locked => Conflict,
-        /// The data was written by a newer version, or under a different identity.
-        Unsupported => Refused,
-        /// The provider is closed.
-        Closed => Unavailable,
-    }
-);
-
-seam_error!(
-    /// An error from a transport or a link.
-    LinkError, LinkErrorKind {
-        /// The peer is unreachable, or the link broke. Reconnecting may help.
-        Unreachable => Unavailable,
-        /// The peer violated the protocol or a limit.
-        Protocol => Refused,
-        /// The address or the settings are invalid.
-        Config => Invalid,
-        /// The local side is closed.
-        Closed => Unavailable,
-    }
-);
-
-seam_error!(
-    /// An error from a sink. Its kind identifies the cause and determines how the sink reacts.
-    SinkError, SinkErrorKind {
-        /// The record can never be delivered. Only this kind allows a record to become a dead letter.
-        Record => Refused,
-        /// The destination is down or rejects requests. The sink reports this and retries indefinitely.
-        Destination => Unavailable,
-        /// The settings are invalid. The sink stops until they are changed.
-        Config => Invalid,
-        /// A temporary fault occurred. The sink retries.
-        Transient => Unavailable,
-    }
-);
-
-/// The message prefix of [`SinkError::destination_changed`].
-const DESTINATION_CHANGED: &str = "this is not the destination that the sink has written to";
-/// The message prefix of [`SinkError::destination_gone`].
-const DESTINATION_GONE: &str = "nothing is left of the destination that the sink has written to";
-/// The message prefix of [`SinkError::new_run`].
-const NEW_RUN: &str = "the sink asks for a new run";
-/// The message prefix of [`SinkError::log_went_back`].
-const LOG_WENT_BACK: &str = "the destination has changes that this tree lost";
-
-impl SinkError {
-    /// Creates the `Config` error for `PositionCheck::LogWentBack`. The sink stops until an operator accepts the
-    /// destination or resets the sink, even if the log grows past the sink's position.
-    pub fn log_went_back() -> Self {
-        let said = format!("{LOG_WENT_BACK}, because its log was restored from an older copy");
-        Self::new(SinkErrorKind::Config, said)
-    }
-
-    /// Returns `true` if this error is [`SinkError::log_went_back`].
-    pub fn is_log_went_back(&self) -> bool {
-        self.kind() == SinkErrorKind::Config && self.to_string().starts_with(LOG_WENT_BACK)
-    }
-
-    /// Creates the `Config` error for a destination that was replaced, emptied or reconfigured, and so does not match
-    /// the sink's position. `found` describes the evidence. The sink stops until an operator decides.
-    pub fn destination_changed(found: impl AsRef<str>) -> Self {
-        Self::new(SinkErrorKind::Config, format!("{DESTINATION_CHANGED}: {}", found.as_ref()))
-    }
-
-    /// Creates the `Config` error for a destination that was deleted or is empty, and so holds no one else's data. The
-    /// sink stops for 30 s and then delivers everything again.
-    pub fn destination_gone(found: impl AsRef<str>) -> Self {
-        Self::new(SinkErrorKind::Config, format!("{DESTINATION_GONE}: {}", found.as_ref()))
-    }
-
-    /// Creates a `Transient` error that ends the run on purpose, for example to reconnect. The next run starts
-    /// immediately, and no failure is logged.
-    pub fn new_run(why: impl AsRef<str>) -> Self {
-        Self::new(SinkErrorKind::Transient, format!("{NEW_RUN}: {}", why.as_ref()))
-    }
-
-    /// Returns `true` if this error is [`SinkError::new_run`].
-    pub fn is_new_run(&self) -> bool {
-        self.kind == SinkErrorKind::Transient && self.context.starts_with(NEW_RUN)
-    }
-
-    /// Returns `true` if this error is [`SinkError::destination_changed`] or [`SinkError::destination_gone`].
-    pub fn is_destination_changed(&self) -> bool {
-        self.is_destination_gone()
-            || self.kind == SinkErrorKind::Config && self.context.starts_with(DESTINATION_CHANGED)
-    }
-
-    /// Returns `true` if this error is [`SinkError::destination_gone`].
-    pub fn is_destination_gone(&self) -> bool {
-        self.kind == SinkErrorKind::Config && self.context.starts_with(DESTINATION_GONE)
-    }
-}
-
-seam_error!(
-    /// An error from a metadata store.
-    MetaError, MetaErrorKind {
-        /// An expectation of the transaction was not met. Nothing was written.
-        Conflict => Conflict,
-        /// The store failed. A transaction was written completely or not at all; read its keys to find out.
-        Io => Unavailable,
-        /// Stored bytes are damaged.
-        Corrupt => Corrupt,
-        /// The store is closed.
-        Closed => Unavailable,
-    }
-);
