@@ -220,7 +220,7 @@ test('where the server asks for a token, so does the page, and keeps it in its t
     await page.getByText('This server asks for a token').waitFor();
     await picture(page, 'token');
     await give('a-wrong-token-for-this');
-    await page.getByText('this is no token of the server').waitFor();
+    await page.getByText('unknown access token').waitFor();
     await give(reader);
     await page.getByText('All is well').waitFor();
     await page.getByRole('link', { name: 'Disk' }).click();

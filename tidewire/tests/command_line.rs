@@ -304,7 +304,7 @@ fn what_is_no_address_and_no_command_is_a_mistake_of_usage() {
     ] {
         let output = tidewire(&["get", "orders", "k"], Some(url), b"");
         let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(2) && said.contains("is not an address"), "{url}: {said}");
+        assert!(output.status.code() == Some(2) && said.contains("is not a valid address"), "{url}: {said}");
     }
     for command in [&[][..], &["peers"]] {
         let output = tidewire(command, None, b"");

@@ -54,7 +54,7 @@ fn a_batch_that_is_too_large_for_the_server_is_sent_in_halves() {
     let (output, _) = against(&[&*too_large, &ok("", WRITTEN), &too_large], &["load", "t", "-"], input);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     let said = complaint(&output);
-    assert!(said.contains("line 2 was refused") && said.contains("--from-line 2"), "{said}");
+    assert!(said.contains("line 2 was rejected") && said.contains("--from-line 2"), "{said}");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn a_line_that_the_server_refuses_is_named() {
     let (output, _) = against(&[&refused], &["load", "t", "-"], input);
     assert_eq!(output.status.code(), Some(2), "{output:?}");
     let said = complaint(&output);
-    assert!(said.contains("line 4 was refused") && said.contains("--from-line 2"), "{said}");
+    assert!(said.contains("line 4 was rejected") && said.contains("--from-line 2"), "{said}");
 }
 
 #[test]

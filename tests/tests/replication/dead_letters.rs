@@ -91,7 +91,7 @@ fn full_dead_letters_push_back_with_a_reason_and_drop_nothing() {
         until("the first is parked", &world, |world| letters(world, 2) == 1).await;
         until("the second is refused", &world, |world| {
             let peers = world.sites[2].cluster().unwrap().status().peers;
-            peers.iter().filter_map(|peer| peer.reason.clone()).any(|why| why.contains("dead letters hold"))
+            peers.iter().filter_map(|peer| peer.reason.clone()).any(|why| why.contains("dead letters use"))
         })
         .await;
         tokio::time::sleep(Duration::from_secs(30)).await;

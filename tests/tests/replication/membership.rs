@@ -138,7 +138,7 @@ fn a_peer_that_cannot_be_is_refused_by_the_library_with_all_that_is_wrong() {
             (Peer { send: false, ..good.clone() }.forward(true), "forward"),
             (Peer { send: false, receive: false, ..good.clone() }, "receive"),
             (Peer { trees: vec!["No Name".into()], ..good.clone() }, "No Name"),
-            (Peer::new("a", "mem://a"), "this cluster itself"),
+            (Peer::new("a", "mem://a"), "this site's own id"),
             (Peer::new("B!", "mem://b"), "B!"),
         ] {
             for error in [a.add_peer(peer.clone()).await, a.keep_peer(peer.clone()).await] {

@@ -106,8 +106,8 @@ fn f15_without_forwarding_the_status_names_what_is_waited_for_from_whom_since_wh
         let status = world.sites[2].cluster().expect("it runs").status();
         let said = status.health.reasons.join("\n");
         assert!(
-            said.contains("of b have waited")
-                && said.contains("writes of a")
+            said.contains("from b have waited")
+                && said.contains("writes from a")
                 && said.contains("a is connecting"),
             "{said}"
         );

@@ -99,7 +99,7 @@ fn f17_a_sealed_peer_holds_nothing_and_is_no_member_and_is_seeded_when_it_return
         settle().await;
         let a = cluster(&world, 0);
         let live = a.seal_peer("c").await.expect_err("it is there");
-        assert!(live.kind() == ErrorKind::Conflict && live.to_string().contains("not away"), "{live}");
+        assert!(live.kind() == ErrorKind::Conflict && live.to_string().contains("is connected"), "{live}");
         world.sites[2].crash().await;
         write(&world, 0, 200, 300).await;
         settle().await;
@@ -128,7 +128,7 @@ fn f17_a_sealed_peer_holds_nothing_and_is_no_member_and_is_seeded_when_it_return
         assert!(!has(&world, 0, 919) && has(&world, 1, 919));
         let refused = link(&cluster(&world, 2), "a", Direction::Send);
         assert_eq!(refused.state, PeerState::Refused);
-        assert!(reason(&refused).contains("sealed out by the operator of a"), "{refused:?}");
+        assert!(reason(&refused).contains("sealed by the operator of a"), "{refused:?}");
         assert!(!world.sites[0].tree().expect("it runs").members().expect("declared").contains_key(&c));
 
         cluster(&world, 0).resume_peer("c").await.expect("resumed");

@@ -60,7 +60,7 @@ fn what_a_cluster_may_not_write_comes_over_no_link_and_by_no_seed() {
         until("b knows why", &world, |world| says(world, 1, "b may not write to tree t on a")).await;
         assert!(!says(&world, 0, "b may not write"), "what was decided here is no fault");
         world.sites[0].cluster().expect("it runs").reseed("c", None).await.expect("asked");
-        until("the seed is refused", &world, |world| says(world, 0, "may hold writes of b")).await;
+        until("the seed is refused", &world, |world| says(world, 0, "may contain writes from b")).await;
         assert!(!has(&world, 0, "from b"), "it may not write here");
 
         world.sites[0].stop().await;
@@ -84,9 +84,9 @@ fn who_may_bring_only_its_own_writes_seeds_nothing() {
         world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("asked");
         tokio::time::sleep(30 * SECOND).await;
         assert!(!has(&world, 0, "from c"), "b may not bring it");
-        assert!(says(&world, 0, "a takes from b only what b wrote"), "{}", world.account());
+        assert!(says(&world, 0, "a accepts only b's own writes from b"), "{}", world.account());
         let waits = world.sites[0].cluster().expect("it runs").status().health.reasons.join("; ");
-        assert!(waits.contains("b may bring only what it wrote"), "{waits}");
+        assert!(waits.contains("b may send only its own writes"), "{waits}");
         world.network.heal_all();
         world.demand_convergence(60 * SECOND).await;
     });
@@ -102,7 +102,8 @@ fn a_peer_without_the_right_fixes_no_incarnation_of_another_cluster() {
         world.start_all().await;
         put(&world, 2, "old").await;
         until("b has it", &world, |world| has(world, 1, "old")).await;
-        until("b names c to a", &world, |world| says(world, 0, "writes of c are not taken from b")).await;
+        until("b names c to a", &world, |world| says(world, 0, "writes from c are not accepted through b"))
+            .await;
 
         // c loses its files, and is linked with a alone.
         world.sites[2].crash().await;

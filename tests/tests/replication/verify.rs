@@ -193,7 +193,7 @@ fn an_older_peer_is_not_asked_and_is_to_be_upgraded() {
         world.start(0).await;
         let tree = world.sites[0].tree().expect("it runs");
         let early = tree.verify("b").await.expect_err("it has not answered yet");
-        assert!(early.to_string().contains("not reached"), "{early}");
+        assert!(early.to_string().contains("not been reached"), "{early}");
         let mut link = listener.accept().await.expect("a link");
         let hello = link.receiver.receive().await.expect("a frame").expect("a hello");
         assert!(matches!(hello.body, Some(Body::Hello(_))));

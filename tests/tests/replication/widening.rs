@@ -74,7 +74,7 @@ fn a_widening_names_the_origin_that_it_waits_for_and_goes_on_when_that_is_sealed
         sleep(Duration::from_secs(120)).await;
         assert_eq!(reseeds(&world, 1), 0);
         let said = says(&world, 1);
-        let named = format!("{} has yet to get writes of {gone}", world.sites[0].id());
+        let named = format!("{} has not yet received writes from {gone}", world.sites[0].id());
         assert!(said.contains(&named) && said.contains(&format!("peers seal {gone}")), "{said}");
         assert!(said.contains("; for 1"), "since when: {said}");
         world.sites[1].cluster().expect("it runs").seal_peer(&gone).await.expect("it is away");
@@ -127,7 +127,7 @@ fn a_site_that_no_peer_can_seed_says_why_and_is_seeded_when_one_comes_that_can()
         sleep(Duration::from_secs(20)).await;
         let said = says(&world, 1);
         let why = format!("{} holds only the keys under \"eu/\"", world.sites[0].id());
-        assert!(said.contains(&why) && said.contains("no peer is left"), "{said}");
+        assert!(said.contains(&why) && said.contains("no remaining peer"), "{said}");
         assert_eq!(reseeds(&world, 1), 0);
         world.sites[0].stop().await;
         world.hold(0, &[]);
@@ -135,7 +135,7 @@ fn a_site_that_no_peer_can_seed_says_why_and_is_seeded_when_one_comes_that_can()
         sleep(Duration::from_secs(20)).await;
         // Each waits for the other: neither has what it left out.
         let said = says(&world, 1);
-        assert!(said.contains("waits for a snapshot itself"), "{said}");
+        assert!(said.contains("is waiting for a snapshot itself"), "{said}");
     });
 }
 

@@ -63,7 +63,7 @@ fn f20_a_clock_that_jumps_stops_writes_until_it_is_back_and_everything_else_goes
             assert!(error.to_string().contains("--accept-clock"), "{error}");
             tokio::time::sleep(2 * SECOND).await;
             let said = unready(&world, 0);
-            assert!(said.contains("the clock here was set"), "{offset}: {said}");
+            assert!(said.contains("the local clock was set"), "{offset}: {said}");
             assert_eq!([1, 2].map(|at| unready(&world, at)), ["", ""], "the others are well");
             let there = trees[1].put("of b", offset.to_string()).await.expect("b takes writes");
             tokio::time::sleep(SECOND).await;
@@ -91,7 +91,7 @@ fn a_start_in_another_decade_takes_no_writes_and_leaves_nothing_behind() {
                 a.put("k", "wrong time").await.expect_err("nobody agrees with its clock");
                 tokio::time::sleep(10 * SECOND).await;
             }
-            assert!(unready(&world, 0).contains("the clock here is") && unready(&world, 1).is_empty());
+            assert!(unready(&world, 0).contains("the local clock is") && unready(&world, 1).is_empty());
             world.sites[0].clock.set_offset(0);
             a.put("k", "2").await.expect("it was set");
             assert!(ahead(&world, 0).await < 5_000);
@@ -153,10 +153,7 @@ fn writes_from_the_future_reach_the_peers_once_every_site_has_accepted_them_and_
         world.sites[0].tree().expect("it runs").put("of a", "1").await.expect("confirmed");
         tokio::time::sleep(5 * SECOND).await;
         let said = unready(&world, 0);
-        assert!(
-            said.contains("nothing that is written here reaches b") && said.contains(" ms ahead"),
-            "{said}"
-        );
+        assert!(said.contains("this site's writes do not reach b") && said.contains(" ms ahead"), "{said}");
         assert_eq!(unready(&world, 1), "", "b is well");
 
         restart_accepting(&mut world, 1, 0).await;
@@ -192,7 +189,7 @@ fn f20_writes_of_a_clock_that_is_ahead_are_refused_with_its_figure_and_go_on_whe
         trees[0].put("early", "1").await.expect("a takes writes");
         tokio::time::sleep(5 * SECOND).await;
         let said = unready(&world, 0);
-        assert!(said.contains("nothing that is written here reaches b, c"), "{said}");
+        assert!(said.contains("this site's writes do not reach b, c"), "{said}");
         assert_eq!([1, 2].map(|at| unready(&world, at)), ["", ""], "one bad peer leaves the others ready");
 
         for at in [1, 2] {

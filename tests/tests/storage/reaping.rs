@@ -322,7 +322,7 @@ fn f18_f35_what_a_relay_brings_too_late_is_parked_and_everything_else_goes_on() 
         let [letter] = &a.dead_letters()[..] else { panic!("{:?}", a.dead_letters()) };
         assert!(letter.reason.contains("too late"), "{letter:?}");
         let replayed = a.replay_letter(letter.dot()).await.expect_err("it would bring back what was deleted");
-        assert!(replayed.to_string().contains("write it anew"), "{replayed}");
+        assert!(replayed.to_string().contains("write the key again"), "{replayed}");
         a.drop_letter(letter.dot()).await.expect("dropped");
         a.delete("of c").await.expect("deleted");
         sleep(Duration::from_secs(5)).await;
@@ -341,7 +341,7 @@ fn f18_where_nothing_can_be_parked_a_relay_leaves_the_late_origin_out_and_goes_o
         assert!(value(&world, 0, "of d").is_some(), "{:#?} {:#?}", peers(0), peers(1));
         assert_eq!(value(&world, 0, "k"), None);
         for (at, said) in
-            [(0, "writes of c are not taken from b: reaped"), (1, "writes of c are not forwarded")]
+            [(0, "writes from c are not accepted through b: reaped"), (1, "writes of c are not forwarded")]
         {
             let peers = world.sites[at].cluster().expect("runs").status().peers;
             let reasons: Vec<_> = peers.iter().filter_map(|peer| peer.reason.clone()).collect();

@@ -51,7 +51,7 @@ fn a_restored_site_writes_nothing_before_its_peers_have_given_back_what_it_lacks
                 "{refused}"
             );
             assert!(
-                refusal(&world).is_some_and(|reason| reason.contains("has not heard b")),
+                refusal(&world).is_some_and(|reason| reason.contains("has not heard from b")),
                 "{:?}",
                 refusal(&world)
             );

@@ -60,6 +60,10 @@ fn a_damaged_log_is_shown_checked_and_cut_when_told_to() {
     for what in [&["inspect"][..], &["verify"], &["repair", "--cut"]] {
         let output = wal(what, &dir);
         assert_eq!(output.status.code(), Some(1), "{what:?}: {}", said(&output));
-        assert!(said(&output).contains("no MANIFEST; put the directory"), "{what:?}: {}", said(&output));
+        assert!(
+            said(&output).contains("no MANIFEST; restore this tree's directory"),
+            "{what:?}: {}",
+            said(&output)
+        );
     }
 }

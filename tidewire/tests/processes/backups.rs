@@ -60,7 +60,7 @@ fn a_backup_under_writes_is_restored_and_catches_up_with_the_peer() {
     });
     let kept = backups.join("daily");
     let (code, said) = tidewire(&["backup", "check", text(&kept)]);
-    assert!(code == Some(0) && said.contains("is whole"), "{said}");
+    assert!(code == Some(0) && said.contains("is intact"), "{said}");
     assert!(a.api().wrote("last", "only the peer has it"));
     eventually("the peer has it", 60, || b.api().value("last"));
 
@@ -96,7 +96,7 @@ fn a_kill_in_the_middle_leaves_nothing_that_looks_whole() {
     fill(&server, 0);
     let kept = backups.join("daily");
     let whole = || tidewire(&["backup", "check", text(&kept)]);
-    assert!(whole().1.contains("no whole backup"), "nothing was written yet");
+    assert!(whole().1.contains("no complete backup"), "nothing was written yet");
     for round in 0..4 {
         let url = format!("http://127.0.0.1:{}", server.http_port());
         let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
@@ -106,7 +106,7 @@ fn a_kill_in_the_middle_leaves_nothing_that_looks_whole() {
         server.kill();
         child.wait().expect("a child of ours");
         let (code, said) = whole();
-        assert!(code == Some(0) || said.contains("no whole backup"), "{said}");
+        assert!(code == Some(0) || said.contains("no complete backup"), "{said}");
         server.start();
         backup(&server);
         assert_eq!(whole().0, Some(0));

@@ -26,7 +26,7 @@ fn a_command_gets_each_item_and_stops_at_the_one_that_fails() {
         let (_, listed) = run(&["consumers", "list"]);
         listed.contains("backing_off").then_some(listed)
     });
-    assert!(listed.contains("the command ended with status 1"), "{listed}");
+    assert!(listed.contains("the command exited with status 1"), "{listed}");
     assert_eq!(run(&["consumers", "pause", "billing", "--reason", "it is wrong"]).0, Some(0));
     let (_, status) = run(&["status"]);
     assert!(status.contains("consumer billing of tree t is paused: it is wrong"), "{status}");

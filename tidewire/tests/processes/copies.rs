@@ -50,7 +50,7 @@ fn a_restored_copy_is_refused_with_advice_and_costs_nobody_else_anything() {
     });
     let reason = link["reason"].as_str().expect("a reason");
     assert!(reason.contains("LogWentBack"), "{reason}");
-    assert!(reason.contains("put back the newest copy of its data directory"), "{reason}");
+    assert!(reason.contains("restore the newest copy of its data directory"), "{reason}");
     let found = b.api().scan();
     let lost = (0..200).map(entry).find(|(key, value)| found.get(key) != Some(value));
     assert_eq!((lost, found.len()), (None, 200));
@@ -59,7 +59,7 @@ fn a_restored_copy_is_refused_with_advice_and_costs_nobody_else_anything() {
     let link = eventually("a holds b's write back", 30, || {
         a.api().peer("b", "receive").filter(|link| link["state"] == "waiting")
     });
-    assert!(link["reason"].as_str().is_some_and(|reason| reason.contains("writes of a")), "{link}");
+    assert!(link["reason"].as_str().is_some_and(|reason| reason.contains("writes from a")), "{link}");
     assert!(a.api().wrote("own", "write"), "a still serves");
     eventually("b's write reaches a", 30, || a.api().value("after").filter(|value| value == "the-copy"));
     let link = a.api().peer("b", "send").expect("the link is shown");

@@ -171,5 +171,5 @@ fn watch_goes_on_behind_its_last_line_when_the_server_is_back() {
     child.kill().expect("a child of ours");
     let said = child.wait_with_output().expect("a child of ours").stderr;
     let said = String::from_utf8(said).expect("text");
-    assert_eq!(said.matches("going on behind the last line").count(), said.lines().count(), "{said}");
+    assert_eq!(said.matches("will resume after the last line").count(), said.lines().count(), "{said}");
 }

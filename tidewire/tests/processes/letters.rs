@@ -47,12 +47,12 @@ fn f35_a_dead_letter_is_listed_shown_dropped_and_replayed_and_survives_a_kill() 
     let (code, said) = b.tidewire(&["dead-letters", "show", TREE, &first]);
     assert!(code == Some(0) && said.contains("record_base64") && said.contains("large1"), "{said}");
     let (code, said) = b.tidewire(&["dead-letters", "show", TREE, "a/0/99"]);
-    assert!(code == Some(1) && said.contains("nothing is parked"), "{said}");
+    assert!(code == Some(1) && said.contains("there is no dead letter"), "{said}");
     let (code, said) = b.tidewire(&["dead-letters", "replay", TREE, &first]);
     assert!(code == Some(1) && said.contains("still cannot be applied"), "{said}");
 
     let (code, said) = b.tidewire(&["dead-letters", "drop", TREE, &first]);
-    assert!(code == Some(0) && said.contains("never applied"), "{said}");
+    assert!(code == Some(0) && said.contains("never be applied"), "{said}");
     assert_eq!(list(&b).len(), 1);
     b.kill();
     b.configure(&[("a", a.replication_port())], "");

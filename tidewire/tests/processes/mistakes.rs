@@ -57,24 +57,24 @@ fn f33_trees_without_their_metadata_are_refused_and_taken_over_when_told_to() {
     for damaged in [&b""[..], b"no redb"] {
         std::fs::write(&meta, damaged).expect("written");
         let (code, said) = refused(&server);
-        assert!(code == Some(1) && said.contains("put the data directory back whole"), "{code:?}: {said}");
+        assert!(code == Some(1) && said.contains("restore the whole data directory"), "{code:?}: {said}");
     }
     std::fs::remove_file(&meta).expect("removed");
     // The first start without it must not make the second one work.
     for _ in 0..2 {
         let (code, said) = refused(&server);
         assert!(
-            code == Some(1) && said.contains("knows nothing of them") && said.contains("VERSION"),
+            code == Some(1) && said.contains("missing from its metadata") && said.contains("VERSION"),
             "{code:?}: {said}"
         );
     }
     std::fs::write(&version, "one\n").expect("written");
     let (code, said) = refused(&server);
-    assert!(code == Some(1) && said.contains("\"one\", which is no layout"), "{code:?}: {said}");
+    assert!(code == Some(1) && said.contains("\"one\", which is not a layout"), "{code:?}: {said}");
     std::fs::remove_file(&version).expect("removed");
     server.start();
     assert_eq!(server.api().value("k").as_deref(), Some("v"), "nothing of the log is lost");
-    assert!(server.log().contains("trees are taken over without metadata"), "{}", server.log());
+    assert!(server.log().contains("adopting trees without metadata"), "{}", server.log());
     server.kill();
     server.start();
     assert_eq!(server.api().value("k").as_deref(), Some("v"), "from then on it starts as any other");
@@ -90,7 +90,10 @@ fn a_directory_of_a_later_layout_is_refused_by_its_number() {
     assert_eq!(std::fs::read_to_string(&version).expect("there"), "1\n");
     std::fs::write(&version, "2\n").expect("written");
     let (code, said) = refused(&server);
-    assert!(code == Some(1) && said.contains("layout 2, this program knows layout 1"), "{code:?}: {said}");
+    assert!(
+        code == Some(1) && said.contains("layout 2, but this program supports layout 1"),
+        "{code:?}: {said}"
+    );
     std::fs::write(&version, "1\n").expect("written");
     server.start();
     assert_eq!(server.api().value("k").as_deref(), Some("v"), "nothing was touched");

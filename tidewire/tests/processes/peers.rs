@@ -54,14 +54,14 @@ fn a_peer_is_added_paused_resumed_restarted_and_removed_on_the_command_line() {
     assert!(b.api().wrote("k6", "v"));
     gets(&a, "k6", "v");
     let (code, said) = a.tidewire(&["peers", "seal", "b"]);
-    assert!(code == Some(1) && said.contains("not away"), "{said}");
+    assert!(code == Some(1) && said.contains("is connected"), "{said}");
     let json = done(&a, &["peers", "remove", "b", "--json"]);
     assert!(json.contains(r#""freed_bytes":"#), "{json}");
     assert_eq!(a.tidewire(&["peers", "remove", "b"]).0, Some(1), "it is gone");
     assert!(done(&a, &["peers", "list"]).contains("no peers"));
     b.kill();
     let said = done(&a, &["peers", "seal", "b"]);
-    assert!(said.contains("sealed b out"), "its writes are known: {said}");
+    assert!(said.contains("sealed b;"), "its writes are known: {said}");
     assert!(done(&a, &["peers", "list"]).contains("sealed out"));
     a.kill();
     let (code, said) = a.tidewire(&["peers", "pause", "b"]);
@@ -84,7 +84,7 @@ fn a_peer_of_the_file_is_removed_by_the_file_and_sighup_takes_what_it_says_over(
     gets(&b, "k1", "v");
 
     let (code, said) = a.tidewire(&["peers", "remove", "b"]);
-    assert!(code == Some(1) && said.contains("take it out of the file"), "{said}");
+    assert!(code == Some(1) && said.contains("delete it from the file"), "{said}");
     done(&a, &["peers", "remove", "b", "--until-restart"]);
     assert!(done(&a, &["peers", "list"]).contains("no peers"));
     a.hang_up();
@@ -114,7 +114,7 @@ fn f17_a_seed_that_was_ordered_from_a_peer_is_not_waited_for_when_that_is_remove
         done(&a, &["peers", "add", "b", "http://127.0.0.1:1"]);
         done(&a, &["peers", "reseed", "b"]);
         let waits = done(&a, &["status"]);
-        assert!(waits.contains("waits for b to send a snapshot"), "{waits}");
+        assert!(waits.contains("waiting for b to send a snapshot"), "{waits}");
         done(&a, &["peers", order, "b"]);
         let after = done(&a, &["status"]);
         assert!(after.contains("health ok") && !after.contains("reseeding"), "{order}: {after}");

@@ -23,7 +23,7 @@ fn a_sink_by_command_is_kept_until_the_file_lists_it() {
         ("[sinks.librdkafka]\n\"plugin.library.paths\" = \"x\"", "librdkafka"),
         (
             "[sinks.security]\nprotocol = \"ssl\"\nca_file = \"/etc/passwd\"",
-            "security.ca_file: is the name of a file",
+            "security.ca_file: must be the name of a file",
         ),
         ("[sinks.security]\nprotocol = \"ssl\"\nca_file = \"ca\"", "cluster.secrets_dir, which is not set"),
         ("topik = \"x\"", "did you mean \"topic\""),
@@ -35,7 +35,7 @@ fn a_sink_by_command_is_kept_until_the_file_lists_it() {
     let (code, said) = add(&server, "");
     assert!(code == Some(0) && said.contains("added out"), "{said}");
     let (code, said) = add(&server, "");
-    assert!(code == Some(1) && said.contains("is there already"), "{said}");
+    assert!(code == Some(1) && said.contains("already exists"), "{said}");
     let (code, said) = server.tidewire(&["sinks", "change", "out", "topic=other", "on_poison=dead_letter"]);
     assert!(code == Some(0) && said.contains("changed out"), "{said}");
     let (code, said) = server.tidewire(&["sinks", "list"]);
@@ -62,7 +62,7 @@ fn a_sink_by_command_is_kept_until_the_file_lists_it() {
         std::fs::read_to_string(&out).ok().filter(|text| text.contains("\"k\""))
     });
     let (code, said) = server.tidewire(&["sinks", "change", "out", "path=/x"]);
-    assert!(code == Some(1) && said.contains("was not added by command"), "{said}");
+    assert!(code == Some(1) && said.contains("was not added with `sinks add`"), "{said}");
     server.configure(&[], &listed("on_poison = \"dead_letter\"\n"));
     server.hang_up();
     eventually("the changed settings are taken over", 30, || {
@@ -96,7 +96,7 @@ fn orders_do_not_wait_long_for_a_sink_whose_broker_is_away() {
         });
         for order in orders.collect::<Vec<_>>() {
             let ((code, said), took) = order.join().expect("an answer");
-            assert!(code == Some(0) || said.contains("another change of the settings"), "{said}");
+            assert!(code == Some(0) || said.contains("another settings change"), "{said}");
             assert!(took < Duration::from_secs(5), "{took:?}: {said}");
         }
     });

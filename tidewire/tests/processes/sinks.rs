@@ -242,7 +242,7 @@ fn keys_are_sent_once_more_by_command_and_a_wrong_order_says_what_is_right() {
         (&["sinks", "resend", "out"][..], "--key"),
         (&["sinks", "resend", "other", "--key", "a1"], "no sink other"),
         (&["sinks", "skip", "out", "a/0/1"], "not halted at the record a/0/1; it is caught_up"),
-        (&["dead-letters", "replay", TREE, "a/0/1", "--sink", "out"], "nothing of sink out is parked"),
+        (&["dead-letters", "replay", TREE, "a/0/1", "--sink", "out"], "sink out has no dead letter"),
     ] {
         let (done, said) = tidewire(&server, args);
         assert!(!done && said.contains(expected), "{said}");

@@ -106,7 +106,7 @@ fn a_tree_whose_streams_are_full_says_which_one_to_trim() {
         assert_eq!(run(&["append", "large", &item]).0, Some(0));
     }
     let (code, said) = run(&["append", "small", "x"]);
-    assert!(code == Some(3) && said.contains("\"large\" keeps most"), "{said}");
+    assert!(code == Some(3) && said.contains("\"large\" is the largest"), "{said}");
     assert_eq!(run(&["trim", "large", "3"]).0, Some(0));
     assert_eq!(run(&["append", "small", "x"]).0, Some(0));
 }
@@ -148,7 +148,7 @@ fn streams_take_items_everywhere_and_get_another_home() {
     assert!(code == Some(0) && said.ends_with("_0000000000000003"), "{said}");
     servers[1].kill();
     let (code, said) = run(&servers[0], &["streams", "append", "mail/eu", "x"]);
-    assert!(code == Some(3) && said.contains("b takes"), "{said}");
+    assert!(code == Some(3) && said.contains("b is the home"), "{said}");
     let failover = ["streams", "failover", "mail/", "--tree", TREE];
     let (code, said) = run(&servers[0], &failover);
     assert!(code == Some(1) && said.contains("peers seal b"), "{said}");

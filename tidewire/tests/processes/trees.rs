@@ -23,9 +23,9 @@ fn a_tree_is_created_changed_and_deleted_on_the_command_line() {
         &a,
         &["trees", "create", "orders", "wal_retention=2s"],
         2,
-        "wal_retention: 2s would leave a peer no time",
+        "wal_retention: 2s would leave a peer too little time",
     );
-    refused(&a, &["trees", "create", "t"], 1, "there already");
+    refused(&a, &["trees", "create", "t"], 1, "already exists");
     for server in [&a, &b] {
         let said = done(server, &["trees", "create", "orders", "partitions=4", "wal_retention=2d"]);
         assert!(said.contains("created orders"), "{said}");
@@ -41,14 +41,14 @@ fn a_tree_is_created_changed_and_deleted_on_the_command_line() {
     a.start();
     done(&a, &["trees", "set", "orders", "wal_retention=", "wal_max_bytes=1GiB"]);
     let said = done(&a, &["trees", "set", "orders", "consistency=eventual"]);
-    assert!(said.contains("from the next start of the server on: consistency"), "{said}");
+    assert!(said.contains("take effect at the next start: consistency"), "{said}");
     let list = done(&a, &["trees", "list"]);
     let line = list.lines().find(|line| line.starts_with("orders")).expect("listed");
     let fields: Vec<&str> = line.split_whitespace().collect();
     assert_eq!(fields, ["orders", "trees", "create", "4", "eventual", "-", "-", "1GiB"], "{list}");
-    refused(&a, &["trees", "set", "orders", "partitions=8"], 1, "is 4 for as long as the tree exists");
+    refused(&a, &["trees", "set", "orders", "partitions=8"], 1, "is fixed at 4");
     refused(&a, &["trees", "set", "t", "wal_retention=2d"], 1, "change it there and send SIGHUP");
-    refused(&a, &["trees", "delete", "t"], 1, "take it out of the file");
+    refused(&a, &["trees", "delete", "t"], 1, "remove it from the file");
     refused(&a, &["trees", "delete", "nothing"], 1, "there are: orders, t");
 
     b.kill();
@@ -78,6 +78,6 @@ fn a_tree_that_the_file_lists_no_more_can_be_deleted_and_its_bounds_are_read_aga
     done(&a, &["trees", "delete", "t"]);
     assert!(!a.data_dir().join("trees/t").exists());
     done(&a, &["trees", "create", "t"]);
-    reload(config, "replaces the settings that were given at run time");
+    reload(config, "replaces the settings given at run time");
     assert!(done(&a, &["trees", "list"]).contains("configuration"));
 }

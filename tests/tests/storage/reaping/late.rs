@@ -83,7 +83,7 @@ fn f18_where_there_is_no_room_its_own_link_is_refused_and_says_how_nothing_is_lo
             let mut world = meets(letters).await;
             assert_eq!(parked(&world, 0).len(), 0);
             let said = reasons(&world, 1);
-            for part in [kind, "too late", "dead_letter_bytes", "write anew"] {
+            for part in [kind, "too late", "dead_letter_bytes", "rewrite the data"] {
                 assert!(said.contains(part), "{part}: {said}");
             }
             assert!(value(&world, 1, "of b alone").is_some());

@@ -51,7 +51,7 @@ const AFTER_A_PEER: &[Case] = &[
         "[[trees]]\nname = \"b\"\ninterest = [\"eu/\", \"\"]",
         10,
         "trees[1].interest",
-        &["at least one byte", "empty to hold all keys"],
+        &["must not be empty", "to hold all keys, leave the list empty"],
     ),
     ("[trees]\nname = \"b\"", 8, "", &["not valid TOML"]),
     (

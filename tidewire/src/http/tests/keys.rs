@@ -156,8 +156,8 @@ async fn what_cannot_be_asked_is_400_and_changes_nothing() {
         (format!("DELETE {keys}"), "from and to"),
         (format!("DELETE {keys}?from=a"), "from and to"),
         (format!("DELETE {keys}?from=&to=z"), "one byte"),
-        (format!("DELETE {keys}?from=z&to=a"), "behind its beginning"),
-        (format!("DELETE {keys}?from=k&to=k"), "behind its beginning"),
+        (format!("DELETE {keys}?from=z&to=a"), "must be less than"),
+        (format!("DELETE {keys}?from=k&to=k"), "must be less than"),
         (format!("DELETE {keys}?prefix=a"), "prefix"),
     ] {
         let message = server.send(&request, &[], b"x").refused(400, "invalid");
