@@ -1,7 +1,9 @@
-//! The ledger as a file. Each write appends its changes and, behind them, how far the ledger goes. What stands behind the last
-//! position belongs to a write that was cut short, and is removed at the next start.
+//! Reads and writes the ledger file.
 //!
-//! Bytes are written in hexadecimal, so that any key and value fits on a line.
+//! Each write appends one line per change, followed by a line with the ledger's new position. Anything after the last
+//! position line comes from an interrupted write, and is removed at the next start.
+//!
+//! Keys and values are written in hexadecimal, so that arbitrary bytes fit on one line.
 
 use std::fmt;
 use std::fs::File;
@@ -11,17 +13,17 @@ use std::path::Path;
 use tidewire::Bytes;
 use tidewire::plugin::{Epoch, KeptPosition, SeedNumber, SinkInstance, SnapshotPosition};
 
-/// The first line. A file that begins with something else belongs to somebody else.
+/// The first line of every ledger. A file that starts differently is never modified.
 const HEAD: &[u8] = b"tidewire ledger\n";
-/// So many bytes at the end of the file are searched for the last position, then twice as many, and so on.
+/// The number of bytes at the end of the file to search for the last position. It doubles until one is found.
 const LOOK_BACK: u64 = 64 * 1024;
 
-/// How far the ledger goes: the last line of each write.
+/// The position up to which the ledger is complete. It is the last line of each write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// In the log, and who wrote it.
+    /// The position in the log, with the sink instance and the lease epoch that wrote it.
     pub log: KeptPosition,
-    /// In the rows of the state, which come before the log where that does not reach back far enough.
+    /// The position in the snapshot rows, which a sink receives when the log does not reach back far enough.
     pub rows: Option<SnapshotPosition>,
 }
 
@@ -57,22 +59,22 @@ impl Position {
     }
 }
 
-/// Bytes as a word.
+/// Encodes bytes as `x` followed by hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
-    // A sign before it: an empty value is a word too.
+    // The prefix keeps an empty value from becoming an empty field.
     bytes.iter().fold("x".to_owned(), |text, byte| format!("{text}{byte:02x}"))
 }
 
-/// The bytes of a word; None: it has none.
+/// Decodes the output of [`hex`]. Returns `None` if `word` is not in that format.
 pub fn unhex(word: &str) -> Option<Bytes> {
     let digits = word.strip_prefix('x')?;
     let pairs = (0..digits.len()).step_by(2).map(|at| digits.get(at..at + 2));
     pairs.map(|pair| u8::from_str_radix(pair?, 16).ok()).collect()
 }
 
-/// Opens the ledger, or creates it, and removes what was cut short. Answers its length and its last position.
+/// Opens or creates the ledger and removes any interrupted write. Returns the file's length and last position.
 ///
-/// `InvalidData`: the file is something else, and stays as it is.
+/// Fails with `InvalidData`, and leaves the file unchanged, if the file is not a ledger.
 pub fn begin(path: &Path) -> io::Result<(u64, Option<Position>)> {
     let mut file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
     file.lock()?;
@@ -88,26 +90,27 @@ pub fn begin(path: &Path) -> io::Result<(u64, Option<Position>)> {
     let (end, position) = last_position(&mut file)?;
     file.set_len(end)?;
     file.sync_all()?;
-    // The name of a new file has to outlast a power failure too.
+    // Sync the directory, so that a newly created file survives a power failure.
     let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty());
     File::open(directory.unwrap_or(Path::new(".")))?.sync_all()?;
     Ok((end, position))
 }
 
-/// Appends lines to a ledger that is as long as this run knows it, and answers its new length. A process whose place was taken
-/// by another one fails here.
+/// Appends `lines` to the ledger, syncs it, and returns its new length.
+///
+/// Fails if the file is not `length` bytes long. This stops an old process after a newer one has written to the file.
 pub fn append(path: &Path, length: u64, lines: &str) -> io::Result<u64> {
     let mut file = File::options().append(true).open(path)?;
     file.lock()?;
     if file.metadata()?.len() != length {
-        return Err(io::Error::other("somebody else has written to this ledger, or emptied it"));
+        return Err(io::Error::other("another process has modified or emptied this ledger"));
     }
     file.write_all(lines.as_bytes())?;
     file.sync_data()?;
     Ok(length + lines.len() as u64)
 }
 
-/// The last position, and where its line ends.
+/// Returns the file offset after the last position line, and that position.
 fn last_position(file: &mut File) -> io::Result<(u64, Option<Position>)> {
     let length = file.metadata()?.len();
     let mut size = LOOK_BACK;
@@ -123,12 +126,12 @@ fn last_position(file: &mut File) -> io::Result<(u64, Option<Position>)> {
         if start == 0 {
             return Ok((HEAD.len() as u64, None));
         }
-        // A long write was cut short.
+        // The interrupted write is longer than the searched range.
         size *= 2;
     }
 }
 
-/// The last whole line with a position, and where it ends.
+/// Returns the end offset and the text of the last complete position line.
 fn last_position_in(text: &[u8]) -> Option<(usize, String)> {
     let whole = &text[..=text.iter().rposition(|byte| *byte == b'\n')?];
     let start = whole.windows(4).rposition(|bytes| bytes == b"\nat ")? + 1;
@@ -163,7 +166,7 @@ mod tests {
             append(&path, length, torn).expect("written");
             assert_eq!(begin(&path).expect("readable"), (length, Position::parse(AT)));
         }
-        append(&path, length - 1, "x").expect_err("somebody else has written");
+        append(&path, length - 1, "x").expect_err("the length does not match");
     }
 
     #[test]
@@ -172,7 +175,7 @@ mod tests {
         let path = folder.path().join("ledger");
         for foreign in ["a note", "tidewire ledgers\n"] {
             std::fs::write(&path, foreign).expect("written");
-            assert_eq!(begin(&path).expect_err("somebody else's").kind(), io::ErrorKind::InvalidData);
+            assert_eq!(begin(&path).expect_err("not a ledger").kind(), io::ErrorKind::InvalidData);
             assert_eq!(std::fs::read_to_string(&path).expect("readable"), foreign);
         }
     }

@@ -1,6 +1,7 @@
-//! A sink that writes a ledger: a file with one line for each change, and its own position among them.
+//! An example sink that writes a ledger: a file with one line per change.
 //!
-//! Changes and position go into the [file](file) with one write. So the ledger has each change once, whatever stops the server.
+//! The sink appends the changes and its position to the [file](file) in a single write. The ledger therefore contains
+//! each change exactly once, even if the server crashes.
 
 pub mod file;
 
@@ -15,55 +16,55 @@ use tidewire::{Bytes, Change, Kind, Version};
 
 use file::{Position, hex};
 
-/// The settings: the keys beside `type = "ledger"`.
+/// The sink's settings, read from the `[[sinks]]` entry that has `type = "ledger"`.
 #[derive(Clone, Debug, serde::Deserialize)]
 pub struct LedgerConfig {
-    /// The file.
+    /// The path of the ledger file.
     pub path: PathBuf,
 }
 
-/// The sink.
+/// A sink that appends each change to a ledger file.
 pub struct Ledger {
     path: PathBuf,
     run: Option<Run>,
 }
 
-/// What belongs to one run, from `resume` to `close`.
+/// The state of one run, which lasts from `resume` to `close`.
 struct Run {
     ctx: SinkContext,
-    /// Lines that no write has taken yet.
+    /// Buffered lines that have not been passed to a file write yet.
     lines: String,
-    /// Up to where they go in the log, and in the rows of the state.
+    /// The positions after the buffered lines, in the log (`taken`) and in the snapshot rows (`rows`).
     taken: Cursor,
     rows: Option<SnapshotPosition>,
-    /// They end within a group of the log, which is written whole or not at all.
+    /// Whether the buffered lines end inside a log group. A group must be written completely or not at all.
     within_group: bool,
-    /// A write that is going on, and up to where it goes. It stays here while somebody waits for it: who stops waiting loses
-    /// nothing.
+    /// The file write in progress, and its position. It is stored here and not in a local variable, so that cancelling
+    /// `durable` does not lose it.
     writing: Option<(Position, Begun<io::Result<u64>>)>,
-    /// The last position in the file, and the length of the file.
+    /// The last position line in the file (`kept`) and the file's length (`length`).
     kept: Option<Position>,
     length: u64,
-    /// Everything before it is in the file.
+    /// Every change before this cursor is durable in the file.
     written: Cursor,
-    /// What was answered last.
+    /// The cursor that the sink last reported as durable.
     answered: Cursor,
 }
 
 impl Ledger {
-    /// Checks the settings. Opens nothing: `config check` calls this too.
+    /// Validates the settings and creates the sink. It must not open anything, because `config check` also calls it.
     pub fn new(config: LedgerConfig) -> Result<Self, InvalidSettings> {
         if config.path.as_os_str().is_empty() {
-            return Err(InvalidSettings::form("path is empty; give the file for the ledger"));
+            return Err(InvalidSettings::form("path is empty; set it to the ledger file"));
         }
         Ok(Self { path: config.path, run: None })
     }
 
     fn run(&mut self) -> &mut Run {
-        self.run.as_mut().expect("a run begins with resume")
+        self.run.as_mut().expect("resume is called first")
     }
 
-    /// Compares the ledger with the one that the server remembers, and answers where to go on.
+    /// Compares the ledger's position with the one that the server has stored, and returns the cursor to resume from.
     fn recognise(&self, ctx: &SinkContext, kept: Option<&Position>) -> Result<Cursor, SinkError> {
         let state = ctx.state.as_deref().map(String::from_utf8_lossy).unwrap_or_default();
         let (before, path) = state.split_once(' ').unwrap_or_default();
@@ -74,18 +75,19 @@ impl Ledger {
                 Err(SinkError::new(SinkErrorKind::Transient, "another process has taken over"))
             }
             PositionCheck::LogWentBack => Err(SinkError::log_went_back()),
-            // Nothing of others is there, so the server fills it anew by itself.
+            // The file is empty, so it is safe for the server to refill it automatically.
             PositionCheck::Missing(_) if kept.is_none() && path == self.path.to_string_lossy() => {
                 Err(SinkError::destination_gone(format!("{path} was emptied or deleted")))
             }
             PositionCheck::Missing(_) | PositionCheck::Behind(_) | PositionCheck::OtherLog => {
-                let said = format!("{} does not have what was written to {path}", self.path.display());
+                let said =
+                    format!("{} does not contain the changes delivered to {path}", self.path.display());
                 Err(SinkError::destination_changed(said))
             }
         }
     }
 
-    /// Has the file hold everything that was taken over.
+    /// Writes the buffered lines to the file and waits until they are durable, unless they end inside a log group.
     async fn flush(&mut self) -> Result<(), SinkError> {
         let path = self.path.clone();
         let run = self.run();
@@ -102,14 +104,14 @@ impl Ledger {
                 return Ok(());
             }
             if run.lines.is_empty() && run.rows == run.kept.as_ref().and_then(|kept| kept.rows.clone()) {
-                // Without changes the server alone remembers how far the log is read.
+                // There is nothing to write, so only the server's checkpoint advances.
                 run.written = run.taken;
                 return Ok(());
             }
             let SinkContext { instance, epoch, .. } = run.ctx;
             let log = KeptPosition { position: run.taken, instance, epoch };
             let position = Position { log, rows: run.rows.clone() };
-            // The position stands behind its changes, in the same write.
+            // The position follows its changes in the same write, which makes delivery exactly once.
             let lines = format!("{}{position}\n", std::mem::take(&mut run.lines));
             let (path, length) = (path.clone(), run.length);
             let append = move || file::append(&path, length, &lines);
@@ -134,9 +136,9 @@ impl Sink for Ledger {
         let (length, kept) =
             begun.map_err(|error| failed(&self.path, &error))?.map_err(|error| unread(&self.path, &error))?;
         let from = self.recognise(ctx, kept.as_ref())?;
-        // What an earlier beginning of this sink wrote does not count.
+        // Ignore a position that was written before the sink was last reset.
         let kept = kept.filter(|kept| kept.log.instance == ctx.instance);
-        // The file knows better than the server where it is.
+        // The position in the file takes precedence over the server's checkpoint.
         let own = kept.is_some().then_some(from);
         self.run = Some(Run {
             ctx: ctx.clone(),
@@ -167,7 +169,7 @@ impl Sink for Ledger {
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
         let run = self.run();
         if run.within_group || run.taken == run.answered {
-            // Nothing to answer: the server gives up waiting when it has more.
+            // There is no progress to report. The server cancels this call when it has another batch.
             std::future::pending::<()>().await;
         }
         self.sync().await
@@ -181,7 +183,7 @@ impl Sink for Ledger {
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
-        // What was not synced comes again with the next run. A write that is going on has to end before that.
+        // The next run receives the unsynced changes again. A write in progress must finish before that run starts.
         if let Some((_, work)) = self.run.take().and_then(|run| run.writing) {
             work.await
                 .map_err(|error| failed(&self.path, &error))?
@@ -195,10 +197,11 @@ impl Sink for Ledger {
     }
 }
 
-/// By this a ledger that was emptied, deleted or replaced is noticed. Without it only new changes would come.
+/// Lets the server detect a ledger that was emptied, deleted or replaced. Without this trait, such a ledger would
+/// silently receive only new changes.
 #[async_trait]
 impl StatefulSink for Ledger {
-    /// The server remembers this, and hands it to `resume` as `ctx.state`.
+    /// The server stores these bytes with the checkpoint and passes them to `resume` as `ctx.state`.
     fn state(&self) -> Bytes {
         let kept = self.run.as_ref().and_then(|run| run.kept.as_ref());
         kept.map(|kept| format!("{} {}", kept.log.position, self.path.display()).into()).unwrap_or_default()
@@ -208,25 +211,26 @@ impl StatefulSink for Ledger {
         self.run.as_ref()?.kept.as_ref()?.rows.clone()
     }
 
-    /// A destination that holds the present value of each key, as a table does, lists its keys here: when the sink begins anew,
-    /// the server has it delete those that the tree no longer has.
+    /// A destination that stores the current value of each key, such as a table, lists its keys here. When the sink
+    /// starts over, the server then deletes the keys that are no longer in the tree.
     async fn keys(&mut self, _: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
-        Err(SinkError::new(SinkErrorKind::Config, "a ledger is a history, in which nothing is removed"))
+        Err(SinkError::new(SinkErrorKind::Config, "a ledger is append-only and cannot list its keys"))
     }
 }
 
-/// An error of the destination: the server tries again, later and later, and shows this text.
+/// Converts an I/O failure into a sink error. The server shows the text in the sink's status and retries with backoff.
 fn failed(path: &Path, error: &dyn std::fmt::Display) -> SinkError {
     SinkError::new(SinkErrorKind::Destination, format!("{}: {error}", path.display()))
 }
 
-/// The same of a file that cannot be read. One that is no ledger halts the sink: that is a matter of its settings.
+/// Converts a failure to open the ledger. A file that is not a ledger is a configuration error, which halts the sink.
 fn unread(path: &Path, error: &io::Error) -> SinkError {
     if error.kind() != io::ErrorKind::InvalidData {
         return failed(path, error);
     }
     let said = format!(
-        "{} is no ledger, and stays as it is: give the sink another path, or move this file away, then restart the sink",
+        "{} is not a ledger and was left unchanged; change the sink's path or move the file, then restart \
+         the sink",
         path.display()
     );
     SinkError::new(SinkErrorKind::Config, said)
@@ -236,14 +240,14 @@ fn add_lines(lines: &mut String, ctx: &SinkContext, change: &Change) {
     match change.kind {
         Kind::Set => {
             *lines += &format!("set {} {}", hex(&change.key), hex(&change.value));
-            // No delete follows when the value expires: the destination has to know the moment.
+            // Expiry does not produce a delete, so the destination needs the deadline.
             if let Some(deadline) = change.deadline_ms {
                 *lines += &format!(" until {deadline}");
             }
             lines.push('\n');
         }
         Kind::Delete => *lines += &format!("delete {}\n", hex(&change.key)),
-        // A ledger knows keys alone: each one in the range is deleted.
+        // The ledger has no range deletes, so write one delete for each key that the range removed.
         Kind::DeleteRange => {
             let mut last = None;
             loop {

@@ -1,4 +1,4 @@
-//! The Tidewire server, which also knows `type = "ledger"`.
+//! The Tidewire server with one additional sink type, `type = "ledger"`.
 
 use tidewire::plugin::Server;
 use tidewire_ledger::{Ledger, LedgerConfig};

@@ -1,4 +1,4 @@
-//! The contract of a sink, as tests: they fail until it holds. Change `Rig` to make your sink and to read your destination.
+//! Runs Tidewire's conformance suites against the sink. Adapt `Rig` to create your sink and read your destination.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use tidewire::plugin::{Sink, async_trait};
 use tidewire_ledger::file::unhex;
 use tidewire_ledger::{Ledger, LedgerConfig};
 
-/// A new, empty destination.
+/// A test destination that starts out empty.
 struct Rig(TempDir);
 
 impl Rig {
@@ -25,16 +25,16 @@ impl Rig {
 
 #[async_trait]
 impl SinkRig for Rig {
-    /// The sink, as a server makes it when it starts.
+    /// Creates the sink, as the server does at startup.
     async fn sink(&self) -> Box<dyn Sink> {
         let config = LedgerConfig { path: self.path("ledger") };
-        Box::new(Ledger::new(config).expect("the settings are right"))
+        Box::new(Ledger::new(config).expect("the settings are valid"))
     }
 
-    /// Every change that the destination would still hold if everything crashed now.
+    /// Returns every change that would survive a crash at this moment.
     async fn held(&self) -> Vec<DeliveredChange> {
         let text = std::fs::read_to_string(self.path("ledger")).unwrap_or_default();
-        // What stands behind the last position goes with the next start.
+        // Ignore lines after the last position, because the next start removes them.
         let end = text.rfind("\nat ").and_then(|at| Some(at + 2 + text[at + 1..].find('\n')?));
         let lines = text[..end.unwrap_or_default()].lines();
         lines.filter_map(change).collect()
@@ -57,11 +57,12 @@ async fn the_sink_keeps_its_contract() {
     sink_conformance(async || Box::new(Rig::new()) as Box<dyn SinkRig>).await;
 }
 
-/// For a sink that keeps its position at the destination, together with the changes. Without that, leave out the rest of this file.
+/// Tests exactly-once delivery. Delete the rest of this file unless your sink stores its position in the destination,
+/// atomically with the changes.
 #[async_trait]
 impl ExactlyOnceRig for Rig {
     async fn sink(&self) -> Box<dyn Sink> {
-        // For `fall_back`. There is nothing to copy yet at first.
+        // Save a copy for `fall_back`. The first call fails harmlessly, because the ledger does not exist yet.
         drop(std::fs::copy(self.path("ledger"), self.path("copy")));
         SinkRig::sink(self).await
     }
@@ -71,7 +72,7 @@ impl ExactlyOnceRig for Rig {
     }
 
     async fn replace(&self) {
-        std::fs::remove_file(self.path("ledger")).expect("it is there");
+        std::fs::remove_file(self.path("ledger")).expect("the ledger exists");
     }
 
     async fn fall_back(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Three mistakes that sinks make, and what the suite says to them. You do not need this file.
+//! Shows how the conformance suite reports three common mistakes in sinks. You can delete this file from your copy.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
@@ -14,7 +14,7 @@ enum Mistake {
     AnswersBeforeItIsDurable,
 }
 
-/// What survives a crash.
+/// The data that survives a crash.
 #[derive(Default)]
 struct Stored {
     changes: Vec<DeliveredChange>,
@@ -25,7 +25,7 @@ struct Table {
     stored: Arc<Mutex<Stored>>,
     mistake: Option<Mistake>,
     ctx: Option<SinkContext>,
-    /// Lost in a crash.
+    /// Buffered changes, which a crash loses.
     waiting: Vec<DeliveredChange>,
     taken: Option<Cursor>,
     answered: Option<Cursor>,
@@ -34,7 +34,7 @@ struct Table {
 #[async_trait]
 impl Sink for Table {
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
-        let own = self.stored.lock().expect("nobody panics with it").position;
+        let own = self.stored.lock().expect("the lock is not poisoned").position;
         self.waiting.clear();
         self.taken = Some(own.unwrap_or(ctx.checkpoint));
         (self.ctx, self.answered) = (Some(ctx.clone()), self.taken);
@@ -42,7 +42,7 @@ impl Sink for Table {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        let ctx = self.ctx.as_ref().expect("a run begins with resume");
+        let ctx = self.ctx.as_ref().expect("resume is called first");
         for change in ctx.changes.decode(&batch, batch.start().lsn) {
             let value = (change.kind == Kind::Set).then_some(change.value);
             if value.is_some() || self.mistake != Some(Mistake::ForgetsDeletes) {
@@ -51,7 +51,7 @@ impl Sink for Table {
         }
         self.taken = Some(batch.end());
         if self.mistake == Some(Mistake::StoresItsPositionTooEarly) {
-            self.stored.lock().expect("nobody panics with it").position = self.taken;
+            self.stored.lock().expect("the lock is not poisoned").position = self.taken;
         }
         Ok(())
     }
@@ -62,17 +62,17 @@ impl Sink for Table {
         }
         if self.mistake == Some(Mistake::AnswersBeforeItIsDurable) {
             self.answered = self.taken;
-            return Ok(self.taken.expect("a run begins with resume"));
+            return Ok(self.taken.expect("resume is called first"));
         }
         self.sync().await
     }
 
     async fn sync(&mut self) -> Result<Cursor, SinkError> {
-        let mut stored = self.stored.lock().expect("nobody panics with it");
+        let mut stored = self.stored.lock().expect("the lock is not poisoned");
         stored.changes.append(&mut self.waiting);
         stored.position = self.taken;
         self.answered = self.taken;
-        Ok(self.taken.expect("a run begins with resume"))
+        Ok(self.taken.expect("resume is called first"))
     }
 
     async fn close(&mut self) -> Result<(), SinkError> {
@@ -90,11 +90,11 @@ impl SinkRig for Rig {
     }
 
     async fn held(&self) -> Vec<DeliveredChange> {
-        self.0.lock().expect("nobody panics with it").changes.clone()
+        self.0.lock().expect("the lock is not poisoned").changes.clone()
     }
 }
 
-/// What the suite says; None: the sink passes.
+/// Runs the suite and returns its failure message, or `None` if the sink passes.
 fn verdict(mistake: Option<Mistake>) -> Option<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let suite = async || Box::new(Rig(Arc::default(), mistake)) as Box<dyn SinkRig>;
@@ -104,7 +104,7 @@ fn verdict(mistake: Option<Mistake>) -> Option<String> {
 
 #[test]
 fn the_suite_names_each_mistake() {
-    assert_eq!(verdict(None), None, "without a mistake it passes");
+    assert_eq!(verdict(None), None, "a correct sink passes");
     for (mistake, told) in [
         (Mistake::StoresItsPositionTooEarly, "the destination claims what it does not hold"),
         (Mistake::ForgetsDeletes, "value: None } is below"),
