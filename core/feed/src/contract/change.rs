@@ -1,7 +1,7 @@
-//! [`Change`] and [`ChangeView`]: batches decoded into effective changes, for consumers that want keys and values.
+//! [`Change`] and [`ChangeView`]: decoding of batches into keys and values.
 //!
-//! A log order is not a version order: writes that lost on arrival are left out, so a consumer that applies the changes
-//! in log order ends with the state of the tree.
+//! Log order differs from version order, because a write from a peer can arrive after a newer write to the same key.
+//! Decoding skips such writes, so applying the changes in log order reproduces the contents of the tree.
 
 use bytes::Bytes;
 
@@ -11,89 +11,121 @@ use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FramedBlock, Kind};
 
-/// One effective change: it won when it was applied here. Writes that lost on arrival are left out.
+/// A write or delete that took effect on this site.
+///
+/// A write that lost a conflict when it arrived does not produce a change. The `key`, `end_key` and `value` fields
+/// share memory with their batch, so copy them if you keep them for long.
+///
+/// # Examples
+///
+/// A sink gets changes by passing each batch to [`ChangeView::decode`]. This example uses the in-memory log of the
+/// `test-util` feature.
+///
+/// ```
+/// # #[cfg(feature = "test-util")] {
+/// use tidewire_core_feed::{contract::ChangeView, sink::MemFeed};
+/// use tidewire_core_log::record::{Kind, Mutation};
+///
+/// let log = MemFeed::sample();
+/// log.push(&[Mutation::set("order-17", "paid"), Mutation::delete("order-18")]);
+///
+/// let batch = log.whole();
+/// let changes = log.decode(&batch, batch.start().lsn);
+/// assert_eq!(changes[0].value, "paid");
+/// assert_eq!(changes[1].kind, Kind::Delete);
+/// assert_eq!(changes[1].cursor, batch.end());
+/// # }
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The effect on the key.
     pub kind: Kind,
-    /// The key, or the first key of a range: a slice of its batch, so copy what you keep.
+    /// The key, or the first key of a deleted range.
     pub key: Bytes,
-    /// The key after the last one of a range: a slice of its batch.
+    /// The exclusive end of a deleted range.
     pub end_key: Option<Bytes>,
-    /// The value: a slice of its batch, so copy what you keep.
+    /// The value that was written. Empty for a delete.
     pub value: Bytes,
     /// When the value expires, in milliseconds since 1970.
     pub deadline_ms: Option<u64>,
-    /// Its version.
+    /// The version of the write.
     pub version: Version,
-    /// Its identity; None for a row of the state, of which that is not known.
+    /// The unique identity of the write, or `None` for a snapshot row, whose identity is not known.
     pub dot: Option<Dot>,
-    /// Where it lies in this log; for a row of the state, before which record it belongs.
+    /// The position of the record in the local log. For a snapshot row, the position of the record that follows it.
     pub lsn: Lsn,
-    /// Where reading goes on after it.
+    /// The cursor from which to resume after this change.
     pub cursor: Cursor,
-    /// Its place in the atomic batch that it was written with; None for a write of its own, and for a row of the state.
+    /// The change's place in its atomic batch, or `None` for a single write or a snapshot row.
     pub part: Option<BatchPart>,
 }
 
-/// The place of a change in an atomic batch, all of whose changes have one version. Writes that lost do not count.
+/// The place of a change in an atomic batch. All changes of the batch have the same version.
+///
+/// Writes that lost a conflict on arrival are not counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchPart {
-    /// Its number, from 1.
+    /// The number of the change within the batch, starting at 1.
     pub index: u32,
-    /// How many changes of the batch there are here.
+    /// The number of changes that the batch produced on this site.
     pub total: u32,
 }
 
-/// Facts about changes that only the tree knows, not the bytes of a batch.
+/// Decodes batches into changes, and looks up facts about them that require the tree's state.
 pub trait ChangeView: Send + Sync + 'static {
-    /// The effective changes of a batch at or after `from`, in log order, of the stretch that the batch means, or its rows of
-    /// the state. Maintenance is left out, and so are streams.
+    /// Returns the changes of `batch` at or after `from`, in log order, or the batch's snapshot rows as changes.
+    ///
+    /// Skips records outside the batch's range, writes that lost a conflict, maintenance records and stream records.
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change>;
 
-    /// Keys that a range delete removed here, and that nothing has set since: in key order, after a key, at most
-    /// `limit`.
+    /// Returns the keys that the range delete `change` removed on this site and that have not been set since.
+    ///
+    /// The result is in key order, starts after the key `after`, and has at most `limit` keys.
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes>;
 
-    /// Whether the key of a change was deleted or expired since, and what says so is forgotten here or may be at any
-    /// moment: a range delete that comes later in the log does not name it any more. A consumer that asks for
-    /// [`removed`](Self::removed) keys takes such a change for a delete.
+    /// Returns whether the key of `change` has since been deleted or has expired, and its tombstone is gone or may be
+    /// removed at any moment.
+    ///
+    /// [`removed`](Self::removed) does not list such a key for a later range delete. A sink that relies on `removed`
+    /// must therefore treat the change as a delete.
     fn is_forgotten(&self, change: &Change) -> bool {
         let _ = change;
         false
     }
 
-    /// The last seed that the state has taken over: what came with it is not in the log.
+    /// Returns the number of the last seed that the tree imported. The rows of a seed are not in the log.
     fn seeded(&self) -> SeedNumber {
         SeedNumber::ZERO
     }
 
-    /// Some of the keys, deleted ones included, that were set or deleted last by something that lies below a position of the
-    /// log, or nowhere in it: in key order, after a key.
+    /// Returns the next page of snapshot rows after the key `after`, in key order.
+    ///
+    /// It includes each key, deleted or not, whose last write is before the log position `below` or is not in the log.
     fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
         let _ = (below, after);
         StateRows::default()
     }
 
-    /// The present state of some keys, deleted ones included, as far as nothing at or behind a position of the log has
-    /// changed it since; in key order, and not all at once. One key that is asked for alone comes as deleted if the state
-    /// has forgotten it.
+    /// Returns a page of the current rows in `keys`, in key order, including deleted keys.
+    ///
+    /// Skips keys that were changed at or after the log position `below`. If `keys` is a single key that the tree does
+    /// not know, it is returned as deleted.
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         let _ = (keys, below);
         StateRows::default()
     }
 
-    /// Whether the state holds anything of a key: a value, or that it was deleted.
+    /// Returns whether the tree has a value or a tombstone for `key`.
     fn knows(&self, key: &[u8]) -> bool {
         let _ = key;
         true
     }
 
-    /// The name of an origin, or a text with its tag if it is not known.
+    /// Returns the name of an origin, or a description with its tag if the name is unknown.
     fn origin_name(&self, origin: OriginTag) -> String;
 }
 
-/// The rows of a batch as changes.
+/// Appends the snapshot rows of `batch` to `into` as changes.
 pub fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
     let rows = batch.rows().iter().filter(|row| !is_stream_key(&row.key));
     let changes = rows.map(|row| Change {
@@ -111,7 +143,7 @@ pub fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
     into.extend(changes);
 }
 
-/// Decodes a block; `effective` says of a record's position whether it won when it was applied.
+/// Appends the changes of a block to `into`. `effective` returns whether the record at a position took effect.
 pub fn decode_block(
     framed: &FramedBlock,
     incarnation: Incarnation,
@@ -171,13 +203,13 @@ pub fn decode_block(
 /// The atomic batch that is being decoded.
 struct AtomicBatch {
     version: Option<Version>,
-    /// Where its changes begin.
+    /// The index of the batch's first change in the output.
     first: usize,
     total: u32,
 }
 
 impl AtomicBatch {
-    /// Counts a change, which comes behind the decoded ones. The total is known at the end.
+    /// Counts the change that is about to be appended to `decoded`. `end` fills in the total later.
     fn count(&mut self, version: Version, decoded: &mut [Change]) -> BatchPart {
         if self.version != Some(version) {
             self.end(decoded);

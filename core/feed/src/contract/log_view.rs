@@ -1,4 +1,4 @@
-//! [`LogView`]: what a shipper needs of a tree besides its feed.
+//! [`LogView`]: the information about a tree's log that a shipper needs in addition to the feed.
 
 use async_trait::async_trait;
 
@@ -9,107 +9,116 @@ use crate::feed::Cursor;
 use crate::id::{ClusterId, Incarnation, Lsn, OriginTag, PartitionId};
 use crate::record::Interest;
 
-/// Where a receiver stands in this log.
+/// The position of a receiver in the local log, as found by [`LogView::locate`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Located {
-    /// Shipping goes on here: everything of the origin before it is covered by the receiver.
+    /// Shipping resumes at this cursor. The receiver has all of the origin's earlier records.
     At(Cursor),
-    /// The receiver holds something else of the origin than this log, or, of the local origin, more: a log has gone back
-    /// to an older copy.
+    /// One of the two logs was restored from an older copy. The receiver has different records of the origin than this
+    /// log, or it has more of this site's own records.
     WentBack {
-        /// In which partition that shows.
+        /// The partition in which the logs differ.
         partition: PartitionId,
-        /// The receiver's watermark there.
+        /// The receiver's watermark in that partition.
         held: Watermark,
-        /// This log's watermark there.
+        /// The local watermark in that partition.
         here: Watermark,
     },
-    /// The log no longer holds what the receiver needs next.
+    /// The log no longer contains the next record that the receiver needs.
     FellOff {
         /// The lowest position that is retained.
         lowest: Lsn,
     },
 }
 
-/// How far a log is applied: its end, and what holds there, all of one moment.
+/// The end of the applied log and the progress of each origin, captured at the same moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
     /// The end of the applied log.
     pub end: Cursor,
-    /// The progress of each origin with the log up to that end.
+    /// The progress of each origin at that position.
     pub progress: Progress,
 }
 
-/// The part of a tree that a shipper needs besides the feed.
+/// The view of a tree's log that a shipper needs in addition to the feed.
 #[async_trait]
 pub trait LogView: Send + Sync + 'static {
-    /// The identity of the tree. Never changes.
+    /// Returns the identity of the tree, which never changes.
     fn identity(&self) -> TreeIdentity;
 
-    /// Which keys are held here. A shipper announces them to its peer first, so it begins anew when they change.
+    /// Returns the keys that this site holds. A shipper announces them when it connects, so it restarts when they
+    /// change.
     fn interest(&self) -> Interest {
         Interest::all()
     }
 
-    /// The time of day as it is reported to peers, in milliseconds since 1970; 0: nothing to be relied on.
+    /// Returns the wall-clock time to report to peers, in milliseconds since 1970, or 0 if the clock is unreliable.
     fn reported_millis(&self) -> u64 {
         0
     }
 
-    /// Takes over what the clock of a peer says now; 0: it does not know. It speaks for or against the clock here.
+    /// Records a peer's current wall-clock time, which is used to check the local clock. 0 means that it is unknown.
     fn hear_clock(&self, _peer: &ClusterId, _millis: u64) {}
 
-    /// Takes note that a peer holds no more of this log than is here, and whether it knows streams.
+    /// Records that a peer has no more of this log than this site has, and whether the peer supports streams.
     fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
 
-    /// Where the local origin's applied records end, by partition.
+    /// Returns the end of this site's own applied records in each partition.
     fn tails(&self) -> OriginMarks;
 
-    /// The first position that the log retains.
+    /// Returns the first position that the log retains.
     fn first(&self) -> Cursor;
 
-    /// The end of the applied log.
+    /// Returns the end of the applied log.
     fn end(&self) -> Cursor;
 
-    /// How many bytes of the log lie between a position and the end.
+    /// Returns the number of bytes between `lsn` and the end of the log.
     fn bytes_after(&self, lsn: Lsn) -> u64;
 
-    /// When the first record at or after a position was written, in milliseconds since 1970. Never waits for the disk: the
-    /// first answer for a position may be that of a later record.
+    /// Returns when the first record at or after `lsn` was written, in milliseconds since 1970.
+    ///
+    /// This method never waits for the disk, so the first call for a position may return the time of a later record.
     fn written_ms(&self, lsn: Lsn) -> Option<u64> {
         let _ = lsn;
         None
     }
 
-    /// The end of the applied log with what holds there.
+    /// Returns the end of the applied log and the progress of each origin there.
     fn standing(&self) -> Standing;
 
-    /// The same, with the newest promise about the local origin that can be made now.
+    /// Like [`standing`](Self::standing), but with the newest closed timestamp that this site can promise for its own
+    /// writes.
     async fn outlook(&self) -> Standing;
 
-    /// The other origins whose records the log may hold, and the incarnations of their logs.
+    /// Returns the other origins whose records the log may contain, with the incarnations of their logs.
     fn origins(&self) -> Vec<(ClusterId, Incarnation)>;
 
-    /// Finds where shipping of an origin goes on for a receiver that covers `held` of it (of the incarnation known here;
-    /// None: nothing), and whether the receiver's marks can come from the history of the origin that is known here.
+    /// Finds the position from which to ship the records of `origin`, and checks that the receiver's watermarks are
+    /// consistent with the local history of that origin.
+    ///
+    /// `held` has the receiver's watermarks for the locally known incarnation, or is `None` if the receiver has no
+    /// records.
     ///
     /// # Errors
-    /// When the log cannot be read.
+    /// Fails if the log cannot be read.
     async fn locate(&self, origin: OriginTag, held: Option<&OriginMarks>) -> Result<Located, Error>;
 
-    /// The keys of which everything is here; None: there are none. Less than what is held while a seed is wanted for more
-    /// keys than before.
+    /// Returns the keys for which this site has complete data, or `None` if there are none.
+    ///
+    /// This is narrower than [`interest`](Self::interest) while the site waits for a seed after widening its interest.
     fn whole(&self) -> Option<Interest> {
         Some(self.interest())
     }
 
-    /// Begins a seed for a receiver that the log cannot serve: all that is applied here of the keys that it holds, as
-    /// of a position at or above the end of the log at the moment of the call. The caller first makes sure that the log
-    /// behind that end is retained.
+    /// Starts a seed for a receiver that cannot catch up from the log.
+    ///
+    /// The seed contains all applied data for the keys in the receiver's interest, as of a position at or after the
+    /// current end of the log. The caller must first ensure that the log is retained from that end onward.
     ///
     /// # Errors
-    /// `Unavailable` while the tree takes over a seed itself; `Refused` by a log that gives none, or not of all these keys.
+    /// Returns `Unavailable` while the tree is importing a seed, and `Refused` if the log cannot provide a seed for all
+    /// of these keys.
     async fn seed(&self, _interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {
-        Err(Error::new(ErrorKind::Refused, "this log gives no seeds"))
+        Err(Error::new(ErrorKind::Refused, "this log does not provide seeds"))
     }
 }

@@ -1,7 +1,8 @@
 //! The types and traits through which sinks, shippers and appliers use a tree without depending on it.
 //!
-//! [`ChangeView`] decodes the log into changes, [`LogView`] shows the log to a shipper, [`ApplyTarget`] takes writes
-//! from peers, and [`Staging`] takes a seed. The tree implements them, and re-exports them from its own module.
+//! [`ChangeView`] decodes the log into changes, [`LogView`] describes the log to a shipper, [`ApplyTarget`] applies
+//! writes from peers, and [`Staging`] receives a seed. The tree implements these traits and re-exports them from its
+//! own module.
 
 mod change;
 mod identity;

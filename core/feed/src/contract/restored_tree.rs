@@ -5,8 +5,8 @@ use crate::id::{Lsn, SeedNumber};
 /// A tree that was restored from a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestoredTree {
-    /// The position after its last record. Positions above it that were given out before are of a history that was lost.
+    /// The position after the last restored record. Higher positions issued before the restore belong to lost history.
     pub end: Lsn,
-    /// The last seed before it was restored, and now.
+    /// The number of the last seed, before and after the restore.
     pub seeds: (SeedNumber, SeedNumber),
 }

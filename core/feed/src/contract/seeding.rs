@@ -1,4 +1,6 @@
-//! A seed: the state of a tree as a stream of bytes. [`SeedReader`] gives it, [`Staging`] takes it, [`SeedWish`] asks for it.
+//! Seeds, which transfer a snapshot of a tree between sites as a stream of bytes.
+//!
+//! A [`SeedWish`] requests a seed, a [`SeedReader`] produces it, and [`Staging`] receives it.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -7,81 +9,90 @@ use crate::error::Error;
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Incarnation};
 
-/// A seed that is wanted, whether or not the log of a giver would do.
+/// A request for a seed, which applies even if the site could catch up from a peer's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedWish {
-    /// The only peer that may give it; None: the first peer that offers one.
+    /// The only peer that may send the seed, or `None` to accept the first peer that offers one.
     pub from: Option<ClusterId>,
 }
 
-/// The largest piece of a seed: what one message carries.
+/// The maximum number of seed bytes in one message.
 pub const SEED_PIECE_BYTES: usize = 256 * 1024;
 
-/// A seed that is being sent.
+/// Produces the bytes of a seed on the sending site.
 #[async_trait]
 pub trait SeedReader: Send {
-    /// The position from which the receiver continues with the log.
+    /// Returns the log position from which the receiver continues after the seed.
     fn position(&self) -> Cursor;
 
-    /// Every origin that the seed may name, the giver included.
+    /// Returns every origin that the seed may refer to, including the sender.
     fn origins(&self) -> Vec<(ClusterId, Incarnation)>;
 
-    /// The writes that the seed covers and does not have, though they were never deleted: dead letters that were dropped.
-    /// As docs/format.md says, for [`Staging::dropped`]; empty: none.
+    /// Returns the list of dropped dead letters, for [`Staging::dropped`]. It is empty if there are none.
+    ///
+    /// The seed covers these writes but does not contain them, although they were never deleted. docs/format.md
+    /// describes the encoding.
     fn dropped(&self) -> Bytes {
         Bytes::new()
     }
 
-    /// The next bytes, at most [`SEED_PIECE_BYTES`]; None behind the last. Not cancel-safe: after a dropped call the
-    /// reader is unusable.
+    /// Returns the next piece of at most [`SEED_PIECE_BYTES`], or `None` after the last piece.
+    ///
+    /// This method is not cancel-safe. The reader is unusable after a cancelled call.
     ///
     /// # Errors
-    /// When the tree takes over a seed itself: the reader is over then.
+    /// Fails if the tree imports a seed in the meantime. The reader is then unusable.
     async fn next(&mut self) -> Result<Option<Bytes>, Error>;
 }
 
 /// The result of importing a seed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Imported {
-    /// Rows of the seed, deleted ones included.
+    /// The number of rows in the seed, including deleted keys.
     pub rows: u64,
-    /// Its bytes.
+    /// The size of the seed in bytes.
     pub bytes: u64,
-    /// Keys that are other now than before.
+    /// The number of keys that the import changed.
     pub changed: u64,
-    /// Writes of this cluster, made on an older copy of its log, that were written anew.
+    /// The number of local writes that were written again because they were made on an older copy of this site's log.
     pub rewritten: u64,
 }
 
-/// A seed that is being received. One at a time; dropping it gives it up.
+/// Receives a seed. A tree receives one seed at a time, and dropping this value abandons it.
 #[async_trait]
 pub trait Staging: Send {
-    /// Takes the next bytes, in order.
+    /// Appends the next piece of the seed.
     ///
     /// # Errors
-    /// `Unavailable` when the bytes cannot be stored: the seed is over then. Also the errors of
-    /// [`import`](Self::import), as soon as the first bytes show that the seed cannot be imported.
+    /// Returns `Unavailable` if the bytes cannot be stored, which ends the transfer. Also returns the errors of
+    /// [`import`](Self::import) as soon as the first bytes show that the seed cannot be imported.
     async fn write(&mut self, piece: Bytes) -> Result<(), Error>;
 
-    /// Takes what [`SeedReader::dropped`] gave, before the import: what is here of these writes stays. The default ignores
-    /// it.
+    /// Receives the list from [`SeedReader::dropped`], so that the import keeps the local copies of those writes.
+    ///
+    /// Call it before the import. The default implementation ignores the list.
     ///
     /// # Errors
-    /// `Corrupt` when that is no such list.
+    /// Returns `Corrupt` if the list cannot be decoded.
     fn dropped(&mut self, list: Bytes) -> Result<(), Error> {
         drop(list);
         Ok(())
     }
 
-    /// How many bytes have come.
+    /// Returns the number of bytes received so far.
     fn bytes(&self) -> u64;
 
-    /// Joins the whole seed with what is here: durable when it returns. No page may be applied meanwhile. Dropping the
-    /// future does not stop it.
+    /// Merges the complete seed into the tree, and returns when the result is durable.
+    ///
+    /// The caller must not apply pages during the import. Dropping the future does not stop the import.
     ///
     /// # Errors
-    /// `Corrupt` when the bytes are not what was sent, `Conflict` when a log is known here under another incarnation,
-    /// or, with `LateRows`, when it might bring back what is forgotten here,
-    /// `Refused` when the giver's clock is too far ahead, `Unavailable` when it cannot be stored. Nothing has changed.
+    /// The tree is unchanged after any of these errors:
+    ///
+    /// - `Corrupt` if the bytes differ from those that were sent.
+    /// - `Conflict` if this site knows one of the logs under another incarnation.
+    /// - `Conflict` with `LateRows` if the seed might bring back keys whose tombstones were already removed.
+    /// - `Refused` if the sender's clock is too far ahead.
+    /// - `Unavailable` if the result cannot be stored.
     async fn import(self: Box<Self>) -> Result<Imported, Error>;
 }

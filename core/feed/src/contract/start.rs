@@ -2,15 +2,16 @@
 
 use crate::feed::Cursor;
 
-/// Where changes start.
+/// The point at which a reader or a sink starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
-    /// With everything: the rows of the state that the log does not hold, then the oldest change that is retained.
+    /// Starts with snapshot rows for the data that is not in the log, followed by the oldest retained change.
     Beginning,
-    /// With the next change.
+    /// Starts with the next change.
     Now,
-    /// Where another reading was. If the log does not hold all that came since, rows of the state come first. A cursor does not say
-    /// whether the tree was restored from a backup since: to keep a place over restarts, keep
-    /// `Changes::position`, for `Tree::changes_from`.
+    /// Resumes at a cursor. If the log does not contain every change since then, snapshot rows come first.
+    ///
+    /// A cursor cannot detect that the tree was restored from a backup. To resume across restarts, save
+    /// `Changes::position` and pass it to `Tree::changes_from`.
     At(Cursor),
 }

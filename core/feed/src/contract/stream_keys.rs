@@ -5,7 +5,7 @@ pub const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
 /// The first key after the range.
 pub const BEHIND_STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfd];
 
-/// Whether a key is in the range.
+/// Returns whether `key` is in the reserved range.
 #[inline]
 pub fn is_stream_key(key: &[u8]) -> bool {
     key.starts_with(&STREAMS)

@@ -1,4 +1,4 @@
-//! [`ApplyTarget`]: applies the groups that an applier has found ready. A tree is one.
+//! [`ApplyTarget`]: the interface through which an applier writes replicated groups to a tree.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,165 +14,181 @@ use crate::id::{ClusterId, Hlc, Incarnation, OriginTag};
 use crate::record::{Interest, ReadyGroup};
 use crate::wal::Chain;
 
-/// How far a tree has applied its origins, all at one moment.
+/// How far a tree has applied the writes of each origin, captured at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Up to which HLC each origin is complete here, as reported to other clusters.
+    /// For each origin, the HLC up to which this site has all writes, as reported to other sites.
     pub frontier: VersionVector,
-    /// Which offsets of each origin are covered here.
+    /// The offsets of each origin that this site covers.
     pub watermarks: Watermarks,
-    /// Up to which HLC tombstones were removed here. An older record that arrives now is stale: the tombstone that it
-    /// would have lost against may be gone.
+    /// The HLC up to which tombstones have been removed. An older record that arrives later is stale, because the
+    /// tombstone that would have overridden it may be gone.
     pub reaped: Hlc,
 }
 
-/// The dead letters of a target.
+/// A summary of the dead letters of a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parking {
-    /// Their bytes.
+    /// The total size of the dead letters in bytes.
     pub bytes: u64,
-    /// How many bytes there may be.
+    /// The limit for `bytes`.
     pub most_bytes: u64,
-    /// How many wait for an operator's decision, by origin.
+    /// The number of dead letters that await an operator's decision, by origin.
     pub counts: BTreeMap<OriginTag, u64>,
 }
 
 /// The result of [`ApplyTarget::apply`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Applied {
-    /// Records that were new here.
+    /// The number of records that the site did not have yet.
     pub records: u64,
 }
 
-/// Groups that a target has taken over and will apply, whether or not the caller waits for them.
+/// Groups that a target has accepted. It applies them even if the caller does not wait for the result.
 pub struct Applying {
-    /// Ready when they are durable and visible, or have failed: then nothing of them was applied.
+    /// Resolves when the groups are durable and visible. On failure, none of them was applied.
     pub answer: BoxFuture<'static, Result<Applied, Error>>,
-    /// The chain to name when the next groups are handed over.
+    /// The value to pass to [`ApplyTarget::take_over`] with the next groups.
     pub chain: Chain,
 }
 
-/// Where an applier puts what is ready.
+/// The destination for groups that an applier has found ready to apply. A tree implements this trait.
 ///
-/// An implementer keeps these duties: `apply` is all or nothing and in the order given; what it has answered for
-/// survives a crash and is in [`Progress`]; progress never goes back; readers see a prefix of each origin's history.
-/// One applier calls it for a tree, one call of `apply` or `take_over` at a time.
+/// Each tree has one applier, which makes one call to `apply` or `take_over` at a time. An implementation must
+/// guarantee the following:
+///
+/// - `apply` is atomic and applies the groups in the given order.
+/// - Once `apply` succeeds, the groups survive a crash and are included in [`Progress`].
+/// - Progress never moves backward.
+/// - Readers see a prefix of each origin's history.
 #[async_trait]
 pub trait ApplyTarget: Send + Sync + 'static {
-    /// The identity of the tree. Never changes.
+    /// Returns the identity of the tree, which never changes.
     fn identity(&self) -> TreeIdentity;
 
-    /// Which keys are held here: peers send no others.
+    /// Returns the keys that this site holds. Peers send no other keys.
     fn interest(&self) -> Interest {
         Interest::all()
     }
 
-    /// Holds these keys from now on. Called between two calls of [`apply`](Self::apply), and while no seed is joined:
-    /// what peers filtered for the keys that were held before is not applied any more after it. No shipper runs
-    /// meanwhile: the keys that it announced to its peer are no longer right.
+    /// Changes the set of keys that this site holds.
+    ///
+    /// It is called between calls to [`apply`](Self::apply), and never during the import of a seed. Groups that peers
+    /// filtered for the previous interest are not applied afterward. No shipper runs during the call, because the
+    /// interest that it announced to its peer becomes outdated.
     ///
     /// # Errors
-    /// `Unavailable` when it cannot be stored, `Conflict` while something would be lost by it: then nothing has changed.
-    /// `Refused` by a target that always holds the same.
+    /// Returns `Unavailable` if the interest cannot be stored, `Conflict` while the change would lose data, and
+    /// `Refused` if the target has a fixed interest. The interest is then unchanged.
     async fn hold(&self, interest: Interest) -> Result<(), Error> {
         if interest == self.interest() {
             return Ok(());
         }
-        Err(Error::new(ErrorKind::Refused, "which keys this target holds cannot be changed"))
+        Err(Error::new(ErrorKind::Refused, "the interest of this target cannot be changed"))
     }
 
-    /// The present progress.
+    /// Returns the current progress.
     fn progress(&self) -> Progress;
 
-    /// How far each origin is applied for records that depend on it. Dead letters are passed over, so that one record
-    /// that can never be applied does not stop all others.
+    /// Returns how far each origin counts as applied when the dependencies of a record are checked.
+    ///
+    /// This skips dead letters, so that one record that can never be applied does not block all others.
     fn visible(&self) -> VersionVector {
         self.progress().frontier
     }
 
-    /// How far a remote HLC is ahead of the wall clock here, if that is more than is accepted.
+    /// Returns how far `remote` is ahead of the local wall clock, or `None` if it is within the accepted skew.
     fn excess_skew(&self, remote: Hlc) -> Option<Duration>;
 
-    /// This cluster's wall clock in milliseconds, if it has one.
+    /// Returns this site's wall-clock time in milliseconds, if it has a clock.
     fn wall_millis(&self) -> Option<u64> {
         None
     }
 
-    /// The time of day as it is reported to peers, in milliseconds since 1970; 0: nothing to be relied on.
+    /// Returns the wall-clock time to report to peers, in milliseconds since 1970, or 0 if the clock is unreliable.
     fn reported_millis(&self) -> u64 {
         0
     }
 
-    /// Takes over what the clock of a peer says now; 0: it does not know. It speaks for or against the clock here.
+    /// Records a peer's current wall-clock time, which is used to check the local clock. 0 means that it is unknown.
     fn hear_clock(&self, _peer: &ClusterId, _millis: u64) {}
 
-    /// Makes an origin known before its first group is applied; durable when it returns. Repeating it is harmless.
+    /// Durably registers an origin before its first group is applied. This method is idempotent.
     ///
     /// # Errors
-    /// `Conflict` when the origin is known with another incarnation, or another name has the same tag.
+    /// Returns `Conflict` if the origin is known under another incarnation, or if another name has the same tag.
     async fn enroll(&self, origin: &ClusterId, incarnation: Incarnation) -> Result<(), Error>;
 
-    /// Makes groups durable and visible, in order, but for the records that are parked. Dropping the future does not undo
-    /// what was handed over.
+    /// Makes `groups` durable and visible, in order, skipping records that are dead letters.
+    ///
+    /// Dropping the future does not undo groups that were already submitted.
     ///
     /// # Errors
-    /// `Unavailable` when the log failed or is stopping: nothing of the call was applied, and it may be repeated. An error
-    /// whose source is a [`RecordFault`](crate::dead_letters::RecordFault) says that this record is at fault: nothing was applied
-    /// either, and after some more attempts it is parked.
+    /// Returns `Unavailable` if the log has failed or is stopping. Nothing was applied, and the call can be retried.
+    ///
+    /// An error whose source is a [`RecordFault`](crate::dead_letters::RecordFault) identifies a record that cannot be
+    /// applied. Nothing was applied, and after a few more attempts the record becomes a dead letter.
     async fn apply(&self, groups: Vec<ReadyGroup>) -> Result<Applied, Error>;
 
-    /// The first half of [`apply`](Self::apply), for a caller that hands over more groups before the answer comes. They
-    /// are applied behind all that was taken over before. `behind` names what was, if it is not answered yet: if that
-    /// has failed, or fails, these fail as well. The default answers when everything is done.
+    /// Submits groups like [`apply`](Self::apply), but lets the caller submit more before the result is known.
+    ///
+    /// The groups are applied after all previously submitted groups. `behind` identifies earlier groups whose result is
+    /// still pending. If those fail or have failed, these groups fail too. The default implementation waits for
+    /// `apply`.
     ///
     /// # Errors
-    /// As `apply`: nothing was taken over.
+    /// Fails like `apply`, in which case no group was accepted.
     async fn take_over(&self, groups: Vec<ReadyGroup>, behind: Option<Chain>) -> Result<Applying, Error> {
         let applied = self.apply(groups).await?;
         let answer = Box::pin(std::future::ready(Ok(applied)));
         Ok(Applying { answer, chain: behind.unwrap_or_default() })
     }
 
-    /// Takes over that an origin is complete up to `closed`, all its records up to there being applied. Not durable by
-    /// itself: after a restart the next heartbeat says it again.
+    /// Records that all records of `origin` up to `closed` have been applied.
+    ///
+    /// This is not durable by itself. After a restart, the next heartbeat repeats it.
     fn advance(&self, origin: OriginTag, closed: Hlc);
 
-    /// Keeps what can never be applied, all or none; durable when it returns. From here on these records are left out of
-    /// what is applied, and [`progress`](Self::progress) claims nothing at or above their HLC. Repeating it is harmless.
+    /// Stores records that can never be applied as dead letters, atomically and durably. This method is idempotent.
+    ///
+    /// Afterward these records are skipped, and [`progress`](Self::progress) stays below their HLC.
     ///
     /// # Errors
-    /// `TooLarge` when there is no room, until an operator settles some; `Refused` by a target that keeps none.
+    /// Returns `TooLarge` if there is no room until an operator resolves some dead letters, and `Refused` if the target
+    /// does not store dead letters.
     async fn park(&self, letters: Vec<Letter>) -> Result<(), Error> {
         drop(letters);
-        Err(Error::new(ErrorKind::Refused, "this target keeps no dead letters"))
+        Err(Error::new(ErrorKind::Refused, "this target does not store dead letters"))
     }
 
-    /// Why these letters cannot be parked, if that is so: `Refused` by a target that keeps none, `TooLarge` when there is no
-    /// room.
+    /// Returns the error that would prevent storing `letters`, if any: `Refused` if the target does not store dead
+    /// letters, or `TooLarge` if there is no room.
     fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {
-        (!letters.is_empty()).then(|| Error::new(ErrorKind::Refused, "this target keeps no dead letters"))
+        (!letters.is_empty())
+            .then(|| Error::new(ErrorKind::Refused, "this target does not store dead letters"))
     }
 
-    /// The dead letters; None: it keeps none.
+    /// Returns a summary of the dead letters, or `None` if the target does not store any.
     fn parking(&self) -> Option<Parking> {
         None
     }
 
-    /// Whether it can take seeds at all.
+    /// Returns whether the target can import seeds.
     fn takes_seeds(&self) -> bool {
         false
     }
 
-    /// The seed that is wanted, whatever the logs of the peers hold.
+    /// Returns the pending request for a seed, which applies regardless of the contents of the peers' logs.
     fn seed_wish(&self) -> Option<SeedWish> {
         None
     }
 
-    /// Begins to take a seed. From here on it is wanted until one is finished, also after a crash.
+    /// Starts receiving a seed. The target then keeps requesting a seed until one is imported, even after a crash.
     ///
     /// # Errors
-    /// `Busy` while another one comes in; `Unavailable` when it cannot be kept; `Refused` by a target that takes none.
+    /// Returns `Busy` while another seed is being received, `Unavailable` if the seed cannot be stored, and `Refused`
+    /// if the target does not accept seeds.
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
-        Err(Error::new(ErrorKind::Refused, "this target takes no seeds"))
+        Err(Error::new(ErrorKind::Refused, "this target does not accept seeds"))
     }
 }

@@ -11,12 +11,12 @@ use crate::feed::Cursor;
 use crate::id::{Incarnation, Lsn, SinkInstance};
 use crate::testing::Decoder;
 
-/// Everything that reads where consumers stand: what is stored, which is also what people are given as text.
+/// The decoders for the stored positions of consumers. A stored cursor has the same text that users see.
 pub const DECODERS: &[Decoder] = &[
     Decoder {
         name: "cursor",
         samples,
-        decode: |bytes| decode(bytes).map(drop).ok_or_else(|| "no cursor".to_owned()),
+        decode: |bytes| decode(bytes).map(drop).ok_or_else(|| "not a cursor".to_owned()),
         seal: None,
         bytes_per_byte: 16,
         fixed_bytes: 16 * 1024,
@@ -26,7 +26,7 @@ pub const DECODERS: &[Decoder] = &[
         samples: stored_sinks,
         decode: |bytes| {
             let stored = Bytes::copy_from_slice(bytes);
-            StoredSink::decode(&stored).map(drop).ok_or_else(|| "not of a sink".to_owned())
+            StoredSink::decode(&stored).map(drop).ok_or_else(|| "not a stored sink".to_owned())
         },
         seal: None,
         bytes_per_byte: 16,
@@ -35,14 +35,14 @@ pub const DECODERS: &[Decoder] = &[
     Decoder {
         name: "stored-reader",
         samples: stored_readers,
-        decode: |bytes| StoredReader::decode(bytes).map(drop).ok_or_else(|| "not of a reader".to_owned()),
+        decode: |bytes| StoredReader::decode(bytes).map(drop).ok_or_else(|| "not a stored reader".to_owned()),
         seal: None,
         bytes_per_byte: 16,
         fixed_bytes: 16 * 1024,
     },
 ];
 
-/// New, behind something, and silent for too long.
+/// Returns a new reader, one with a position, and an expired one.
 fn stored_readers() -> Vec<Vec<u8>> {
     let new = StoredReader { ttl: Duration::from_hours(168), ..StoredReader::default() };
     let position = Some("c2-000000000000feed-1-0-all-6b31".to_owned());
@@ -51,14 +51,14 @@ fn stored_readers() -> Vec<Vec<u8>> {
     [new, reads, over].map(|reader| reader.encode().into_bytes()).into()
 }
 
-/// At its first beginning, and with something to say of its destination.
+/// Returns a sink that starts over, and one with destination state.
 fn stored_sinks() -> Vec<Vec<u8>> {
     let anew = StoredSink { instance: SinkInstance::new(7), resnapshot: true, ..StoredSink::default() };
     let known = StoredSink { state: "topic orders".into(), unseen: true, resnapshot: false, ..anew.clone() };
     vec![anew.encode(), known.encode()]
 }
 
-/// Near the beginning of a log, and at the end of what can be.
+/// Returns a cursor near the start of a log, and the largest possible cursor.
 fn samples() -> Vec<Vec<u8>> {
     let cursor = |log, lsn| Cursor { incarnation: Incarnation::new(log), lsn: Lsn::new(lsn) }.to_string();
     vec![cursor(0xfeed, 12_345).into_bytes(), cursor(u64::MAX, u64::MAX).into_bytes()]

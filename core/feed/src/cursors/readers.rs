@@ -1,8 +1,8 @@
-//! [`Readers`]: the named readers of a tree's changes, for which its log is kept.
+//! [`Readers`]: the named readers of a tree, for which the log is retained.
 //!
-//! A reader is a consumer of the log until it has been silent for longer than its time to live. Silence is the time in which
-//! this process runs, and neither a reading of that name is open nor a request of it comes. The time of day plays no part.
-//! A restart loses a hundredth of the time to live at most, an hour at most.
+//! A reader retains the log until it has been idle for its time to live (TTL). A reader is idle while it has no open
+//! read and sends no requests. Only time during which this process runs is counted, so the wall clock has no effect. A
+//! restart loses at most 1% of the TTL from the idle time, and never more than an hour.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,30 +20,30 @@ use crate::id::{Incarnation, ReaderName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 use crate::units::HumanDuration;
 
-/// How names of readers begin among the consumers of a log.
+/// The prefix of a reader's name among the consumers of a log.
 pub const READER: &str = "reader ";
-/// How many readers a tree may have.
+/// The maximum number of readers per tree.
 const MOST: usize = 1_000;
-/// The time to live of a reader that is new and names none.
+/// The default TTL of a new reader.
 const TTL: Duration = Duration::from_hours(7 * 24);
 
-/// The name of a reader among the consumers of a log.
+/// Returns the name under which a reader is registered as a consumer of the log.
 pub fn consumer_of_reader(reader: &ReaderName) -> String {
     format!("{READER}{reader}")
 }
 
-/// A named reader at one moment.
+/// The status of a named reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReaderInfo {
-    /// Its name.
+    /// The name of the reader.
     pub name: ReaderName,
-    /// For how long of silence the log is kept for it.
+    /// How long the reader may be idle before the log is no longer retained for it.
     pub ttl: Duration,
-    /// For how long it has been silent.
+    /// How long the reader has been idle.
     pub silent: Duration,
-    /// How many readings of this name are open.
+    /// The number of open reads under this name.
     pub open: usize,
-    /// Its time to live is over: the log is not kept for it any more.
+    /// Whether the TTL has expired, so that the log is no longer retained for the reader.
     pub is_over: bool,
 }
 
@@ -52,7 +52,7 @@ struct Known {
     /// The last acknowledged position in the log.
     cursor: Option<Cursor>,
     open: usize,
-    /// Silence counts from here on, beside what is stored.
+    /// The start of the idle time that is not yet included in `stored.silent`.
     since: Instant,
 }
 
@@ -61,12 +61,12 @@ impl Known {
         if self.open > 0 { Duration::ZERO } else { self.stored.silent + self.since.elapsed() }
     }
 
-    /// It was heard at this moment.
+    /// Resets the idle time.
     fn hear(&mut self) {
         (self.stored.silent, self.since) = (Duration::ZERO, Instant::now());
     }
 
-    /// How often its silence is stored.
+    /// Returns the interval at which the idle time is stored.
     fn step(&self) -> Duration {
         (self.stored.ttl / 100).clamp(Duration::from_secs(1), Duration::from_hours(1))
     }
@@ -75,7 +75,7 @@ impl Known {
         self.open == 0 && !self.stored.is_over && self.silent() >= self.stored.ttl
     }
 
-    /// When its silence has to be looked at; None while it is heard, or once it is over.
+    /// Returns the time until the idle time must be checked, or `None` if the reader is active or expired.
     fn due_in(&self) -> Option<Duration> {
         let left = self.stored.ttl.saturating_sub(self.silent());
         let step = self.step().saturating_sub(self.since.elapsed());
@@ -89,9 +89,9 @@ pub struct Readers {
     registry: Arc<Registry>,
     prefix: String,
     known: Mutex<BTreeMap<ReaderName, Known>>,
-    /// Somebody came or went.
+    /// Notified when a read is closed.
     changed: Notify,
-    /// One beginning or end of a reader at a time.
+    /// Serializes changes to the stored readers.
     changing: tokio::sync::Mutex<()>,
 }
 
@@ -101,7 +101,7 @@ impl std::fmt::Debug for Readers {
     }
 }
 
-/// A reading under a name: while it is there, the reader is not silent.
+/// An open read under a reader's name. The reader is not idle while this value exists.
 #[derive(Debug)]
 pub struct OpenReader {
     readers: Arc<Readers>,
@@ -120,35 +120,35 @@ impl Drop for OpenReader {
 }
 
 impl OpenReader {
-    /// What the reader acknowledged last; None for a new one.
+    /// Returns the last acknowledged position when the read was opened, or `None` for a new reader.
     pub fn position(&self) -> Option<&str> {
         self.position.as_deref()
     }
 
-    /// The reader goes on here, and needs the log from `cursor` on, whatever it acknowledged before.
+    /// Moves the reader to `position` and retains the log from `cursor`, regardless of earlier acknowledgements.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the position cannot be stored.
     pub async fn begin_at(&self, cursor: Cursor, position: &str) -> Result<(), Error> {
         self.readers.note(&self.name, Some(cursor), position).await?;
         self.readers.registry.hold(&consumer_of_reader(&self.name), cursor);
         Ok(())
     }
 
-    /// The reader is done with everything before a position, durably.
+    /// Durably records that the reader has processed everything before `position`.
     ///
     /// # Errors
-    /// As [`Readers::acknowledge`].
+    /// Fails like [`Readers::acknowledge`].
     pub async fn acknowledge(&self, cursor: Cursor, position: &str) -> Result<(), Error> {
         self.readers.acknowledge(&self.name, cursor, position).await
     }
 }
 
 impl Readers {
-    /// Reads the readers of a tree. `registry` has their positions.
+    /// Loads the readers of a tree. Their log positions come from `registry`.
     ///
     /// # Errors
-    /// When the store cannot be read, or holds something else there.
+    /// Fails if the metadata store cannot be read or contains an invalid entry.
     pub async fn open(
         meta: Arc<dyn MetaStore>,
         tree: &TreeName,
@@ -166,11 +166,16 @@ impl Readers {
                 ));
             };
             if let Some(beyond) = stored.cursor().filter(|cursor| registry.has_lost(*cursor)) {
-                // No log has incarnation 0. Under its own, this log would grow past the position, and the reader would miss changes.
+                // The log went back. Use incarnation 0, which no log has. Otherwise the log would grow past the
+                // position again, and the reader would silently miss changes.
                 let nowhere = Cursor { incarnation: Incarnation::new(0), ..beyond };
                 stored.position = Some(nowhere.to_string());
                 lost.push(MetaChange::put(key.clone(), stored.encode()));
-                tracing::warn!(tree = %tree, reader = %name, "the log ends before the position of a reader: it went back, and the reader has to begin anew");
+                tracing::warn!(
+                    tree = %tree,
+                    reader = %name,
+                    "the log went back and ends before a reader's position; the reader must start over"
+                );
             }
             let cursor = cursors.get(&consumer_of_reader(&name)).copied().flatten();
             known.insert(name, Known { stored, cursor, open: 0, since: Instant::now() });
@@ -182,13 +187,14 @@ impl Readers {
         Ok(Self { meta, registry, prefix, known, changed, changing })
     }
 
-    /// Begins a reading under a name. The log is kept for it when this returns. `ttl` changes that of a reader which is
-    /// there; a new one has 7 days without it. With `anew` it goes on nowhere, and one that was silent for too long is as
-    /// good as new.
+    /// Opens a read under `name`, creating the reader if needed. The log is retained for it once this returns.
+    ///
+    /// `ttl` replaces the reader's TTL, which is 7 days by default. If `anew` is true, the stored position is
+    /// discarded, and an expired reader becomes usable again.
     ///
     /// # Errors
-    /// [`FellOff`](crate::error::ErrorDetail::FellOff) when the reader was silent for too long; `Conflict` when there are too
-    /// many; or when it cannot be stored.
+    /// Returns [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader has expired, and `Conflict` if the tree
+    /// has too many readers. Also fails if the reader cannot be stored.
     pub async fn enter(
         self: &Arc<Self>,
         name: &ReaderName,
@@ -214,12 +220,14 @@ impl Readers {
         Ok(OpenReader { readers: self.clone(), name: name.clone(), position })
     }
 
-    /// A reader is done with everything before a position, durably. `position` is where it goes on, as text, and `cursor` from
-    /// where on it needs the log. An older position than the last one changes nothing.
+    /// Durably records that a reader has processed everything before `position`.
+    ///
+    /// `position` is the text from which the reader resumes, and `cursor` is the first log position that it still
+    /// needs. A position older than the last one is ignored.
     ///
     /// # Errors
-    /// `NotFound` when there is no such reader; [`FellOff`](crate::error::ErrorDetail::FellOff) when it was silent for too
-    /// long; or when it cannot be stored.
+    /// Returns `NotFound` if the reader does not exist, and [`FellOff`](crate::error::ErrorDetail::FellOff) if it has
+    /// expired. Also fails if the position cannot be stored.
     pub async fn acknowledge(&self, name: &ReaderName, cursor: Cursor, position: &str) -> Result<(), Error> {
         let last =
             self.known.lock().get(name).filter(|known| !known.stored.is_over).and_then(|known| known.cursor);
@@ -230,14 +238,14 @@ impl Readers {
         self.note(name, Some(cursor), position).await?;
         let consumer = consumer_of_reader(name);
         if self.registry.report(&consumer, cursor) == ReportOutcome::Unknown {
-            // Its end was begun and could not be stored: it is a reader still.
+            // The reader's expiry released the log but could not be stored, so the reader still exists.
             self.registry.register(&consumer).await?;
             self.registry.report(&consumer, cursor);
         }
         Ok(())
     }
 
-    /// Forgets one that was silent for too long, so that another one can be.
+    /// Removes an expired reader to make room for a new one.
     async fn make_room(&self) -> Result<(), Error> {
         let oldest = {
             let known = self.known.lock();
@@ -245,7 +253,8 @@ impl Readers {
             over.min_by_key(|(_, known)| known.since).map(|(name, _)| name.clone())
         };
         let Some(oldest) = oldest else {
-            let said = format!("there are {MOST} readers already; remove some: `tidewire readers list`");
+            let said =
+                format!("there are {MOST} readers already; see `tidewire readers list` and remove some");
             return Err(Error::new(ErrorKind::Conflict, said));
         };
         self.meta.commit(vec![MetaChange::delete(format!("{}{oldest}", self.prefix))]).await?;
@@ -253,7 +262,9 @@ impl Readers {
         Ok(())
     }
 
-    /// Waits until a reader was silent for too long, and names it: the caller [ends](Self::end) it. Stores from time to time how long each is silent. Cancel-safe; for one task.
+    /// Waits until a reader has been idle for its TTL, and returns its name so that the caller can [end](Self::end) it.
+    ///
+    /// While waiting, it periodically stores each reader's idle time. It is cancel-safe, and only one task may call it.
     pub async fn overdue(&self) -> ReaderName {
         loop {
             let due = self.known.lock().values().filter_map(Known::due_in).min();
@@ -274,11 +285,13 @@ impl Readers {
         }
     }
 
-    /// Ends a reader whose time to live is over: `release` gives up its hold on the log, and its answer comes back. None if the
-    /// reader was heard meanwhile. Other readers wait until `release` is done.
+    /// Expires an overdue reader. Awaits `release`, which must release the reader's hold on the log, and returns its
+    /// result.
+    ///
+    /// Returns `None` if the reader has become active again. Other readers wait until `release` completes.
     ///
     /// # Errors
-    /// When that fails, or cannot be stored; then the reader is overdue still.
+    /// Fails if `release` fails or the expiry cannot be stored. The reader then remains overdue.
     pub async fn end<T>(
         &self,
         name: &ReaderName,
@@ -297,10 +310,10 @@ impl Readers {
         Ok(Some(released))
     }
 
-    /// Forgets a reader: `release` gives up its hold on the log, and its answer comes back.
+    /// Removes a reader. Awaits `release`, which must release the reader's hold on the log, and returns its result.
     ///
     /// # Errors
-    /// `NotFound` when there is no such reader; or when that fails, or cannot be stored.
+    /// Returns `NotFound` if the reader does not exist. Also fails if `release` fails or the removal cannot be stored.
     pub async fn forget<T>(
         &self,
         name: &ReaderName,
@@ -316,7 +329,7 @@ impl Readers {
         Ok(released)
     }
 
-    /// All readers, by name.
+    /// Returns all readers, sorted by name.
     pub fn list(&self) -> Vec<ReaderInfo> {
         let known = self.known.lock();
         let info = |(name, known): (&ReaderName, &Known)| ReaderInfo {
@@ -333,11 +346,11 @@ impl Readers {
         self.known.lock().get_mut(name).into_iter().for_each(Known::hear);
     }
 
-    /// Stores where a reader goes on.
+    /// Stores the position from which a reader resumes.
     async fn note(&self, name: &ReaderName, cursor: Option<Cursor>, position: &str) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         let stored = self.known.lock().get(name).map(|known| known.stored.clone()).ok_or_else(|| {
-            let said = format!("there is no reader {name}; a reading of changes under this name makes one");
+            let said = format!("there is no reader {name}; read changes under this name to create it");
             Error::new(ErrorKind::NotFound, said)
         })?;
         if stored.is_over {
@@ -363,7 +376,7 @@ impl Readers {
             counted.collect()
         };
         if let Err(error) = self.store(silent.iter().map(|(name, stored)| (name, stored))).await {
-            tracing::warn!(%error, "how long readers are silent is not stored; a restart counts from before");
+            tracing::warn!(%error, "cannot store the idle time of readers; a restart uses the last stored value");
         }
     }
 
@@ -381,8 +394,8 @@ impl Readers {
     fn fell_off(&self, name: &ReaderName) -> Error {
         let ttl = self.known.lock().get(name).map_or(TTL, |known| known.stored.ttl);
         Error::fell_off(format!(
-            "reader {name} was silent for its time to live of {}, and the log is not kept for it any more: begin anew from \
-             the beginning, with all that the tree holds, or from now",
+            "reader {name} expired after being idle for its time to live of {}, so the log is no longer \
+             retained for it; start over from the beginning to get all data in the tree, or from now",
             HumanDuration::from(ttl)
         ))
     }

@@ -1,4 +1,4 @@
-//! Claims about named readers: restarts, silence, and an end that fails half way.
+//! Tests of named readers: restarts, idle time, and an expiry that fails halfway.
 
 use super::super::registry::Window;
 use super::*;

@@ -1,8 +1,8 @@
-//! [`Registry`]: the consumers of one tree's log and their positions.
+//! [`Registry`]: the consumers of one tree's log (peers, sinks and named readers) and their positions.
 //!
-//! A registration is durable before the consumer is handed its first record. A reported position is kept in memory and
-//! stored with the next [`flush`](Registry::flush); garbage collection counts stored positions only. Reports never move
-//! back within an incarnation.
+//! A consumer is registered durably before it receives its first record. A reported position stays in memory until the
+//! next [`flush`](Registry::flush), and garbage collection uses only stored positions. Reports never move a position
+//! backward within an incarnation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,83 +17,83 @@ use crate::feed::Cursor;
 use crate::id::{Incarnation, Lsn, SeedNumber, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 
-/// How names of sinks begin among the consumers of a log.
+/// The prefix of a sink's name among the consumers of a log.
 pub const SINK: &str = "sink ";
 
-/// How a sink is named among the consumers of a log.
+/// Returns the name under which a sink is registered as a consumer of the log.
 pub fn consumer_of(sink: &SinkName) -> String {
     format!("{SINK}{sink}")
 }
 
-/// One consumer: what it reported, and what of that is stored.
+/// The reported and stored positions of one consumer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
     pub(super) reported: Option<Cursor>,
     pub(super) stored: Option<Cursor>,
-    /// Its last report was below what is retained.
+    /// Whether the last report was below the retained log.
     pub(super) fell_off: bool,
-    /// That a report was not taken has been said.
+    /// Whether a rejected report has been logged.
     pub(super) warned: bool,
-    /// It has not said since the start from where it needs the log, and is expected to.
+    /// Whether the consumer is still expected to announce the position from which it needs the log.
     pub(super) awaited: bool,
-    /// The last seed of which a sink has delivered what the log does not hold, as it is stored.
+    /// The stored number of the last seed whose rows the sink has delivered.
     pub(super) filled: SeedNumber,
-    /// The log ended before the stored position when it was opened.
+    /// Whether the log ended before the stored position when it was opened.
     pub(super) is_lost: bool,
 }
 
-/// Where positions of a log can be at present.
+/// The range of positions that is currently valid in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Window {
-    /// Of this incarnation of the log.
+    /// The incarnation of the log.
     pub incarnation: Incarnation,
     /// The lowest position that is retained.
     pub floor: Lsn,
-    /// The end of what is applied.
+    /// The end of the applied log.
     pub head: Lsn,
 }
 
 /// The result of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportOutcome {
-    /// It is taken over, and stored with the next flush.
+    /// The position was accepted and is stored by the next flush.
     Taken,
-    /// It says nothing new.
+    /// The position does not advance the consumer.
     Unmoved,
-    /// The log no longer holds that position: the consumer has fallen off, and holds nothing any more.
+    /// The log no longer contains the position. The consumer no longer retains any of the log.
     FellOff,
-    /// No position of this log: of another incarnation, or above its end.
+    /// The position belongs to another incarnation or is past the end of the log.
     Refused,
     /// No consumer of this name is registered.
     Unknown,
 }
 
-/// A registered consumer, as far as it is stored.
+/// The stored state of a registered consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consumer {
-    /// Its name.
+    /// The name of the consumer.
     pub name: String,
-    /// Its stored position; None: it has reported nothing, and needs everything.
+    /// The stored position, or `None` if the consumer has not reported one and needs the whole log.
     pub stored: Option<Cursor>,
-    /// It said that it needs what is no longer there.
+    /// Whether the consumer reported a position that was already trimmed.
     pub fell_off: bool,
 }
 
 type LogWindow = Box<dyn Fn() -> Window + Send + Sync>;
 
-/// The consumers of one tree.
+/// Tracks the consumers of one tree's log and stores their positions.
 pub struct Registry {
     pub(super) meta: Arc<dyn MetaStore>,
     prefix: String,
     filled_prefix: String,
     pub(super) sinks_prefix: String,
     pub(super) consumers: Mutex<BTreeMap<String, Position>>,
-    /// What is stored of sinks beside their positions.
+    /// The state that is stored with each sink's position.
     pub(super) sinks: Mutex<BTreeMap<String, StoredSink>>,
     pub(super) log: Option<LogWindow>,
-    /// Where the log ended when it was opened. Positions that were stored above that are of changes that it lost.
+    /// The end of the log when it was opened. A stored position past it refers to changes that the log has lost.
     pub(super) opened_at: Option<Cursor>,
-    /// Something was reported that is not stored.
+    /// Notified when a reported position needs to be stored.
     reported: Notify,
     /// Held by a garbage collection pass from reading the consumers until the log is trimmed, and by a registration: no
     /// consumer can appear between the decision and the trim.
@@ -107,11 +107,10 @@ impl std::fmt::Debug for Registry {
 }
 
 impl Registry {
-    /// Reads the consumers of a tree.
+    /// Loads the consumers of a tree.
     ///
     /// # Errors
-    /// When the store cannot be read, or holds something that is no position: then nothing is known, and nothing may be
-    /// trimmed.
+    /// Fails if the metadata store cannot be read or contains an invalid position. The log must not be trimmed then.
     pub async fn open(meta: Arc<dyn MetaStore>, tree: &TreeName) -> Result<Self, Error> {
         let (prefix, filled_prefix) = (format!("cursor/{tree}/"), format!("seeded/{tree}/"));
         let stored = read(meta.as_ref(), &prefix).await?;
@@ -146,17 +145,19 @@ impl Registry {
         })
     }
 
-    /// Registers a consumer, durably, and returns its stored position. Repeating it is harmless. One that is new waits for the
-    /// end of a pass of the collector: whatever is in the log when this returns, nothing goes that it may need.
+    /// Durably registers a consumer and returns its stored position. This method is idempotent.
+    ///
+    /// A new consumer first waits for any running garbage collection pass. Once this returns, no record that the
+    /// consumer may need is trimmed.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the registration cannot be stored.
     pub async fn register(&self, consumer: &str) -> Result<Option<Cursor>, Error> {
         if let Some(position) = self.consumers.lock().get(consumer) {
             return Ok(position.stored);
         }
         let _no_pass = self.pass.lock().await;
-        // Another call may have done it meanwhile, and a position be stored.
+        // A concurrent call may have registered the consumer, and even stored a position.
         if let Some(position) = self.consumers.lock().get(consumer) {
             return Ok(position.stored);
         }
@@ -164,10 +165,10 @@ impl Registry {
         Ok(self.consumers.lock().entry(consumer.to_owned()).or_default().stored)
     }
 
-    /// [Registers](Self::register) several consumers, all with one transaction.
+    /// [Registers](Self::register) several consumers in one transaction.
     ///
     /// # Errors
-    /// When they cannot be stored: then no new one is registered.
+    /// Fails if the transaction fails, in which case no new consumer is registered.
     pub async fn register_all(&self, consumers: &[String]) -> Result<(), Error> {
         let new = || -> Vec<&String> {
             let known = self.consumers.lock();
@@ -186,32 +187,34 @@ impl Registry {
         Ok(())
     }
 
-    /// Keeps new consumers out while a pass concludes from those that there are. Take it before the look at them.
+    /// Blocks new registrations while the guard is held. Garbage collection must take it before reading the consumers.
     pub async fn begin_pass(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.pass.lock().await
     }
 
-    /// Takes over how far a consumer is; stored with the next flush. A position behind the one known in the same
-    /// incarnation changes nothing, and one that the log does not hold is not taken.
+    /// Records a consumer's progress, to be stored by the next flush.
+    /// Ignores a position that is outside the log or earlier than the known position in the same incarnation.
     pub fn report(&self, consumer: &str, cursor: Cursor) -> ReportOutcome {
         self.take(consumer, cursor, false)
     }
 
-    /// From now on it counts as not heard until it says from where it needs the log.
+    /// Marks a consumer as [unheard](Self::unheard) until it calls [`hold`](Self::hold).
     pub fn expect(&self, consumer: &str) {
         if let Some(position) = self.consumers.lock().get_mut(consumer) {
             position.awaited = true;
         }
     }
 
-    /// A consumer that is expected and was not heard yet.
+    /// Returns an expected consumer that has not announced its position yet, if there is one.
     pub fn unheard(&self) -> Option<String> {
         let consumers = self.consumers.lock();
         consumers.iter().find(|(_, position)| position.awaited).map(|(name, _)| name.clone())
     }
 
-    /// Takes over from where on a consumer needs the log, also if that lies behind what it has reported: it went back
-    /// itself, or is seeded. Stored with the next flush.
+    /// Sets the position from which a consumer needs the log, to be stored by the next flush.
+    ///
+    /// Unlike [`report`](Self::report), this can move the position backward, for a consumer that was restored or is
+    /// being seeded.
     pub fn hold(&self, consumer: &str, cursor: Cursor) -> ReportOutcome {
         self.take(consumer, cursor, true)
     }
@@ -234,7 +237,7 @@ impl Registry {
                 return ReportOutcome::Unmoved;
             }
             let moved = position.reported != Some(cursor);
-            // Who says where to begin was heard; who reports progress has been before.
+            // Only `hold` announces where the consumer starts. A progress report leaves the flag as it is.
             let awaited = position.awaited && !may_go_back;
             let Position { stored, filled, .. } = *position;
             *position = Position { reported: Some(cursor), stored, awaited, filled, ..Position::default() };
@@ -244,13 +247,14 @@ impl Registry {
             return if moved { ReportOutcome::Taken } else { ReportOutcome::Unmoved };
         };
         if !std::mem::replace(&mut position.warned, true) {
-            tracing::warn!(consumer, %cursor, ?window, ?outcome, "a position that this log does not hold was reported; it does not count");
+            tracing::warn!(consumer, %cursor, ?window, ?outcome, "ignoring a position that is not in this log");
         }
         outcome
     }
 
-    /// Waits until something is reported that is not stored: without consumers, or while they stand still, for ever.
-    /// Cancel-safe; for one task.
+    /// Waits until a reported position needs to be stored. It never returns while no consumer makes progress.
+    ///
+    /// This method is cancel-safe, and only one task may call it.
     pub async fn unstored(&self) {
         let differs =
             |position: &Position| position.reported.is_some() && position.reported != position.stored;
@@ -259,10 +263,10 @@ impl Registry {
         }
     }
 
-    /// Stores what was reported since the last flush, in one transaction.
+    /// Stores the positions reported since the last flush, in one transaction.
     ///
     /// # Errors
-    /// When it cannot be stored; the next flush tries again.
+    /// Fails if the positions cannot be stored. The next flush retries them.
     pub async fn flush(&self) -> Result<(), Error> {
         let changed: Vec<(String, Cursor)> = {
             let consumers = self.consumers.lock();
@@ -285,17 +289,18 @@ impl Registry {
         Ok(())
     }
 
-    /// Stores the position of a consumer at once, in one transaction with what must hold for it: the fence of a lease. A
-    /// position behind the one known in the same incarnation changes nothing.
+    /// Stores a consumer's position immediately, in one transaction with `fence`, the condition of its lease.
+    ///
+    /// Ignores a position that is earlier than the known position in the same incarnation.
     ///
     /// # Errors
-    /// `Conflict` when the fence did not hold, `NotFound` for a consumer that is not registered, or when it cannot be
-    /// stored.
+    /// Returns `Conflict` if the fence fails, and `NotFound` if the consumer is not registered. Also fails if the
+    /// position cannot be stored.
     pub async fn store(&self, consumer: &str, cursor: Cursor, fence: MetaChange) -> Result<(), Error> {
         self.store_with(consumer, cursor, None, fence).await
     }
 
-    /// Stores a position, and with it what belongs to it.
+    /// Stores a position together with the sink's state.
     pub(super) async fn store_with(
         &self,
         consumer: &str,
@@ -307,7 +312,7 @@ impl Registry {
         let back = {
             let mut consumers = self.consumers.lock();
             let known = consumers.get_mut(consumer).ok_or_else(|| {
-                Error::new(ErrorKind::NotFound, format!("{consumer:?} is no consumer of this log"))
+                Error::new(ErrorKind::NotFound, format!("{consumer:?} is not a consumer of this log"))
             })?;
             let back = known
                 .stored
@@ -336,11 +341,12 @@ impl Registry {
         Ok(())
     }
 
-    /// Stores that a sink has delivered what a seed brought, in one transaction with what must hold for it. Its position
-    /// lies behind that already.
+    /// Records that a sink has delivered the rows of `seed`, in one transaction with `fence`.
+    ///
+    /// The sink's stored position must already be past those rows.
     ///
     /// # Errors
-    /// As [`store`](Self::store).
+    /// Fails like [`store`](Self::store).
     pub async fn store_filled(
         &self,
         consumer: &str,
@@ -358,15 +364,15 @@ impl Registry {
         Ok(())
     }
 
-    /// The last seed of which a sink has delivered what it brought.
+    /// Returns the last seed whose rows a sink has delivered.
     pub fn filled(&self, consumer: &str) -> SeedNumber {
         self.consumers.lock().get(consumer).map_or(SeedNumber::ZERO, |position| position.filled)
     }
 
-    /// Forgets a consumer, durably.
+    /// Durably removes a consumer.
     ///
     /// # Errors
-    /// When it cannot be stored; the consumer stays.
+    /// Fails if the removal cannot be stored. The consumer then stays registered.
     pub async fn remove(&self, consumer: &str) -> Result<(), Error> {
         let keys = [self.key(consumer), self.filled_key(consumer), self.sink_key(consumer)];
         self.meta.commit(keys.map(MetaChange::delete).into()).await?;
@@ -375,12 +381,12 @@ impl Registry {
         Ok(())
     }
 
-    /// Every consumer with its stored position; None: it has reported nothing, and needs everything.
+    /// Returns every consumer with its stored position. A consumer without one needs the whole log.
     pub fn stored(&self) -> Vec<(String, Option<Cursor>)> {
         self.consumers.lock().iter().map(|(name, position)| (name.clone(), position.stored)).collect()
     }
 
-    /// Every consumer, as known in memory.
+    /// Returns every consumer from memory, without reading the metadata store.
     pub fn consumers(&self) -> Vec<Consumer> {
         let consumers = self.consumers.lock();
         let known = consumers.iter().map(|(name, position)| Consumer {
@@ -391,18 +397,17 @@ impl Registry {
         known.collect()
     }
 
-    /// Every consumer with the position that the store holds at this moment.
+    /// Reads every consumer and its position from the metadata store.
     ///
     /// # Errors
-    /// When the store cannot be read, or holds something that is no position, or not the consumers that are known here:
-    /// then nothing is known, and nothing may be trimmed.
+    /// Fails if the store is unreadable, has an invalid position or lacks a consumer. The log must not be trimmed then.
     pub async fn read_stored(&self) -> Result<Vec<Consumer>, Error> {
         let stored = read(self.meta.as_ref(), &self.prefix).await?;
         let consumers = self.consumers.lock();
         if let Some(lost) = consumers.keys().find(|name| !stored.contains_key(*name)) {
             return Err(Error::new(
                 ErrorKind::Corrupt,
-                format!("consumer {lost:?} is registered, and the metadata has lost it: restart the server"),
+                format!("consumer {lost:?} is missing from the metadata store; restart the server"),
             ));
         }
         let fell_off = |name: &str| consumers.get(name).is_some_and(|position| position.fell_off);

@@ -1,4 +1,4 @@
-//! Claims about the registry of consumers, over a store in memory.
+//! Tests of the consumer registry, with an in-memory store.
 
 use super::*;
 use crate::meta::{FaultyMeta, MemMeta};

@@ -1,4 +1,4 @@
-//! [`StoredReader`]: what is stored of a named reader beside its position in the log.
+//! [`StoredReader`]: the stored state of a named reader.
 
 use std::time::Duration;
 
@@ -6,22 +6,22 @@ use crate::feed::Cursor;
 
 const VERSION: &str = "1";
 
-/// What is stored of a named reader, as text: version, milliseconds to live, milliseconds of silence, then where it goes on,
-/// as it is told to clients; nothing there while it has acknowledged nothing, and `over` once its time to live has ended.
+/// The state of a named reader, stored as text: the format version, the TTL and the idle time in milliseconds, and the
+/// position as clients see it. The position is empty before the first acknowledgement, and `over` after expiry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct StoredReader {
-    /// For how long of silence the log is kept for it.
+    /// How long the reader may be idle before it expires.
     pub(super) ttl: Duration,
-    /// For how long it has been silent, as far as that is stored.
+    /// The idle time when the state was stored.
     pub(super) silent: Duration,
-    /// Where it goes on; None: at the beginning.
+    /// The position to resume from, or `None` to start at the beginning.
     pub(super) position: Option<String>,
-    /// Its time to live is over.
+    /// Whether the reader has expired.
     pub(super) is_over: bool,
 }
 
 impl StoredReader {
-    /// The place in the log that its position names: every form of a position begins as a cursor does.
+    /// Extracts the cursor from the position. Every position format starts with the fields of a cursor.
     pub(super) fn cursor(&self) -> Option<Cursor> {
         let mut parts = self.position.as_deref()?.split('-').skip(1);
         format!("c1-{}-{}", parts.next()?, parts.next()?).parse().ok()

@@ -1,4 +1,4 @@
-//! [`StoredSink`]: what is stored of a sink beside its position, and how a sink begins anew.
+//! [`StoredSink`]: the state that is stored with a sink's position, and the registry methods that manage it.
 
 use std::collections::BTreeMap;
 
@@ -17,31 +17,34 @@ const UNSEEN: u8 = 2;
 const EMPTIED: u8 = 4;
 const WENT_BACK: u8 = 8;
 
-/// What is stored of a sink beside its position. A sink of a version that stored positions alone has none of it.
+/// The state that is stored with a sink's position. It is absent if an older version stored only the position.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoredSink {
-    /// The beginning that the position belongs to.
+    /// The instance of the sink that the position belongs to. A sink gets a new instance whenever it starts over.
     pub instance: SinkInstance,
-    /// What the sink said of its destination when it was at the position; empty: nothing.
+    /// The sink's description of its destination at the position. Empty if there is none.
     pub state: Bytes,
-    /// It has begun anew, and the destination may hold keys that the tree does not have.
+    /// Whether the sink is starting over, so that the destination may have keys that are not in the tree.
     pub resnapshot: bool,
-    /// The destination was gone when it began anew. So it holds no such keys, and others may have written theirs since.
+    /// Whether the destination was gone when the sink started over. It then has no stale keys from this sink, and any
+    /// keys in it may belong to other writers.
     pub emptied: bool,
-    /// Nothing is known of the destination, which may have been written to: it is looked at before anything comes.
+    /// Whether the sink may have written to a destination whose state is unknown. It is checked before any delivery.
     pub unseen: bool,
-    /// The log was restored from an older copy, and the destination has changes that it lost. Nothing is delivered before
-    /// an operator decides: the log may have passed the destination's position since, with other changes.
+    /// Whether the log was restored from an older copy and the destination has changes that the log lost.
+    ///
+    /// Nothing is delivered until an operator intervenes, because the log may since have grown past the destination's
+    /// position with different changes.
     pub went_back: bool,
 }
 
 impl StoredSink {
-    /// Of a sink that begins anew, with a destination that may hold anything.
+    /// Returns the state of a sink that starts over, with a destination that may contain stale keys.
     pub fn anew(random: &Random) -> Self {
         Self { resnapshot: true, ..Self::begun(random) }
     }
 
-    /// Of a sink that begins at a position, with a destination that is taken as it is.
+    /// Returns the state of a sink that starts at a position and accepts the destination as it is.
     pub fn begun(random: &Random) -> Self {
         Self { instance: SinkInstance::new(random.id()), ..Self::default() }
     }
@@ -67,12 +70,12 @@ impl StoredSink {
         })
     }
 
-    /// Everything that is stored under a prefix, by consumer.
+    /// Reads the state of all sinks under `prefix`, keyed by consumer name.
     pub(super) async fn read(meta: &dyn MetaStore, prefix: &str) -> Result<BTreeMap<String, Self>, Error> {
         let mut sinks = BTreeMap::new();
         for (key, value) in meta.list(prefix).await? {
             let sink = Self::decode(&value).ok_or_else(|| {
-                Error::new(ErrorKind::Corrupt, format!("what is stored as {key} cannot be read"))
+                Error::new(ErrorKind::Corrupt, format!("the stored sink state {key} cannot be read"))
             })?;
             sinks.insert(key[prefix.len()..].to_owned(), sink);
         }
@@ -81,15 +84,15 @@ impl StoredSink {
 }
 
 impl Registry {
-    /// What is stored of a sink beside its position; None for one that has never run, or not since an older version.
+    /// Returns the stored state of a sink, or `None` if the sink has never run or last ran under an older version.
     pub fn sink(&self, consumer: &str) -> Option<StoredSink> {
         self.sinks.lock().get(consumer).cloned()
     }
 
-    /// Stores the position of a sink as [`store`](Self::store) does, and in the same transaction what belongs to it.
+    /// Stores a sink's position like [`store`](Self::store), and its state in the same transaction.
     ///
     /// # Errors
-    /// As [`store`](Self::store).
+    /// Fails like [`store`](Self::store).
     pub async fn store_sink(
         &self,
         consumer: &str,
@@ -101,13 +104,15 @@ impl Registry {
         self.store_with(consumer, cursor, changed, fence).await
     }
 
-    /// Lets a sink begin anew, whatever its position was: at a position, behind the rows of a seed, or without one, and
-    /// then it needs everything. Waits for the end of a pass of the collector. The sink must not run, or `fence` is what
-    /// must hold for it.
+    /// Resets a sink, regardless of its current position.
+    ///
+    /// `from` is the new position and the last seed whose rows count as delivered. With `None`, the sink needs all
+    /// data. This waits for any running garbage collection pass. The sink must be stopped unless `fence` is the
+    /// condition of its lease.
     ///
     /// # Errors
-    /// `Conflict` for a position that the log does not hold, or when the fence did not hold; `NotFound` for a sink that is
-    /// not registered; or when it cannot be stored.
+    /// Returns `Conflict` if the position is not in the log or the fence fails, and `NotFound` if the sink is not
+    /// registered. Also fails if the reset cannot be stored.
     pub async fn begin_anew(
         &self,
         consumer: &str,
@@ -117,7 +122,10 @@ impl Registry {
     ) -> Result<(), Error> {
         let _no_pass = self.pass.lock().await;
         if !self.consumers.lock().contains_key(consumer) {
-            return Err(Error::new(ErrorKind::NotFound, format!("{consumer:?} is no consumer of this log")));
+            return Err(Error::new(
+                ErrorKind::NotFound,
+                format!("{consumer:?} is not a consumer of this log"),
+            ));
         }
         let window = self.log.as_ref().map(|log| log());
         if let (Some((cursor, _)), Some(window)) = (from, window)
@@ -126,7 +134,7 @@ impl Registry {
         {
             let [first, end] =
                 [window.floor, window.head].map(|lsn| Cursor { lsn, incarnation: window.incarnation });
-            let said = format!("the log does not hold {cursor}: it reaches from {first} to {end}");
+            let said = format!("the log does not hold {cursor}: it ranges from {first} to {end}");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         let (cursor, filled) =
@@ -147,8 +155,9 @@ impl Registry {
         Ok(())
     }
 
-    /// The registry with a log that reports are checked against before they count. Nothing may have been written to the log since
-    /// it was opened.
+    /// Makes the registry check reported positions against the window that `log` returns.
+    ///
+    /// Call this before anything is written to the newly opened log.
     #[must_use]
     pub fn over(mut self, log: impl Fn() -> Window + Send + Sync + 'static) -> Self {
         let Window { incarnation, head, .. } = log();
@@ -160,7 +169,7 @@ impl Registry {
         self
     }
 
-    /// The sink that is furthest behind the seeds, and the last seed of which it has delivered what it brought.
+    /// Returns the sink that is furthest behind on seeds, and the last seed whose rows it has delivered.
     pub fn least_filled(&self) -> Option<(String, SeedNumber)> {
         let consumers = self.consumers.lock();
         let sinks = consumers.iter().filter(|(name, _)| name.starts_with(SINK));
@@ -173,28 +182,30 @@ impl Registry {
         self.opened_at.is_some_and(|end| end.incarnation == position.incarnation && end.lsn < position.lsn)
     }
 
-    /// Looks whether the log has lost changes that a sink has delivered: it was opened with an end below the stored position. That
-    /// is stored, and the position becomes that end, because later the log is longer and does not show it. Call it
-    /// before the sink runs, and of one that is paused, too.
+    /// Checks whether the log lost changes that a sink had delivered, that is, whether it ended before the sink's
+    /// stored position when it was opened.
+    ///
+    /// If so, this stores the finding and moves the position to that end, because the loss is undetectable once the log
+    /// has grown. Call it before the sink runs, even if the sink is paused.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the finding cannot be stored.
     pub async fn check_history(&self, consumer: &str) -> Result<(), Error> {
         let position = self.consumers.lock().get(consumer).copied().filter(|position| position.is_lost);
         let Some((stored, end)) = position.and_then(|position| position.stored).zip(self.opened_at) else {
             return Ok(());
         };
-        tracing::warn!(consumer, %stored, %end, "the log ends before the position of a sink: it went back");
+        tracing::warn!(consumer, %stored, %end, "the log went back and ends before a sink's position");
         let known = StoredSink { went_back: true, ..self.sink(consumer).unwrap_or_default() };
-        // What was trimmed behind that end meanwhile comes as rows.
+        // If that end has since been trimmed, the sink gets snapshot rows instead.
         let is_held = self.log.as_ref().is_some_and(|log| log().floor <= end.lsn);
         self.begin_anew(consumer, is_held.then(|| (end, self.filled(consumer))), known, None).await
     }
 
-    /// Stores what belongs to the position of a sink if that has changed, and leaves the position as it is.
+    /// Stores a sink's state if it has changed, without changing the position.
     ///
     /// # Errors
-    /// `Conflict` when the fence did not hold, or when it cannot be stored.
+    /// Returns `Conflict` if the fence fails. Also fails if the state cannot be stored.
     pub async fn describe_sink(
         &self,
         consumer: &str,

@@ -1,4 +1,4 @@
-//! [`Batch`]: the groups that a consumer gets in one call.
+//! [`Batch`]: the unit in which the feed delivers records.
 
 use std::sync::Arc;
 
@@ -9,24 +9,26 @@ use crate::causal::OriginMarks;
 use crate::id::{Hlc, Lsn};
 use crate::record::Group;
 
-/// The closed timestamp of the local origin at the end of the log, taken while no write was in flight.
+/// The closed timestamp of this site's own writes at the end of the log, taken while no write was in flight.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resolved {
-    /// Nothing of the local origin at or below this HLC is still to come. Taken before `tails`.
+    /// No further local write will have an HLC at or below this one. It is read before `tails`.
     pub closed: Hlc,
-    /// Where the local origin's applied records end, by partition.
+    /// The end of this site's own applied records in each partition.
     pub tails: OriginMarks,
 }
 
-/// Groups in log order, and the stretch of the log that the batch stands for: from `start` to `end`. Owned, cheap to
-/// clone; blocks stay encoded until they are read.
+/// A range of the log from [`start`](Self::start) to [`end`](Self::end), or a set of snapshot rows.
 ///
-/// The stretch begins and ends with whole groups, but for two cases: a reading that goes on in the middle of a group,
-/// and a [`slice`](Self::slice), which a pump makes to find the record that a destination does not take. Decoding
-/// leaves out the records outside of the stretch: the consumer had them before, gets them later, or is not to get them.
+/// A batch holds groups of records in log order. It is cheap to clone, and its blocks stay encoded until
+/// [`ChangeView::decode`](crate::contract::ChangeView::decode) turns them into changes.
 ///
-/// Or rows of the state, at one place between two records: changes that are not in the log. Such a batch does not move the
-/// cursor.
+/// The range normally consists of whole groups. The exceptions are a read that resumes inside a group, and a
+/// [`slice`](Self::slice), which a pump makes to find a record that the destination rejects. Decoding skips records
+/// outside the range, because the consumer already has them, gets them later, or must not get them.
+///
+/// A batch of snapshot rows carries changes that are not in the log. It sits at one position between two records and
+/// does not move the cursor.
 #[derive(Clone, Debug)]
 pub struct Batch {
     groups: Arc<[Arc<Group>]>,
@@ -38,38 +40,38 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Groups from `start`; reading goes on at `end`.
+    /// Creates a batch of `groups` for the range from `start` to `end`.
     #[doc(hidden)]
     pub fn new(groups: Vec<Arc<Group>>, start: Cursor, end: Cursor) -> Self {
         Self { groups: groups.into(), ..Self::progress(start, end) }
     }
 
-    /// Progress without records: the log ends at `end`, and this is what holds there.
+    /// Creates a batch without records that reports the closed timestamp at `end`, the end of the log.
     #[doc(hidden)]
     pub fn idle(end: Cursor, resolved: Resolved) -> Self {
         Self { resolved: Some(resolved), ..Self::progress(end, end) }
     }
 
-    /// Progress without records: everything from `start` to `end` was left out by a filter.
+    /// Creates a batch without records, for a range in which a filter skipped every record.
     #[doc(hidden)]
     pub fn progress(start: Cursor, end: Cursor) -> Self {
         Self { groups: Arc::new([]), rows: Arc::new([]), start, end, resolved: None, snapshot: None }
     }
 
-    /// Rows of the state, which belong between what lies below `at` and what lies above.
+    /// Creates a batch of snapshot rows that belong immediately before the record at `at`.
     #[doc(hidden)]
     pub fn of_rows(rows: Vec<StateRow>, at: Cursor) -> Self {
         Self { rows: rows.into(), ..Self::progress(at, at) }
     }
 
-    /// The same batch, with how far the consumer has all rows of the state behind it.
+    /// Sets the snapshot position that the consumer reaches with this batch.
     #[doc(hidden)]
     #[must_use]
     pub fn up_to(self, snapshot: SnapshotPosition) -> Self {
         Self { snapshot: Some(snapshot), ..self }
     }
 
-    /// The part from `from` up to `to`, as far as it lies in this batch.
+    /// Returns the part of the batch from `from` to `to` (exclusive). Both are clamped to the batch's range.
     #[must_use]
     pub fn slice(&self, from: Lsn, to: Lsn) -> Self {
         let from = from.clamp(self.start.lsn, self.end.lsn);
@@ -85,38 +87,39 @@ impl Batch {
         }
     }
 
-    /// The groups that the batch touches, in log order.
+    /// Returns the groups that overlap the batch's range, in log order.
     pub fn groups(&self) -> &[Arc<Group>] {
         &self.groups
     }
 
-    /// Rows of the state, if it is made of such.
+    /// Returns the snapshot rows. A batch of log records has none.
     pub fn rows(&self) -> &[StateRow] {
         &self.rows
     }
 
-    /// How far the consumer has the rows of the state behind this batch, if that is what it brings. The last one of a
-    /// snapshot says that it is complete, and may have no rows.
+    /// Returns the snapshot position after this batch, if the batch is part of a snapshot.
+    ///
+    /// The last batch of a snapshot has `complete` set and may have no rows.
     pub fn snapshot(&self) -> Option<&SnapshotPosition> {
         self.snapshot.as_ref()
     }
 
-    /// Whether it ends within a group, whose other records come with the next batch or not at all.
+    /// Returns whether the batch ends inside a group. The rest of the group comes in the next batch or not at all.
     pub fn ends_within_group(&self) -> bool {
         self.groups.last().is_some_and(|group| group.next_lsn() > self.end.lsn)
     }
 
-    /// Where it starts.
+    /// Returns the cursor at which the batch starts.
     pub fn start(&self) -> Cursor {
         self.start
     }
 
-    /// Where reading goes on after it.
+    /// Returns the cursor from which to resume after this batch.
     pub fn end(&self) -> Cursor {
         self.end
     }
 
-    /// Where reading goes on after its first `count` groups.
+    /// Returns the cursor from which to resume after the first `count` groups.
     pub fn cursor_after(&self, count: usize) -> Cursor {
         let lsn = match count.checked_sub(1).map(|last| self.groups.get(last)) {
             None => self.start.lsn,
@@ -126,18 +129,18 @@ impl Batch {
         Cursor { incarnation: self.start.incarnation, lsn: lsn.min(self.end.lsn) }
     }
 
-    /// The closed timestamps at its end, if it ends where the log ended.
+    /// Returns the closed timestamp at the end of the batch, if the batch reached the end of the log.
     pub fn resolved(&self) -> Option<&Resolved> {
         self.resolved.as_ref()
     }
 
-    /// Bytes of its groups in the log, or of its rows.
+    /// Returns the stored size of the groups, or the size of the snapshot rows, in bytes.
     pub fn bytes(&self) -> u64 {
         self.groups.iter().map(|group| group.stored_bytes()).sum::<u64>()
             + self.rows.iter().map(StateRow::bytes).sum::<u64>()
     }
 
-    /// How many records of the log it holds.
+    /// Returns the number of log records in the batch's range.
     pub fn records(&self) -> u64 {
         let blocks = self.groups.iter().flat_map(|group| group.blocks());
         blocks
@@ -148,7 +151,7 @@ impl Batch {
             .sum()
     }
 
-    /// The place of its record number `count`, counted from 0, or its end.
+    /// Returns the position of the record with the zero-based index `count`, or the batch's end if there is none.
     pub fn lsn_of(&self, count: u64) -> Lsn {
         let mut left = count;
         for framed in self.groups.iter().flat_map(|group| group.blocks()) {
@@ -162,7 +165,7 @@ impl Batch {
         self.end.lsn
     }
 
-    /// The milliseconds of its first record's clock reading; none without records.
+    /// Returns the timestamp of the first record in milliseconds, or `None` if there are no records.
     pub fn first_millis(&self) -> Option<u64> {
         let block = self.groups.first()?.blocks().first()?;
         Some(block.block.first_hlc().millis())

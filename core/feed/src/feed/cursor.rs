@@ -1,4 +1,4 @@
-//! [`Cursor`]: where a consumer of one log reads next.
+//! [`Cursor`]: a position from which to resume reading a log.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,12 +6,25 @@ use std::str::FromStr;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Incarnation, Lsn};
 
-/// The next record to read in a log of an incarnation. Opaque text outside this crate.
+/// The position of the next record to read in one incarnation of a log.
+///
+/// A cursor converts to and from text, so you can store it. Treat that text as opaque.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_core_feed::feed::Cursor;
+/// use tidewire_core_log::id::{Incarnation, Lsn};
+///
+/// let cursor = Cursor { incarnation: Incarnation::new(7), lsn: Lsn::new(42) };
+/// let saved = cursor.to_string();
+/// assert_eq!(saved.parse::<Cursor>().unwrap(), cursor);
+/// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cursor {
-    /// The incarnation of the log. Cursors of different incarnations do not compare.
+    /// The incarnation of the log. Cursors of different incarnations cannot be compared.
     pub incarnation: Incarnation,
-    /// The next record.
+    /// The position of the next record.
     pub lsn: Lsn,
 }
 
@@ -33,7 +46,9 @@ impl FromStr for Cursor {
         parsed.ok_or_else(|| {
             Error::new(
                 ErrorKind::Invalid,
-                format!("{text:?} is no cursor; take one from a change, or start from 'now' or 'beginning'"),
+                format!(
+                    "{text:?} is not a cursor; use one from a change, or start from 'now' or 'beginning'"
+                ),
             )
         })
     }

@@ -1,4 +1,4 @@
-//! [`FeedOptions`] and [`FilteredBatch`]: reads only some of the records, chosen by their headers.
+//! [`FeedOptions`] and [`FilteredBatch`]: reads that return only the records that match a filter.
 
 use super::cursor::Cursor;
 use crate::wal::{Filter, Selection};
@@ -6,11 +6,11 @@ use crate::wal::{Filter, Selection};
 /// The options of a filtered read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FeedOptions {
-    /// Which records. Looked at are headers and keys; values are not, and what is left out costs no memory.
+    /// Selects records by header and key. Values are not inspected, and skipped records use no memory.
     pub filter: Filter,
 }
 
-/// A stretch of a log, and those of its records that were wanted: none, maybe. The cursor moves either way.
+/// A range of the log and the records in it that match a filter. The cursor advances even if none match.
 #[derive(Clone, Debug)]
 pub struct FilteredBatch {
     selection: Selection,
@@ -19,23 +19,23 @@ pub struct FilteredBatch {
 }
 
 impl FilteredBatch {
-    /// The matching records of the stretch from `start`; the next read starts at `end`.
+    /// Creates a batch of the matching records between `start` and `end`.
     #[doc(hidden)]
     pub fn new(selection: Selection, start: Cursor, end: Cursor) -> Self {
         Self { selection, start, end }
     }
 
-    /// The records that were wanted, in log order.
+    /// Returns the matching records, in log order.
     pub fn selection(&self) -> &Selection {
         &self.selection
     }
 
-    /// Where it starts.
+    /// Returns the cursor at which the batch starts.
     pub fn start(&self) -> Cursor {
         self.start
     }
 
-    /// Where reading goes on after it.
+    /// Returns the cursor from which to resume after this batch.
     pub fn end(&self) -> Cursor {
         self.end
     }

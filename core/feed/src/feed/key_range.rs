@@ -1,8 +1,18 @@
-//! [`KeyRange`]: the keys from one on, before another.
+//! [`KeyRange`]: a half-open range of keys.
 
 use bytes::Bytes;
 
-/// The keys from one on, before another, or to the end.
+/// A range of keys with an inclusive start and an optional exclusive end. The default contains all keys.
+///
+/// # Examples
+///
+/// ```
+/// use tidewire_core_feed::feed::KeyRange;
+///
+/// let orders = KeyRange::with_prefix("order-");
+/// assert!(orders.contains(b"order-17"));
+/// assert!(!orders.after(b"order-17").contains(b"order-17"));
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyRange {
     from: Bytes,
@@ -10,14 +20,14 @@ pub struct KeyRange {
 }
 
 impl KeyRange {
-    /// One key alone.
+    /// Returns the range that contains only `key`.
     pub fn one(key: impl Into<Bytes>) -> Self {
         let from = key.into();
         let before = Some(next(&from));
         Self { from, before }
     }
 
-    /// All keys that begin so.
+    /// Returns the range of all keys that start with `prefix`.
     pub fn with_prefix(prefix: impl Into<Bytes>) -> Self {
         let from = prefix.into();
         let mut before = from.to_vec();
@@ -26,40 +36,40 @@ impl KeyRange {
         Self { from, before }
     }
 
-    /// The keys from one on, before another.
+    /// Returns the range from `from` (inclusive) to `before` (exclusive).
     pub fn between(from: impl Into<Bytes>, before: impl Into<Bytes>) -> Self {
         Self { from: from.into(), before: Some(before.into()) }
     }
 
-    /// Those of them that come after a key.
+    /// Narrows the range to the keys greater than `key`.
     #[must_use]
     pub fn after(self, key: &[u8]) -> Self {
         Self { from: next(key).max(self.from), ..self }
     }
 
-    /// The key behind which they begin, if there is one: [`after`](Self::after) it.
+    /// Returns the key immediately before the range, if there is one, as passed to [`after`](Self::after).
     pub fn behind(&self) -> Option<&[u8]> {
         self.from.strip_suffix(&[0])
     }
 
-    /// Whether a key is one of them.
+    /// Returns whether `key` is in the range.
     pub fn contains(&self, key: &[u8]) -> bool {
         !self.is_above(key) && self.before.as_ref().is_none_or(|before| key < before)
     }
 
-    /// Whether a key comes before all of them.
+    /// Returns whether the range starts after `key`.
     pub fn is_above(&self, key: &[u8]) -> bool {
         key < self.from
     }
 
-    /// The key, if it is one alone.
+    /// Returns the key if the range contains exactly one.
     pub fn only(&self) -> Option<&Bytes> {
         let before = self.before.as_deref().and_then(|before| before.strip_suffix(&[0]));
         Some(&self.from).filter(|from| before == Some(from))
     }
 }
 
-/// The first key behind another.
+/// Returns the smallest key greater than `key`.
 fn next(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
 }

@@ -1,4 +1,4 @@
-//! The feed: reads a tree's log as whole groups, in log order, from the cursor of each consumer.
+//! The change feed, which reads a tree's log from a cursor and returns whole groups in log order.
 
 mod batch;
 mod cursor;

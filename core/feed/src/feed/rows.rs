@@ -1,15 +1,15 @@
-//! [`StateRow`]: one key as the state has it, for consumers whose part of the log is gone.
+//! [`StateRow`]: snapshot rows, for consumers that need data that is not in the log.
 
 use bytes::Bytes;
 
 use crate::id::Version;
 
-/// One key as the state has it: what came with a seed, or lies below what the log retains.
+/// A snapshot row: the current state of a key whose last write came from a seed or was trimmed from the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateRow {
     /// The key.
     pub key: Bytes,
-    /// Its value; None: it was deleted.
+    /// The value, or `None` if the key was deleted.
     pub value: Option<Bytes>,
     /// When the value expires, in milliseconds since 1970.
     pub deadline_ms: Option<u64>,
@@ -18,17 +18,17 @@ pub struct StateRow {
 }
 
 impl StateRow {
-    /// Bytes of its key and value.
+    /// Returns the combined size of the key and the value in bytes.
     pub fn bytes(&self) -> u64 {
         (self.key.len() + self.value.as_ref().map_or(0, Bytes::len)) as u64
     }
 }
 
-/// A stretch of rows in key order.
+/// A page of snapshot rows in key order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StateRows {
-    /// The rows: none, maybe, though more are to come.
+    /// The rows. A page can be empty even if more pages follow.
     pub rows: Vec<StateRow>,
-    /// After which key to go on; None at the end.
+    /// The key after which the next page starts, or `None` if this is the last page.
     pub after: Option<Bytes>,
 }

@@ -1,16 +1,16 @@
-//! [`SnapshotPosition`]: how far a consumer has been handed the rows of the state.
+//! [`SnapshotPosition`]: a consumer's progress through a snapshot.
 
 use bytes::Bytes;
 
 use crate::id::SeedNumber;
 
-/// How far a consumer has been handed the rows of the state, in key order.
+/// A consumer's progress through the snapshot rows, which it receives in key order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotPosition {
-    /// The last seed that the state had taken over. After another one, all rows are due again.
+    /// The last seed that the tree had imported. After another seed, all rows must be delivered again.
     pub seed: SeedNumber,
-    /// The last key that it has been handed; None: none, or all of them.
+    /// The last key that the consumer received, or `None` if it has received no rows or all of them.
     pub after: Option<Bytes>,
-    /// It has all of them.
+    /// Whether the consumer has received all rows.
     pub complete: bool,
 }

@@ -1,4 +1,4 @@
-//! [`Backoff`]: how long to wait after a failed run, and when to log it. Pure.
+//! [`Backoff`]: decides how long to wait after a failed run and when to log the failure. It does no I/O.
 
 use std::time::Duration;
 
@@ -6,18 +6,18 @@ use tokio::time::Instant;
 
 use crate::random::Random;
 
-/// How often the same trouble is logged.
+/// The interval at which repeated failures are logged.
 const COMPLAINT_EVERY: Duration = Duration::from_secs(30);
 
-/// How the wait between runs grows.
+/// The settings for exponential backoff between runs.
 #[derive(Clone, Debug)]
 pub struct BackoffSettings {
     /// The first wait. Default 100 ms.
     pub first: Duration,
-    /// Each wait is twice the one before, up to this. Default 30 s.
+    /// The longest wait. Each wait is twice the previous one, up to this limit. Default 30 s.
     pub most: Duration,
-    /// How far a wait is moved up or down by chance, in percent, so that many consumers of one destination do not
-    /// return in step. Default 20.
+    /// The maximum random change to a wait, in percent, so that consumers of one destination do not all retry at once.
+    /// Default 20.
     pub jitter_percent: u32,
 }
 
@@ -27,7 +27,7 @@ impl Default for BackoffSettings {
     }
 }
 
-/// Counts failures in a row.
+/// Counts consecutive failures and computes the wait after each.
 #[derive(Debug)]
 pub struct Backoff {
     settings: BackoffSettings,
@@ -36,29 +36,29 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// No failure yet.
+    /// Creates a backoff with no failures.
     pub fn new(settings: BackoffSettings) -> Self {
         Self { settings, failures: 0, complained_at: None }
     }
 
-    /// Failures since the last [`reset`](Self::reset).
+    /// Returns the number of failures since the last [`reset`](Self::reset).
     pub fn failures(&self) -> u32 {
         self.failures
     }
 
-    /// Forgets the failures: something was achieved.
+    /// Resets the failure count. Call it after making progress.
     pub fn reset(&mut self) {
         self.failures = 0;
     }
 
-    /// Forgets the failures if a run went on so long that its end is a new trouble, not the old one.
+    /// Resets the failure count if `run` exceeds the longest wait, so that a new failure counts as unrelated.
     pub fn reset_after(&mut self, run: Duration) {
         if run > self.settings.most {
             self.reset();
         }
     }
 
-    /// Counts a failure, and says how long to wait.
+    /// Counts a failure and returns how long to wait.
     pub fn failed(&mut self, random: &Random) -> Duration {
         let doubled =
             2_u32.checked_pow(self.failures).and_then(|factor| self.settings.first.checked_mul(factor));
@@ -69,7 +69,7 @@ impl Backoff {
         wait * u32::try_from(percent).expect("at most 200") / 100
     }
 
-    /// Whether a failure at this time is worth a line in the log: the first one, then one in 30 s.
+    /// Returns whether to log a failure at `now`. The first failure is logged, and then one every 30 s.
     pub fn complains(&mut self, now: Instant) -> bool {
         let due = self.failures <= 1
             || self.complained_at.is_none_or(|last| now.duration_since(last) >= COMPLAINT_EVERY);

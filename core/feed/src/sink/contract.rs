@@ -1,4 +1,4 @@
-//! [`Sink`]: the five calls of a consumer.
+//! The [`Sink`] trait and the [`SinkContext`] that it receives.
 
 use std::sync::Arc;
 
@@ -14,45 +14,50 @@ use crate::id::{ClusterId, Epoch, Lsn, SinkInstance, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
-/// The context that a sink gets when a run starts. A later version may add fields: make one with [`new`](Self::new).
+/// The context that a sink receives when a run starts.
+///
+/// Later versions may add fields, so create it with [`new`](Self::new).
 #[derive(Clone)]
 pub struct SinkContext {
-    /// The log that it reads.
+    /// The log that the sink reads.
     pub log: Arc<dyn LogView>,
-    /// Decodes what it is given.
+    /// Decodes batches into changes.
     pub changes: Arc<dyn ChangeView>,
-    /// Where the run starts unless the destination itself knows better: what was durable last, or the beginning.
+    /// The last durable position, or the beginning. The run starts here unless [`Sink::resume`] returns a position.
     pub checkpoint: Cursor,
-    /// For work that blocks: [`Tasks::blocking`].
+    /// Runs blocking work, with [`Tasks::blocking`].
     pub tasks: Tasks,
-    /// The seeded generator of this consumer.
+    /// The sink's seeded random number generator.
     pub random: Random,
-    /// What the sink said of its destination when it was at the checkpoint ([`StatefulSink::state`]). None: nothing is
-    /// known, and the destination is taken as it is.
+    /// The value of [`StatefulSink::state`] at the checkpoint. If it is `None`, the sink accepts the destination as it
+    /// is.
     pub state: Option<Bytes>,
-    /// The cluster that it runs on.
+    /// The site on which the sink runs.
     pub cluster: ClusterId,
-    /// The tree that it reads.
+    /// The tree that the sink reads.
     pub tree: TreeName,
     /// The name of the sink.
     pub sink: String,
-    /// The beginning that the checkpoint belongs to. A position that the destination keeps for another one does not count.
+    /// The instance of the sink that the checkpoint belongs to. It changes whenever the sink starts over. Ignore a
+    /// position that the destination stores for another instance.
     pub instance: SinkInstance,
-    /// The number of the lease that the run holds: an earlier process has a lower one.
+    /// The epoch of the lease that this run holds. An earlier process has a lower epoch.
     pub epoch: Epoch,
-    /// No position is stored yet: the checkpoint is only where the sink begins if the destination has none.
+    /// Whether no position is stored yet. The checkpoint then applies only if the destination has no position either.
     pub is_new: bool,
-    /// Rows of the state are still to come that belong below what the log says: nothing is complete before they are there.
+    /// Whether snapshot rows are still to be delivered. Until they are, the destination is incomplete at any log
+    /// position.
     pub owes_rows: bool,
-    /// Where the log ended when it was restored from a backup, if the sink has not run since. A position above it that the
-    /// destination keeps belongs to changes that the log lost.
+    /// The end of the log when it was restored from a backup, if the sink has not run since. A higher position in the
+    /// destination refers to changes that the log lost.
     pub restored_end: Option<Lsn>,
-    /// The records that the destination refuses: they are not there, though later ones are.
+    /// The records that the destination rejected. They are missing from it even though later records were delivered.
     pub dead_letters: Option<Arc<DeadLetters>>,
 }
 
 impl SinkContext {
-    /// The context of a sink that starts from nothing at a position, with cluster and tree of the log.
+    /// Creates the context of a sink that starts at `checkpoint` with no stored state. The site and tree come from
+    /// `log`.
     pub fn new(
         sink: impl Into<String>,
         log: Arc<dyn LogView>,
@@ -82,65 +87,131 @@ impl SinkContext {
     }
 }
 
-/// A destination of the feed. One pump drives it: one call at a time, in log order.
+/// Delivers the changes of a tree to a destination.
 ///
-/// Durability is cumulative: one cursor acknowledges everything before it. A cursor answered as durable is never taken
-/// back within a run. An error ends the run; the pump backs off and calls `resume` again.
+/// A [`Pump`](super::Pump) drives the sink, one call at a time. A *run* starts with [`resume`](Self::resume) and ends
+/// with [`close`](Self::close). In between, the pump passes batches to [`write`](Self::write) in log order, and learns
+/// from [`durable`](Self::durable) and [`sync`](Self::sync) how far the destination has stored them. Any error ends the
+/// run, after which the pump backs off and calls `resume` again.
+///
+/// Durability is cumulative: a cursor acknowledges everything before it. Within a run, a sink must never take back a
+/// cursor that it has reported as durable.
+///
+/// # Examples
+///
+/// A sink that prints each key. The `conformance` suite (feature `test-util`) tests a sink against the full contract.
+///
+/// ```
+/// use async_trait::async_trait;
+/// use tidewire_core_feed::feed::{Batch, Cursor};
+/// use tidewire_core_feed::sink::{Sink, SinkContext};
+/// use tidewire_core_log::error::SinkError;
+///
+/// #[derive(Default)]
+/// struct Printer {
+///     ctx: Option<SinkContext>,
+///     written: Option<Cursor>,
+///     reported: Option<Cursor>,
+/// }
+///
+/// #[async_trait]
+/// impl Sink for Printer {
+///     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
+///         let start = Some(ctx.checkpoint);
+///         *self = Self { ctx: Some(ctx.clone()), written: start, reported: start };
+///         Ok(None) // start at the checkpoint
+///     }
+///
+///     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+///         let ctx = self.ctx.as_ref().expect("resume is called first");
+///         for change in ctx.changes.decode(&batch, batch.start().lsn) {
+///             println!("{:?}", change.key);
+///         }
+///         self.written = Some(batch.end());
+///         Ok(())
+///     }
+///
+///     async fn durable(&mut self) -> Result<Cursor, SinkError> {
+///         if self.written == self.reported {
+///             std::future::pending::<()>().await; // cancelled when the next batch arrives
+///         }
+///         self.sync().await
+///     }
+///
+///     async fn sync(&mut self) -> Result<Cursor, SinkError> {
+///         self.reported = self.written;
+///         Ok(self.written.expect("resume is called first"))
+///     }
+///
+///     async fn close(&mut self) -> Result<(), SinkError> {
+///         Ok(())
+///     }
+/// }
+///
+/// let sink: Box<dyn Sink> = Box::new(Printer::default());
+/// assert_eq!(sink.kind(), "custom");
+/// ```
 #[async_trait]
 pub trait Sink: Send {
-    /// The type of the sink, as in `type` of a configuration and in the status.
+    /// Returns the type of the sink, as it appears in the `type` setting and in the status.
     fn kind(&self) -> &'static str {
         "custom"
     }
 
-    /// Where it delivers to, such as `127.0.0.1:9092` or a path: named in the status while nothing answers there.
+    /// Returns the destination, such as `127.0.0.1:9092` or a path. The status shows it while it does not respond.
     fn destination(&self) -> Option<String> {
         None
     }
 
-    /// Whether it delivers changes of this key at all. A sink that wraps another one hands the call on.
+    /// Returns whether the sink delivers changes to `key`. A sink that wraps another one must forward this call.
     fn wants(&self, key: &[u8]) -> bool {
         let _ = key;
         true
     }
 
-    /// Called at the start of every run. Where the destination itself says it is, because it keeps the position with
-    /// the data; or None: the pump starts at the checkpoint.
+    /// Starts a run. Returns the position to resume from if the destination stores one with its data, or `None` to
+    /// start at the checkpoint.
     ///
     /// # Errors
-    /// `Config` stops the sink until its settings change; anything else is tried again later.
+    /// A `Config` error halts the sink, because its settings need to change. Other errors are retried with backoff.
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError>;
 
-    /// Takes a batch over; may wait, which pushes back on the feed. Not cancel-safe, and never cancelled but by the end
-    /// of the run. A batch without records is progress of the cursor and of what is resolved, not a barrier. One with
-    /// rows of the state has changes and does not move the cursor: [`durable`](Self::durable) need not account for it,
-    /// `sync` must.
+    /// Accepts a batch, which does not have to be durable yet. Waiting here applies backpressure to the feed.
+    ///
+    /// A batch without records only advances the cursor and the closed timestamp, and does not require a flush. A batch
+    /// of snapshot rows has changes but does not move the cursor. [`durable`](Self::durable) does not need to wait for
+    /// snapshot rows, but [`sync`](Self::sync) must.
+    ///
+    /// This method does not need to be cancel-safe, because it is cancelled only when the run ends.
     ///
     /// # Errors
     /// Any error ends the run.
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError>;
 
-    /// Ready when the durable position has passed what was last answered. Cancel-safe: the pump waits for it and for
-    /// the feed at once. A sink with nothing outstanding stays pending, and may use the time to serve its connection.
+    /// Waits until the durable position has advanced past the last one returned, and returns it.
+    ///
+    /// This method must be cancel-safe, because the pump waits for it and for the feed at the same time. If nothing is
+    /// outstanding, it must stay pending, and may use that time to service its connection.
     ///
     /// # Errors
     /// Any error ends the run.
     async fn durable(&mut self) -> Result<Cursor, SinkError>;
 
-    /// Makes everything durable that was taken over, and answers up to where.
+    /// Makes all accepted batches durable and returns the durable position.
     ///
     /// # Errors
     /// Any error ends the run.
     async fn sync(&mut self) -> Result<Cursor, SinkError>;
 
-    /// Shuts the run down cleanly: called once, also after an error.
+    /// Ends the run cleanly. It is called once per run, even after an error.
     ///
     /// # Errors
-    /// Logged, and otherwise ignored.
+    /// An error is logged and otherwise ignored.
     async fn close(&mut self) -> Result<(), SinkError>;
 
-    /// Itself, if its destination can be queried: then one that was replaced is noticed. A sink that wraps another one
-    /// hands the call on.
+    /// Returns `Some(self)` if the sink implements [`StatefulSink`], which detects a replaced destination.
+    ///
+    /// A sink that wraps another one must forward this call.
     fn stateful(&mut self) -> Option<&mut dyn StatefulSink> {
         None
     }

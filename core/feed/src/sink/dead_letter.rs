@@ -1,4 +1,4 @@
-//! [`DeadLetter`]: one record that a destination will never take.
+//! [`DeadLetter`]: a record that a sink's destination permanently rejects.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -12,28 +12,28 @@ const VERSION: u8 = 1;
 /// Everything before the four texts: version, kind, time, HLC, origin, incarnation, partition, offset, deadline.
 const HEAD_BYTES: usize = 2 + 8 * 4 + 2 + 8 + 8;
 
-/// One record that a destination will never take.
+/// A record that a sink's destination permanently rejects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// Where it lies in this log.
+    /// The position of the record in the local log.
     pub at: Cursor,
     /// The effect on the key.
     pub kind: Kind,
     /// The key, or the first key of a range.
     pub key: Bytes,
-    /// The key after the last one of a range.
+    /// The exclusive end of a deleted range.
     pub end_key: Option<Bytes>,
     /// The value.
     pub value: Bytes,
     /// When the value expires, in milliseconds since 1970.
     pub deadline_ms: Option<u64>,
-    /// Its version.
+    /// The version of the write.
     pub version: Version,
-    /// Its identity.
+    /// The unique identity of the write.
     pub dot: Dot,
     /// The error of the destination.
     pub error: String,
-    /// When it was parked, in milliseconds since 1970.
+    /// When the record became a dead letter, in milliseconds since 1970.
     pub parked_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! [`DeadLetters`]: records that a destination will never take, parked durably and within a bound.
+//! [`DeadLetters`]: durable, size-limited storage for the records that a sink's destination rejects.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::feed::{Batch, Cursor};
 use crate::id::{Incarnation, Lsn, SinkName, TreeName};
 use crate::meta::MetaStore;
 
-/// The dead letters of one sink. Reading the log for this sink leaves them out.
+/// The dead letters of one sink. The sink skips these records when it reads the log.
 #[derive(Debug)]
 pub struct DeadLetters {
     store: LetterStore,
@@ -20,10 +20,10 @@ pub struct DeadLetters {
 }
 
 impl DeadLetters {
-    /// Reads which records are parked; at most `most_bytes` of them may be.
+    /// Loads the dead letters of a sink. `most_bytes` limits their total size.
     ///
     /// # Errors
-    /// When the store cannot be read, or holds something else there.
+    /// Fails if the metadata store cannot be read or contains an invalid entry.
     pub async fn open(
         meta: Arc<dyn MetaStore>,
         tree: &TreeName,
@@ -39,30 +39,31 @@ impl DeadLetters {
         Ok(Self { store, held: Mutex::new(held) })
     }
 
-    /// Parks a record, durably.
+    /// Durably stores a dead letter.
     ///
     /// # Errors
-    /// `TooLarge` when there is no room, until an operator drops some; else when it cannot be stored.
+    /// Returns `TooLarge` if there is no room until an operator drops some dead letters. Also fails if it cannot be
+    /// stored.
     pub async fn park(&self, letter: &DeadLetter) -> Result<(), Error> {
         self.store.put(vec![(letter.at.to_string(), letter.encode())]).await?;
         self.held.lock().insert((letter.at.incarnation, letter.at.lsn));
         Ok(())
     }
 
-    /// How many there are.
+    /// Returns the number of dead letters.
     pub fn count(&self) -> u64 {
         self.store.count()
     }
 
-    /// Their bytes.
+    /// Returns the total size of the dead letters in bytes.
     pub fn bytes(&self) -> u64 {
         self.store.bytes()
     }
 
-    /// All of them, in the order of the log.
+    /// Returns all dead letters in log order.
     ///
     /// # Errors
-    /// When the store cannot be read.
+    /// Fails if the metadata store cannot be read.
     pub async fn list(&self) -> Result<Vec<DeadLetter>, Error> {
         let mut letters = Vec::new();
         for (name, value) in self.store.read().await? {
@@ -73,31 +74,32 @@ impl DeadLetters {
         Ok(letters)
     }
 
-    /// Gives one up, durably. If the log is read from before it once more, it is found again.
+    /// Durably drops a dead letter. If the sink later rereads that part of the log, it encounters the record again.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the removal cannot be stored.
     pub async fn give_up(&self, letter: &DeadLetter) -> Result<(), Error> {
         self.store.remove(vec![letter.at.to_string()]).await?;
         self.held.lock().remove(&(letter.at.incarnation, letter.at.lsn));
         Ok(())
     }
 
-    /// Forgets all of them, durably: the sink is gone.
+    /// Durably drops all dead letters, for a sink that is being removed.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the removal cannot be stored.
     pub async fn clear(&self) -> Result<(), Error> {
         self.store.remove(self.store.names()).await?;
         self.held.lock().clear();
         Ok(())
     }
 
-    /// Forgets, durably, those at or behind the end of a log: it went back, and gives these positions to other records. Answers
-    /// how many they were.
+    /// Durably drops the dead letters at or after `end`, and returns their number.
+    ///
+    /// Call it when the log went back to `end`, because the log reuses those positions for other records.
     ///
     /// # Errors
-    /// When it cannot be stored.
+    /// Fails if the removal cannot be stored.
     pub async fn forget_behind(&self, incarnation: Incarnation, end: Lsn) -> Result<usize, Error> {
         let gone = |at: &Cursor| at.incarnation == incarnation && at.lsn >= end;
         let names = self.store.names().into_iter();
@@ -110,7 +112,7 @@ impl DeadLetters {
         Ok(count)
     }
 
-    /// The batch without its parked records, as batches in order. Usually the batch itself.
+    /// Splits a batch around its dead letters. Usually there are none, and the result is the batch itself.
     pub(super) fn without_parked(&self, batch: Batch) -> Vec<Batch> {
         let (incarnation, from, to) = (batch.start().incarnation, batch.start().lsn, batch.end().lsn);
         let parked: Vec<Lsn> = {

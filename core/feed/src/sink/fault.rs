@@ -9,15 +9,15 @@ pub(super) enum RunFault {
     Sink(SinkError),
     Feed(FeedError),
     Panicked(String),
-    /// The sink claims what it was never given.
+    /// The sink reported a durable position that was never written to it.
     Claim(Cursor),
-    /// The destination does not take this record, alone, and the policy is to stop there.
+    /// The destination rejects this single record, and the policy is to halt.
     Poison {
         lsn: Lsn,
         dot: Option<String>,
         error: SinkError,
     },
-    /// The destination does not take a row of the state.
+    /// The destination rejects a snapshot row.
     Row(SinkError),
     /// A record could not be parked.
     Parking(Error),
@@ -27,7 +27,7 @@ impl RunFault {
     /// Whether another run can succeed without any change by an operator.
     pub(super) fn is_passing(&self) -> bool {
         match self {
-            // A record's fault that belongs to no record is no reason to leave one out.
+            // A record error that matches no record is retried, and never causes a record to be skipped.
             Self::Sink(error) => error.kind() != SinkErrorKind::Config,
             Self::Feed(FeedError::Failed(_) | FeedError::Seeded) | Self::Panicked(_) => true,
             Self::Parking(error) => error.kind() != ErrorKind::TooLarge,
@@ -43,7 +43,7 @@ impl RunFault {
         matches!(self, Self::Sink(error) if error.is_new_run())
     }
 
-    /// Whether the position of the sink counts no more: the destination is another one, or the log does not hold it.
+    /// Whether the sink's position is invalid, because the destination changed or the log does not contain it.
     pub(super) fn loses_position(&self) -> bool {
         match self {
             Self::Sink(error) => error.is_destination_changed(),
@@ -52,12 +52,12 @@ impl RunFault {
         }
     }
 
-    /// Whether nothing is left at the destination, so that it can be filled anew.
+    /// Whether the destination is empty or deleted, so that it is safe to refill.
     pub(super) fn is_destination_gone(&self) -> bool {
         matches!(self, Self::Sink(error) if error.is_destination_gone())
     }
 
-    /// The same fault, of a row: no record of the log is to blame.
+    /// Converts a record error into a snapshot row error, for which no log record is to blame.
     pub(super) fn of_row(self) -> Self {
         match self {
             Self::Sink(error) if error.kind() == SinkErrorKind::Record => Self::Row(error),
@@ -77,21 +77,24 @@ impl RunFault {
         match self {
             Self::Sink(error) => error.to_string(),
             Self::Feed(error) => error.to_string(),
-            Self::Panicked(said) => format!("the sink panicked: {said}; report it"),
+            Self::Panicked(said) => format!("the sink panicked: {said}; report this bug"),
             Self::Claim(cursor) => {
-                format!("the sink answered {cursor} as durable, which it was never given; report it")
+                format!("the sink reported {cursor} as durable but never received it; report this bug")
             }
             Self::Poison { lsn, dot, error } => {
-                let dot = dot.as_deref().unwrap_or("none, it lost on arrival");
+                let dot = dot.as_deref().unwrap_or("none, the write lost a conflict");
                 format!(
-                    "the destination refuses the record at {lsn} (dot {dot}): {error}; let the destination take it and restart the sink, or set the record aside with `tidewire sinks skip`, as on_poison = \"dead_letter\" does by itself"
+                    "the destination refuses the record at {lsn} (dot {dot}): {error}; fix the destination \
+                     and restart the sink, or make the record a dead letter with `tidewire sinks skip` \
+                     (on_poison = \"dead_letter\" does this automatically)"
                 )
             }
             Self::Row(error) => format!(
-                "the destination refuses a key that came with a seed, or lies below the retained log: {error}; let the destination take it, or write or delete that key anew, then restart the sink"
+                "the destination refuses a snapshot row (a key from a seed or from the trimmed log): \
+                 {error}; fix the destination, or overwrite or delete that key, then restart the sink"
             ),
             Self::Parking(error) => {
-                format!("the destination refuses a record, which cannot be parked: {error}")
+                format!("the destination refuses a record, and storing it as a dead letter failed: {error}")
             }
         }
     }

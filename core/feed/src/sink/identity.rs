@@ -1,7 +1,7 @@
-//! [`SinkIdentity`]: which sink a worker drives, and what the sink says of its destination.
+//! [`SinkIdentity`]: identifies the sink that a worker drives, and tracks the state of its destination.
 //!
-//! What it says is read after each of its answers and stored with the position, so that the next run can compare it with
-//! the destination before anything is sent.
+//! The worker reads that state each time the sink returns a position, and it is stored with the position. The next run
+//! compares it with the destination before sending anything.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,30 +21,30 @@ use crate::id::{Epoch, SinkName};
 use crate::limits::MAX_SINK_STATE_BYTES;
 use crate::meta::MetaChange;
 
-/// How long a sink halts whose destination is gone, before it delivers everything anew: time to restore it, or to remove the
-/// sink.
+/// How long a sink halts before it refills a destination that is gone. This gives an operator time to restore the
+/// destination or remove the sink.
 pub(super) const GONE_HALT: Duration = Duration::from_secs(30);
 
-/// A sink that a runner has driven.
+/// The identity of a sink that is driven on behalf of a runner.
 pub(super) struct SinkIdentity {
     pub(super) name: SinkName,
     pub(super) epoch: Epoch,
     pub(super) on_position_lost: OnPositionLost,
-    /// Since when its destination is gone.
+    /// When the destination was first found to be gone.
     pub(super) gone_since: Option<Instant>,
-    /// Gets what is to be stored with the next position.
+    /// Receives the state to store with the next position.
     pub(super) board: Arc<RunnerState>,
     pub(super) cursors: Arc<Registry>,
-    /// Of the lease that it holds.
+    /// The condition of the sink's lease.
     pub(super) fence: MetaChange,
     /// The log was restored, and the sink has not run since.
     pub(super) restored: Option<RestoredLog>,
 }
 
-/// Why a sink begins anew by itself.
+/// The reason why a sink starts over automatically.
 pub(super) struct PositionLost {
     pub(super) reason: String,
-    /// Its destination was gone, so that holds nothing of it.
+    /// Whether the destination was gone, and so contains nothing from this sink.
     pub(super) emptied: bool,
 }
 
@@ -65,17 +65,17 @@ impl PumpWorker {
         SinkContext { instance, state, is_new, owes_rows: self.owes_rows(), dead_letters, ..context }
     }
 
-    /// Whether a run begins though there is nothing to deliver, because the destination may be another one than before.
+    /// Whether to start a run with nothing to deliver, in order to check that the destination was not replaced.
     pub(super) fn must_look(&self, sink: &mut dyn Sink) -> bool {
         sink.stateful().is_some() && (self.known.unseen || !self.known.state.is_empty())
     }
 
-    /// Takes over what the sink says of its destination. Call it after each of its answers, before the answer counts.
+    /// Reads the sink's destination state. Call it each time the sink returns a position, before using that position.
     pub(super) fn remember(&mut self, sink: &mut dyn Sink) -> Result<(), RunFault> {
         let state = sink.stateful().map(|sink| sink.state()).unwrap_or_default();
         if state.len() > MAX_SINK_STATE_BYTES {
             let said = format!(
-                "the sink has {} bytes to say of its destination, and {MAX_SINK_STATE_BYTES} are allowed; report it",
+                "the sink's state has {} bytes, but the limit is {MAX_SINK_STATE_BYTES}; report this bug",
                 state.len()
             );
             return Err(SinkError::new(SinkErrorKind::Config, said).into());
@@ -90,13 +90,13 @@ impl PumpWorker {
         Ok(())
     }
 
-    /// Fails as long as the destination has changes that the log lost, and no operator has decided what becomes of them.
+    /// Fails while the destination has changes that the log lost, until an operator resets or accepts the sink.
     pub(super) fn demand_history(&self) -> Result<(), RunFault> {
         if self.known.went_back { Err(SinkError::log_went_back().into()) } else { Ok(()) }
     }
 
-    /// Takes note that the sink runs with a log that was restored. What its destination keeps must not lie beyond the end that
-    /// the log had then: that is the position of a history that was lost, however long the log is now.
+    /// Checks the first run after a restore. A destination position past the restored end of the log belongs to lost
+    /// history, even if the log has since grown past it.
     pub(super) async fn join_history(
         &mut self,
         checkpoint: Cursor,
@@ -110,14 +110,14 @@ impl PumpWorker {
         {
             return Err(SinkError::log_went_back().into());
         }
-        // Before anything is written: afterwards a position beyond that end is the sink's own.
+        // Clear the marker before writing, because later positions past that end are legitimate.
         let forgotten = restored.forget(identity.fence.clone()).await;
         forgotten.map_err(|error| FeedError::Failed(error.into()))?;
         identity.restored = None;
         Ok(())
     }
 
-    /// The position lies above the end of the log: the log went back.
+    /// Reports a cursor past the end of this log as a log that went back.
     pub(super) fn named(&self, fault: RunFault) -> RunFault {
         let incarnation = self.pump.log.identity().incarnation;
         match fault {
@@ -128,7 +128,7 @@ impl PumpWorker {
         }
     }
 
-    /// Stores at once that the destination has changes which the log lost. Later the log is longer, and does not show it.
+    /// Immediately stores that the destination has changes that the log lost. This is undetectable once the log grows.
     pub(super) async fn note_lost_history(&mut self, fault: &RunFault) {
         if self.known.went_back || !is_log_went_back(fault) {
             return;
@@ -138,11 +138,15 @@ impl PumpWorker {
         board.know(&self.known);
         let stored = cursors.describe_sink(&consumer_of(name), self.known.clone(), Some(fence.clone())).await;
         stored.unwrap_or_else(|error| {
-            tracing::warn!(sink = %name, %error, "not stored that the log went back; tried again with the position");
+            tracing::warn!(
+                sink = %name,
+                %error,
+                "cannot record that the log went back; retrying at the next checkpoint"
+            );
         });
     }
 
-    /// Whether the sink begins anew by itself after this fault, and why; the runner sees to it.
+    /// Returns the reason if the sink should start over automatically after this fault. The runner performs the reset.
     pub(super) fn begins_anew(&mut self, fault: &RunFault) -> Option<PositionLost> {
         if !fault.loses_position() {
             return None;
@@ -154,36 +158,30 @@ impl PumpWorker {
             .then(|| PositionLost { reason: fault.text(), emptied })
     }
 
-    /// The text of a fault, with the way out where the position of the sink is lost.
+    /// Returns the text of a fault, with recovery advice if the sink's position is lost.
     pub(super) fn explain(&self, fault: &RunFault) -> String {
         let explained = fault.loses_position() || is_log_went_back(fault);
         let Some(name) = self.identity.as_ref().map(|identity| &identity.name).filter(|_| explained) else {
             return fault.text();
         };
-        let anew = format!("`tidewire sinks reset {name} --to beginning` delivers everything anew");
+        let anew = format!("`tidewire sinks reset {name} --to beginning` redelivers all data");
         match fault {
             fault if is_log_went_back(fault) => {
-                format!("{}; {anew}, `tidewire sinks accept {name}` leaves them there", fault.text())
+                format!("{}; {anew}, or `tidewire sinks accept {name}` keeps those changes", fault.text())
             }
             RunFault::Feed(FeedError::FellOff { lowest }) => {
-                format!(
-                    "the log begins at {lowest}, behind the sink's position, and what lay between is gone; {anew}"
-                )
+                format!("the log begins at {lowest} and was trimmed past the sink's position; {anew}")
             }
             RunFault::Feed(_) => {
-                format!(
-                    "the sink's position belongs to another log, because the tree was created anew; {anew}"
-                )
+                format!("the sink's position belongs to another log, because the tree was recreated; {anew}")
             }
             fault if fault.is_destination_gone() => {
                 let seconds = GONE_HALT.as_secs();
-                format!(
-                    "{}; restore it, or {anew}, as the sink does by itself after {seconds} s",
-                    fault.text()
-                )
+                format!("{}; restore the destination, or {anew} (automatic after {seconds} s)", fault.text())
             }
             fault => format!(
-                "{}; restore it, or {anew}; `tidewire sinks accept {name}` goes on with it as it is",
+                "{}; restore the destination, or {anew}; `tidewire sinks accept {name}` continues with the \
+                 destination as it is",
                 fault.text()
             ),
         }

@@ -1,4 +1,4 @@
-//! [`SinkMetrics`]: the metrics of sinks. One per cluster, shared by its sinks.
+//! [`SinkMetrics`]: the metrics that all sinks of a site share.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -7,7 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use crate::id::{SinkName, TreeName};
 use crate::metrics::{Labels, Metrics};
 
-/// The families of the sinks. Cheap to clone.
+/// The metric families for sinks. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct SinkMetrics {
     delivered: Family<Labels, Counter>,
@@ -27,12 +27,12 @@ pub(super) struct SinkSeries {
 }
 
 impl SinkMetrics {
-    /// Registers the families, or shares those that are.
+    /// Registers the metric families, or reuses them if they are already registered.
     pub fn new(metrics: &Metrics) -> Self {
         Self {
             delivered: metrics.counters(
                 "tidewire_sink_delivered_records",
-                "Records of the log that a sink has made durable, each once, or passed over because they lost on arrival",
+               "Log records that a sink has delivered durably or skipped as conflict losers, each counted once",
             ),
             gauges: [
                 metrics.gauges("tidewire_lag_entries", "Local records that a peer has not acknowledged yet"),
@@ -61,7 +61,7 @@ impl SinkMetrics {
 }
 
 impl SinkSeries {
-    /// Takes the series out: the sink is removed.
+    /// Unregisters the series of a removed sink.
     pub(super) fn remove(&self) {
         self.families.delivered.remove(&self.labels);
         for family in &self.families.gauges {

@@ -1,9 +1,9 @@
-//! Consumers of the feed. Each of them implements [`Sink`], also the shipper to another cluster. One [`Pump`] drives
-//! each sink. A [`SinkRunner`] gives a sink of a tree its lease, its checkpoint and its place among the consumers of
-//! the log.
+//! Sinks, which deliver the changes of a tree to a destination.
 //!
-//! A sink of your own passes `conformance` (feature `test-util`), which takes three lines, and one that delivers exactly once
-//! also `exactly_once`.
+//! Every destination implements [`Sink`], including the shipper that replicates to a peer. A [`Pump`] drives one sink.
+//! A [`SinkRunner`] adds a lease and a stored checkpoint, and registers the sink so that the log is retained for it.
+//!
+//! Test a custom sink with `conformance` (feature `test-util`). If it delivers exactly once, also run `exactly_once`.
 
 mod backoff;
 mod contract;

@@ -1,29 +1,29 @@
-//! [`PositionCheck`]: whether the position that a destination keeps with the data is the one to go on at. Pure; decides
-//! for every sink that delivers exactly once.
+//! [`PositionCheck`]: decides where an exactly-once sink resumes, given its destination's position. It does no I/O.
 
 use super::contract::SinkContext;
 use crate::feed::Cursor;
 use crate::id::{Epoch, SinkInstance};
 
-/// What a sink knows of its position, from its context.
+/// The site's record of a sink's position, taken from the sink's context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredPosition {
-    /// The stored position. Stretches of the log without changes move it alone, so it may be ahead of the destination's.
+    /// The stored position. It may be ahead of the destination's, because log ranges without changes advance only this
+    /// one.
     pub checkpoint: Cursor,
-    /// None is stored, and the checkpoint is only where the sink begins if the destination has no position.
+    /// Whether no position is stored yet. The checkpoint then applies only if the destination has no position either.
     pub is_new: bool,
-    /// The position that the destination had there, by the state of the sink; None: it had none.
+    /// The destination's position at the checkpoint according to the sink's state, or `None` if it had none.
     pub committed: Option<Cursor>,
-    /// The end of the log; of one that was restored, its end at that time, until the sink has run.
+    /// The end of the log. After a restore, this is the restored end until the sink has run.
     pub log_end: Cursor,
-    /// The beginning that the position belongs to.
+    /// The instance of the sink that the position belongs to.
     pub instance: SinkInstance,
-    /// The number of the lease.
+    /// The epoch of the current lease.
     pub epoch: Epoch,
 }
 
 impl StoredPosition {
-    /// That of a run, with the destination's position in the state of the sink.
+    /// Builds the stored position from a run's context. `committed` is the destination's position in the sink's state.
     pub fn of(ctx: &SinkContext, committed: Option<Cursor>) -> Self {
         let SinkContext { checkpoint, is_new, instance, epoch, restored_end, .. } = *ctx;
         let mut log_end = ctx.log.end();
@@ -32,37 +32,36 @@ impl StoredPosition {
     }
 }
 
-/// The position as the destination keeps it.
+/// The position that a destination stores together with the data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeptPosition {
-    /// Everything before it is there.
+    /// The destination has every change before this cursor.
     pub position: Cursor,
-    /// The beginning of the sink that wrote it.
+    /// The instance of the sink that wrote the position.
     pub instance: SinkInstance,
-    /// The lease of the process that wrote it.
+    /// The lease epoch of the process that wrote the position.
     pub epoch: Epoch,
 }
 
-/// What follows from the two.
+/// The result of comparing a [`StoredPosition`] with a [`KeptPosition`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PositionCheck {
-    /// Go on here.
+    /// The positions are consistent. Resume at this cursor.
     Continue(Cursor),
-    /// A process with this newer lease has written there.
+    /// A process with this newer lease epoch has written to the destination.
     Fenced(Epoch),
     /// The destination has changes that the log lost: the log was restored from an older copy.
     LogWentBack,
-    /// The destination does not have the position: it is another one, or has lost it.
+    /// The destination should have this position but has none. It was replaced or has lost its data.
     Missing(Cursor),
-    /// The destination is behind its position, which is this one.
+    /// The destination has fallen behind this position, which it had already committed.
     Behind(Cursor),
-    /// The position belongs to another log of this name.
+    /// The destination's position belongs to another incarnation of the log.
     OtherLog,
 }
 
 impl PositionCheck {
-    /// Compares what is stored with what the destination keeps. What it keeps of another beginning of the sink does not
-    /// count.
+    /// Compares the site's position with the destination's. A position from another instance of the sink is ignored.
     pub fn new(stored: StoredPosition, kept: Option<KeptPosition>) -> Self {
         let Some(kept) = kept.filter(|kept| kept.instance == stored.instance) else {
             return stored.committed.map_or(Self::Continue(stored.checkpoint), Self::Missing);

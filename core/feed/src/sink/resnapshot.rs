@@ -1,8 +1,8 @@
-//! Re-snapshot: a sink whose position is lost gets the rows of the state, then the log. What the destination has kept of
-//! keys that the tree does not know any more is deleted there.
+//! Resnapshots. A sink whose position is lost receives all snapshot rows and then the log, and stale keys are deleted
+//! from its destination.
 //!
-//! A key that the state knows as deleted is among the rows. So only keys are left that the state does not hold at all, and
-//! they are deleted at the place of the rows, before anything newer is delivered.
+//! The rows include keys that still have a tombstone. The remaining stale keys are those that the tree does not know at
+//! all. They are deleted at the same log position as the rows, before any newer change is delivered.
 
 use bytes::Bytes;
 
@@ -13,23 +13,24 @@ use crate::error::SinkErrorKind;
 use crate::feed::{Batch, Cursor, StateRow};
 use crate::id::Version;
 
-/// What a sink does whose position is lost: the destination is another one, or the log does not hold the position.
+/// The policy for a sink whose position is lost, because the destination changed or the log does not contain the
+/// position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnPositionLost {
-    /// It halts and names the command that lets it begin anew.
+    /// The sink halts, and its status names the command that resets it.
     #[default]
     Stop,
-    /// It begins anew by itself, with all that the tree holds.
+    /// The sink automatically starts over from a snapshot of the whole tree.
     Resnapshot,
 }
 
 impl PumpWorker {
-    /// Deletes at the destination what the tree does not know; false when the pump is stopped meanwhile.
+    /// Deletes the destination's keys that the tree does not know. Returns false if the pump was stopped.
     pub(super) async fn remove_stale(&mut self, sink: &mut dyn Sink, at: Cursor) -> Result<bool, RunFault> {
         let (mut after, mut removed) = (None, 0);
         loop {
             let Some(destination) = sink.stateful() else {
-                self.cannot_list("its type does not tell what it holds");
+                self.cannot_list("this type of sink cannot list its keys");
                 return Ok(true);
             };
             let Some(listed) = self.unless_stopped(destination.keys(after.take())).await else {
@@ -52,15 +53,11 @@ impl PumpWorker {
                 }
             }
         }
-        tracing::info!(
-            consumer = self.pump.name,
-            removed,
-            "keys that the tree does not have are gone at the destination"
-        );
+        tracing::info!(consumer = self.pump.name, removed, "deleted stale keys from the destination");
         Ok(true)
     }
 
-    /// Deletes of those keys that the tree would have, and does not know.
+    /// Returns a delete for each key that the tree does not know, among those for which this site has complete data.
     fn stale(&self, keys: Vec<(Bytes, Version)>) -> Vec<StateRow> {
         let Some(whole) = self.pump.log.whole() else { return Vec::new() };
         let unknown = keys.into_iter().filter(|(key, _)| whole.contains(key) && !self.pump.log.knows(key));
@@ -71,7 +68,7 @@ impl PumpWorker {
         tracing::warn!(
             consumer = self.pump.name,
             reason,
-            "keys that were deleted while the sink could not see it may be left at the destination"
+            "cannot list the destination's keys; keys whose deletes the sink missed may remain there"
         );
     }
 }

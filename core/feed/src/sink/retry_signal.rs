@@ -1,9 +1,9 @@
-//! [`RetrySignal`]: when one consumer reaches its destination again, all others that wait to retry do so at once.
+//! [`RetrySignal`]: when one consumer reaches its destination again, all waiting consumers retry immediately.
 //!
-//! After a network cut each consumer would retry on its own backoff, up to half a minute apart. Peers that are
-//! connected already would then wait for writes that only come through the others. So the first consumer that connects
-//! signals the rest, which ends their waits, and attempts that hang. That costs each of them one more attempt, a few times
-//! a second at most.
+//! After a network outage, each consumer would otherwise retry on its own backoff, up to half a minute apart. Peers
+//! that are already connected would then wait for writes that only the other links carry. The first consumer that
+//! connects therefore signals the rest, which ends their waits and any hanging attempts. Each signal costs a consumer
+//! one extra attempt, at most a few times per second.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::latest::{Follower, Latest};
 /// After one signal, others are ignored for this long.
 const OLD_AFTER: Duration = Duration::from_millis(200);
 
-/// Tells the consumers of a cluster that one of them got through. Clones are the same.
+/// Tells the consumers of a site that one of them has reached its destination. Clones share the same signal.
 #[derive(Clone, Debug)]
 pub struct RetrySignal(Arc<Latest<Option<Instant>>>);
 
@@ -34,7 +34,7 @@ impl RetrySignal {
         }
     }
 
-    /// Follows the signals from now on.
+    /// Subscribes to future signals.
     pub fn follow(&self) -> Follower<Option<Instant>> {
         self.0.follow()
     }

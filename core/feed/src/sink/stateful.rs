@@ -1,4 +1,4 @@
-//! [`StatefulSink`]: what a sink answers whose destination can be queried.
+//! [`StatefulSink`]: additional methods for a sink that can query its destination.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -7,33 +7,40 @@ use crate::error::SinkError;
 use crate::feed::SnapshotPosition;
 use crate::id::Version;
 
-/// A sink that recognises its destination, so that one that was replaced or emptied under the same name is noticed.
+/// A sink that can detect that its destination was replaced or emptied under the same name.
 ///
-/// Its *state* is stored beside its position, and comes back as `state` of the context. In `resume` the sink compares it
-/// with the destination before it sends anything, and answers
-/// [`SinkError::destination_changed`] if they do not belong together. Without a state it takes the destination as it is.
+/// The sink's *state* is stored with its position and passed back in the `state` field of the context. In `resume`,
+/// before sending anything, the sink must compare the state with the destination and return
+/// [`SinkError::destination_changed`] if they do not match. If there is no state, it accepts the destination as it is.
 #[async_trait]
 pub trait StatefulSink: Send {
-    /// What identifies the destination, and what it held when `resume`, `durable` or `sync` answered last; empty while
-    /// there is nothing to say. Read after each of these answers, and stored with the position that it gave. At most
-    /// [`MAX_SINK_STATE_BYTES`](crate::limits::MAX_SINK_STATE_BYTES): a longer one halts the sink.
+    /// Returns bytes that identify the destination and its contents as of the last `resume`, `durable` or `sync`. They
+    /// are empty if there is nothing to record yet.
+    ///
+    /// The pump reads the state after each of those calls and stores it with the returned position. A state longer than
+    /// [`MAX_SINK_STATE_BYTES`](crate::limits::MAX_SINK_STATE_BYTES) halts the sink.
     fn state(&self) -> Bytes;
 
-    /// Which rows of the state the destination has, if it keeps that with the data: the last
-    /// [`Batch::snapshot`](crate::feed::Batch::snapshot) that is durable there. Read after `resume`; the rows then go on
-    /// behind it. None: all of them come again after an interruption.
+    /// Returns the last [`Batch::snapshot`](crate::feed::Batch::snapshot) that is durable in the destination, if the
+    /// destination stores it with the data.
+    ///
+    /// The pump reads it after `resume` and continues the snapshot from there. With `None`, an interrupted snapshot
+    /// starts again from the first row.
     fn snapshot_position(&self) -> Option<SnapshotPosition> {
         None
     }
 
-    /// Some of the keys that the destination holds, each with the version it has there, in any order. `after` is the last
-    /// key of the answer before, None begins anew, and an empty answer ends the list. Called after a `sync`, when all
-    /// rows of the state were delivered anew: what the tree does not have is then deleted at the destination. A key may
-    /// come twice, and one that is already deleted may come.
+    /// Returns the next page of the destination's keys, each with its version, in any order.
+    ///
+    /// `after` is the last key of the previous page, or `None` for the first page. An empty page ends the listing. It
+    /// may contain duplicates and keys that are already deleted.
+    ///
+    /// The pump calls this after it has redelivered and synced all snapshot rows, and then deletes the listed keys that
+    /// are not in the tree.
     ///
     /// # Errors
-    /// `Config`, with the reason: this destination cannot list its keys. The sink goes on with a warning. Any other error
-    /// ends the run, and the rows come again.
+    /// Return `Config`, with a reason, if the destination cannot list its keys. The sink then continues with a warning.
+    /// Any other error ends the run, and the rows are delivered again.
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError>;
 }
 

@@ -1,6 +1,7 @@
-//! What every transport must do, as checks that an implementation runs in its own tests.
+//! The conformance suite for [`Transport`] implementations.
 //!
-//! Call [`run`] with a function that makes a fresh pair of sides. Each check panics with the promise that was broken.
+//! Call [`run`] from one of your tests with a function that creates a fresh pair of transports. A failed check panics
+//! with the requirement that was violated.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,20 +16,20 @@ use super::{DialTarget, Link, Listener, Transport};
 use crate::error::LinkErrorKind;
 use crate::id::ClusterId;
 
-/// How long anything may take that must happen.
+/// The timeout for an operation that must complete.
 const SOON: Duration = Duration::from_secs(30);
-/// How long something is watched that must not happen.
+/// How long to wait before concluding that an operation is blocked.
 const WHILE: Duration = Duration::from_millis(200);
-/// More than any transport may hold between the two ends of a link.
+/// More bytes than any transport may buffer between the two ends of a link.
 const TOO_MUCH: usize = 256 * 1024 * 1024;
 
 /// Two transports that can reach each other.
 pub struct Sides {
-    /// The one that dials.
+    /// The transport that dials.
     pub dialler: Arc<dyn Transport>,
-    /// The one that listens.
+    /// The transport that listens.
     pub answerer: Arc<dyn Transport>,
-    /// Makes the url to dial of the address that the listener tells.
+    /// Converts the listener's address into the URL to dial.
     pub url: fn(&str) -> String,
 }
 
@@ -47,7 +48,7 @@ impl ListeningPair {
         Self { dialler: sides.dialler, listener, target }
     }
 
-    /// A link on which the first frame, a `Hello`, has arrived and let the dialler in.
+    /// Opens a link whose `Hello` has been received and admitted.
     async fn link(&mut self) -> (Link, Link) {
         let mut mine = soon("dial", self.dialler.dial(&self.target)).await.expect("a dial succeeds");
         soon("send", mine.sender.send(hello())).await.expect("a fresh link takes a frame");
@@ -81,11 +82,14 @@ async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 
 /// The number of the next frame, which must come.
 async fn number(link: &mut Link) -> u64 {
-    let frame = soon("receive", link.receiver.receive()).await.expect("the link stands");
+    let frame = soon("receive", link.receiver.receive()).await.expect("the link must stay open");
     frame.expect("the far side has not ended the stream").session
 }
 
-/// Runs every check, each on fresh sides.
+/// Runs every check, each on a fresh pair of transports from `sides`.
+///
+/// # Panics
+/// Panics if the transport violates a requirement.
 pub async fn run(sides: impl Fn() -> Sides) {
     frames_arrive_whole_and_in_order_both_ways(sides()).await;
     what_was_sent_before_a_close_arrives_then_the_end(sides()).await;
@@ -109,12 +113,12 @@ async fn frames_arrive_whole_and_in_order_both_ways(sides: Sides) {
     {
         let send = async {
             for (number, size) in (0..).zip(sizes) {
-                sender.send(page(number, size)).await.expect("the link stands");
+                sender.send(page(number, size)).await.expect("the link must stay open");
             }
         };
         let receive = async {
             for (number, size) in (0..).zip(sizes) {
-                let frame = receiver.receive().await.expect("the link stands");
+                let frame = receiver.receive().await.expect("the link must stay open");
                 assert!(frame == Some(page(number, size)), "frame {number} of {size} bytes came damaged");
             }
         };
@@ -125,32 +129,32 @@ async fn frames_arrive_whole_and_in_order_both_ways(sides: Sides) {
 async fn what_was_sent_before_a_close_arrives_then_the_end(sides: Sides) {
     let mut pair = ListeningPair::open(sides).await;
     let (mut mine, mut theirs) = pair.link().await;
-    mine.sender.send(page(1, 100_000)).await.expect("the link stands");
+    mine.sender.send(page(1, 100_000)).await.expect("the link must stay open");
     mine.sender.close().await;
     mine.sender.close().await;
     assert_eq!(number(&mut theirs).await, 1);
     let end = soon("the end", theirs.receiver.receive()).await;
-    assert!(matches!(end, Ok(None)), "after a close comes the end: {end:?}");
-    soon("send", theirs.sender.send(page(2, 1))).await.expect("the other direction goes on");
+    assert!(matches!(end, Ok(None)), "receive must return None after a close: {end:?}");
+    soon("send", theirs.sender.send(page(2, 1))).await.expect("the other direction must stay open");
     assert_eq!(number(&mut mine).await, 2);
     theirs.sender.close().await;
     let end = soon("the end", mine.receiver.receive()).await;
-    assert!(matches!(end, Ok(None)), "after a close comes the end: {end:?}");
+    assert!(matches!(end, Ok(None)), "receive must return None after a close: {end:?}");
 }
 
 async fn what_was_sent_before_a_close_arrives_though_the_link_is_dropped(sides: Sides) {
     let mut pair = ListeningPair::open(sides).await;
     for round in 0..20 {
         let (mut mine, mut theirs) = pair.link().await;
-        theirs.sender.send(page(round, 1000)).await.expect("the link stands");
+        theirs.sender.send(page(round, 1000)).await.expect("the link must stay open");
         theirs.sender.close().await;
         drop(theirs);
-        assert_eq!(number(&mut mine).await, round, "a last word from the answering side");
+        assert_eq!(number(&mut mine).await, round, "the listening side's last frame must arrive");
         let (mut mine, mut theirs) = pair.link().await;
-        mine.sender.send(page(round, 1000)).await.expect("the link stands");
+        mine.sender.send(page(round, 1000)).await.expect("the link must stay open");
         mine.sender.close().await;
         drop(mine);
-        assert_eq!(number(&mut theirs).await, round, "a last word from the dialling side");
+        assert_eq!(number(&mut theirs).await, round, "the dialling side's last frame must arrive");
     }
 }
 
@@ -159,23 +163,23 @@ async fn a_dropped_link_ends_the_far_side(sides: Sides) {
     let (mine, mut theirs) = pair.link().await;
     drop(mine);
     let end = soon("noticing a dropped link", theirs.receiver.receive()).await;
-    assert!(!matches!(end, Ok(Some(_))), "nothing was sent");
+    assert!(!matches!(end, Ok(Some(_))), "received a frame that was never sent");
     let (mut mine, theirs) = pair.link().await;
     drop(theirs);
     let end = soon("noticing a dropped link", mine.receiver.receive()).await;
-    assert!(!matches!(end, Ok(Some(_))), "nothing was sent");
+    assert!(!matches!(end, Ok(Some(_))), "received a frame that was never sent");
     let sends = async { while mine.sender.send(page(1, 1000)).await.is_ok() {} };
-    soon("failing to send to nobody", sends).await;
+    soon("failing a send on a dropped link", sends).await;
 }
 
 /// Sends until the link is full, and returns how many pages of 1 MiB it took.
 async fn fill(link: &mut Link) -> u64 {
     let mut sent = 0;
     while let Ok(result) = timeout(WHILE, link.sender.send(page(sent, 1024 * 1024))).await {
-        result.expect("the link stands");
+        result.expect("the link must stay open");
         sent += 1;
         let bytes = usize::try_from(sent).expect("few pages") * 1024 * 1024;
-        assert!(bytes < TOO_MUCH, "a sender goes on though nobody reads");
+        assert!(bytes < TOO_MUCH, "send must wait while the receiver does not read");
     }
     sent
 }
@@ -186,12 +190,12 @@ async fn a_sender_waits_while_nobody_reads(sides: Sides) {
         let (mine, theirs) = pair.link().await;
         let (mut from, mut to) = if towards_dialler { (theirs, mine) } else { (mine, theirs) };
         let sent = fill(&mut from).await;
-        assert!(sent > 0, "an empty link takes one frame of any legal size");
+        assert!(sent > 0, "an empty link must accept one frame of any legal size");
         for expected in 0..sent {
             assert_eq!(number(&mut to).await, expected);
         }
-        // The page that was cancelled may or may not have been sent; the one after it says that the link lives.
-        soon("send", from.sender.send(page(u64::MAX, 1))).await.expect("a link that was full goes on");
+        // The cancelled page may or may not have been sent. The next page shows that the link still works.
+        soon("send", from.sender.send(page(u64::MAX, 1))).await.expect("a drained link must accept frames");
         while number(&mut to).await != u64::MAX {}
     }
 }
@@ -201,7 +205,7 @@ async fn a_full_link_holds_back_no_other(sides: Sides) {
     let (mut full, _unread) = pair.link().await;
     fill(&mut full).await;
     let (mut mine, mut theirs) = pair.link().await;
-    mine.sender.send(page(9, 1000)).await.expect("the link stands");
+    mine.sender.send(page(9, 1000)).await.expect("the link must stay open");
     assert_eq!(number(&mut theirs).await, 9);
 }
 
@@ -211,7 +215,7 @@ async fn a_cancelled_receive_loses_no_frame(sides: Sides) {
     let (mut mine, mut theirs) = pair.link().await;
     let send = async {
         for number in 0..COUNT {
-            mine.sender.send(page(number, 20_000)).await.expect("the link stands");
+            mine.sender.send(page(number, 20_000)).await.expect("the link must stay open");
             tokio::task::yield_now().await;
         }
     };
@@ -221,7 +225,7 @@ async fn a_cancelled_receive_loses_no_frame(sides: Sides) {
             // Polled once and dropped: the hardest way to cancel.
             match theirs.receiver.receive().now_or_never() {
                 Some(frame) => {
-                    let frame = frame.expect("the link stands").expect("not ended");
+                    let frame = frame.expect("the link must stay open").expect("not ended");
                     assert_eq!(frame.session, next, "a cancelled receive lost a frame");
                     next += 1;
                 }
@@ -240,7 +244,7 @@ async fn a_cancelled_send_is_whole_or_nothing(sides: Sides) {
         for number in 0..400 {
             match mine.sender.send(page(number, 100_000)).now_or_never() {
                 Some(result) => {
-                    result.expect("the link stands");
+                    result.expect("the link must stay open");
                     sent.push(number);
                 }
                 None => tokio::time::sleep(Duration::from_micros(200)).await,
@@ -251,15 +255,15 @@ async fn a_cancelled_send_is_whole_or_nothing(sides: Sides) {
     };
     let receive = async {
         let mut seen = Vec::new();
-        while let Some(frame) = theirs.receiver.receive().await.expect("the link stands") {
+        while let Some(frame) = theirs.receiver.receive().await.expect("the link must stay open") {
             assert!(frame == page(frame.session, 100_000), "a cancelled send damaged a frame");
             seen.push(frame.session);
         }
         seen
     };
     let (sent, seen) = soon("cancelled sends", async { tokio::join!(send, receive) }).await;
-    assert!(seen.windows(2).all(|pair| pair[0] < pair[1]), "frames keep their order and come once");
-    assert!(sent.iter().all(|number| seen.binary_search(number).is_ok()), "what was sent arrives");
+    assert!(seen.windows(2).all(|pair| pair[0] < pair[1]), "frames must arrive once and in order");
+    assert!(sent.iter().all(|number| seen.binary_search(number).is_ok()), "every sent frame must arrive");
 }
 
 async fn a_link_that_was_closed_here_takes_no_more(sides: Sides) {
@@ -273,10 +277,13 @@ async fn a_link_that_was_closed_here_takes_no_more(sides: Sides) {
 async fn a_dial_to_nobody_fails(sides: Sides) {
     let mut pair = ListeningPair::open(sides).await;
     soon("close", pair.listener.close()).await;
-    let error = soon("dial", pair.dialler.dial(&pair.target)).await.expect_err("nobody listens");
+    let error = soon("dial", pair.dialler.dial(&pair.target))
+        .await
+        .expect_err("dialling a closed listener must fail");
     assert_eq!(error.kind(), LinkErrorKind::Unreachable, "{error}");
     let nonsense = DialTarget { url: "no address at all".into(), ..pair.target };
-    let error = soon("dial", pair.dialler.dial(&nonsense)).await.expect_err("that is no address");
+    let error =
+        soon("dial", pair.dialler.dial(&nonsense)).await.expect_err("dialling an invalid URL must fail");
     assert_eq!(error.kind(), LinkErrorKind::Config, "{error}");
 }
 

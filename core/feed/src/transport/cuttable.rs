@@ -1,4 +1,4 @@
-//! A transport with switches: cuts, heals and slows the links of another one, per peer. For demonstrations and tests.
+//! [`CuttableTransport`]: cuts, heals and delays the links of another transport per peer, for demonstrations and tests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,11 +26,11 @@ pub(super) struct LinkFault {
 /// The faults of all peers; a peer without an entry has none.
 pub(super) type Faults = BTreeMap<ClusterId, LinkFault>;
 
-/// Wraps a transport. Cheap to clone; clones share their switches.
+/// A wrapper that injects network faults into a transport. Cheap to clone, and clones share their faults.
 ///
-/// A cut breaks the peer's links at once and refuses new ones, dialled or accepted, until it is healed. A delay holds
-/// back frames from the peer (so both sides need one for both directions) and keeps order and throughput. On accepted
-/// links the peer is the cluster that the `Hello` names.
+/// A cut immediately breaks the peer's links and refuses new ones, dialled or accepted, until it is healed. A delay
+/// applies to frames received from the peer, so set it on both sides to delay both directions. It preserves order and
+/// throughput. On an accepted link, the peer is the site that the `Hello` names.
 #[derive(Clone)]
 pub struct CuttableTransport {
     inner: Arc<dyn Transport>,
@@ -44,7 +44,7 @@ impl std::fmt::Debug for CuttableTransport {
 }
 
 impl CuttableTransport {
-    /// Wraps a transport, with no fault yet.
+    /// Wraps `inner`, initially without faults.
     pub fn new(inner: Arc<dyn Transport>) -> Self {
         Self { inner, faults: watch::Sender::default() }
     }
@@ -57,17 +57,17 @@ impl CuttableTransport {
         });
     }
 
-    /// Ends a cut.
+    /// Ends a cut, so that new links with the peer succeed.
     pub fn heal(&self, peer: &ClusterId) {
         self.change(peer, |fault| fault.cut = false);
     }
 
-    /// Whether the peer is cut off.
+    /// Returns whether the peer is cut off.
     pub fn is_cut(&self, peer: &ClusterId) -> bool {
         self.faults.borrow().get(peer).is_some_and(|fault| fault.cut)
     }
 
-    /// Holds back every frame that arrives from the peer for this long, from now on.
+    /// Delays every subsequent frame from the peer by `delay`.
     pub fn set_delay(&self, peer: &ClusterId, delay: Duration) {
         self.change(peer, |fault| fault.delay = delay);
     }

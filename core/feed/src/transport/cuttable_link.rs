@@ -1,4 +1,4 @@
-//! The two halves of a link under the switches of a [`CuttableTransport`](super::CuttableTransport).
+//! The sender and receiver of a link that a [`CuttableTransport`](super::CuttableTransport) can cut or delay.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
@@ -18,7 +18,7 @@ use crate::id::ClusterId;
 /// Bytes that a delay may hold back in one link; at the bound the inner link is not read, and pushes back.
 const HELD_BYTES: usize = 16 * 1024 * 1024;
 
-/// Knows the peer of a link, once it is known, and whether its link still stands.
+/// Tracks the peer of a link, once it is known, and whether the link has been cut.
 #[derive(Clone)]
 pub(super) struct Switch {
     faults: watch::Receiver<Faults>,
@@ -34,7 +34,7 @@ impl Switch {
     /// Names the peer. From here on its cuts break the link.
     pub(super) fn join(&self, peer: &ClusterId) -> Result<(), LinkError> {
         let cuts = self.faults.borrow().get(peer).map_or(0, |fault| fault.cuts);
-        // The first name stands: a later Hello on the same link is the session's to refuse.
+        // Keep the first name. The session is responsible for refusing a second Hello.
         let _ = self.peer.set((peer.clone(), cuts));
         self.check()
     }

@@ -1,4 +1,4 @@
-//! Claims about the switches: cuts, heals and delays, over the network in memory.
+//! Tests of cutting, healing and delaying links, on the in-memory network.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,11 +15,11 @@ use crate::record::{Interest, sample_blocks};
 use crate::testing::Decoder;
 
 const PARTITIONS: u16 = 8;
-/// Bytes of a page that are taken at most.
+/// The maximum size of a page in bytes.
 const MOST_BYTES: usize = 1 << 20;
 const FIXED_BYTES: usize = 16 * 1024;
 
-/// Everything that reads frames.
+/// The decoders for frames.
 pub const DECODERS: &[Decoder] = &[Decoder {
     name: "wire-frame",
     samples: frames,

@@ -1,22 +1,22 @@
-//! [`PeerIdentity`]: the names that the far side of a link has proven. [`CertificateNames`]: those that prove a cluster.
-//! Pure.
+//! [`PeerIdentity`] holds the names that the remote end of a link has proven, and [`CertificateNames`] decides whether
+//! they authenticate a site. Neither does I/O.
 
 use std::fmt;
 use std::net::IpAddr;
 
 use crate::id::ClusterId;
 
-/// What the certificate of the far side says. The transport has checked who issued it, and that it is valid now.
+/// The contents of a peer's certificate. The transport has verified its issuer and that it is currently valid.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerIdentity {
-    /// Its names as URIs, such as `tidewire://cluster/us-east`.
+    /// The URI names in the certificate, such as `tidewire://cluster/us-east`.
     pub uris: Vec<String>,
-    /// Its DNS names.
+    /// The DNS names in the certificate.
     pub dns_names: Vec<String>,
-    /// When it expires, in milliseconds since 1970.
+    /// When the certificate expires, in milliseconds since 1970.
     pub expires_ms: u64,
-    /// The transport of the link, if that one proves no names: its name in the configuration. A cluster that has several
-    /// transports sets it, no transport does.
+    /// The configured name of the link's transport, if that transport does not authenticate peers. A site with several
+    /// transports sets this field. Transports themselves must not set it.
     pub transport: Option<String>,
 }
 
@@ -30,23 +30,25 @@ impl fmt::Display for PeerIdentity {
     }
 }
 
-/// The names of which a certificate must have one to prove that it belongs to a cluster.
+/// The names that authenticate a site. Its certificate must contain at least one of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CertificateNames {
     names: Vec<String>,
-    /// Over this transport it is believed without a name.
+    /// A transport over which the site is trusted without a certificate.
     transport: Option<String>,
 }
 
 impl CertificateNames {
-    /// The URI that names a cluster in a certificate: `tidewire://cluster/ID`.
+    /// Returns the URI that names a site in a certificate: `tidewire://cluster/ID`.
     pub fn uri(cluster: &ClusterId) -> String {
         format!("tidewire://cluster/{cluster}")
     }
 
-    /// The names of a cluster: `certificate` alone if it is given, a URI or a DNS name; else [`uri`](Self::uri), or the host
-    /// of its url as a DNS name. The name for people in a certificate proves nothing, and neither does one with a wildcard:
-    /// clusters that share it could pass for each other.
+    /// Returns the accepted names for a site.
+    ///
+    /// If `certificate` is given, as a URI or a DNS name, it is the only one. Otherwise they are the site's
+    /// [`uri`](Self::uri) and the host of `url` as a DNS name. A certificate's common name is never accepted. Neither
+    /// is a wildcard, because sites that share it could impersonate each other.
     pub fn of(cluster: &ClusterId, url: Option<&str>, certificate: Option<&str>) -> Self {
         let names = match certificate {
             Some(name) => vec![name.to_owned()],
@@ -55,18 +57,19 @@ impl CertificateNames {
         Self { names, transport: None }
     }
 
-    /// The same, and over this transport the cluster is believed without a name if the transport proves none.
+    /// Also trusts the site without a certificate on links over `transport`, if that transport does not authenticate
+    /// peers.
     #[must_use]
     pub fn or_over(self, transport: Option<&str>) -> Self {
         Self { transport: transport.map(str::to_owned), ..self }
     }
 
-    /// All of them.
+    /// Returns an iterator over the accepted names.
     pub fn iter(&self) -> impl Iterator<Item = &str> {
         self.names.iter().map(String::as_str)
     }
 
-    /// Whether a certificate has one of them.
+    /// Returns whether `identity` has one of the accepted names or uses the trusted transport.
     pub fn proven_by(&self, identity: &PeerIdentity) -> bool {
         if identity.transport.is_some() && identity.transport == self.transport {
             return true;

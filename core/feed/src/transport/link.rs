@@ -1,4 +1,4 @@
-//! A link: one ordered stream of frames each way between two clusters, as its two halves.
+//! [`Link`]: an ordered stream of frames in each direction between two sites.
 
 use async_trait::async_trait;
 
@@ -6,15 +6,16 @@ use super::identity::PeerIdentity;
 use super::wire::Frame;
 use crate::error::LinkError;
 
-/// One connection for one tree in one direction of shipping. The halves may live in different tasks.
+/// A connection that replicates one tree in one direction. Its two halves can be used from different tasks.
 ///
-/// Dropping a half without closing it gives the link up: the far side sees an error or the end, on either half.
+/// Dropping a half without closing it abandons the link. The remote end then sees an error or the end of the stream, on
+/// either half.
 pub struct Link {
-    /// Frames to the far side.
+    /// Sends frames to the remote end.
     pub sender: Box<dyn LinkSender>,
-    /// Frames from the far side.
+    /// Receives frames from the remote end.
     pub receiver: Box<dyn LinkReceiver>,
-    /// Where the far side is, for people.
+    /// A human-readable address of the remote end.
     pub remote: String,
 }
 
@@ -24,49 +25,57 @@ impl std::fmt::Debug for Link {
     }
 }
 
-/// The half of a link that sends.
+/// The sending half of a [`Link`].
 #[async_trait]
 pub trait LinkSender: Send {
-    /// Sends a frame. Waits while too many bytes are in flight, so a slow far side slows the sender down.
+    /// Sends a frame. It waits while too many bytes are in flight, so a slow receiver slows down the sender.
     ///
-    /// `Ok` says that the frame will arrive unless the link breaks. If the future is dropped before it is ready, the
-    /// frame was sent whole or not at all, and the sender can be used on.
+    /// `Ok` means that the frame will arrive unless the link breaks. If the future is dropped, the frame is sent either
+    /// completely or not at all, and the sender remains usable.
     ///
     /// # Errors
-    /// `Unreachable` when the link broke, `Closed` after [`close`](Self::close). Every later call fails too.
+    /// Returns `Unreachable` if the link broke, and `Closed` after [`close`](Self::close). Every later call also fails.
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError>;
 
-    /// Closes this direction cleanly: the far side receives everything that was sent, then the end. The link may be
-    /// dropped right afterwards, sender first; then the transport gives what was sent about a second to arrive. The
-    /// other direction goes on until it is closed or dropped. May be repeated.
+    /// Closes this direction cleanly. The remote end receives every frame that was sent, then the end of the stream.
+    ///
+    /// The caller may drop the link immediately afterward, sender first. The transport must then allow about one second
+    /// for the sent frames to arrive. The other direction stays open until it is closed or dropped. This method is
+    /// idempotent.
     async fn close(&mut self);
 }
 
-/// The half of a link that receives.
+/// The receiving half of a [`Link`].
 #[async_trait]
 pub trait LinkReceiver: Send {
-    /// The next frame, or `None` when the far side has ended the stream. The end alone does not show that the far side
-    /// closed on purpose: a session says `Goodbye` first.
+    /// Returns the next frame, or `None` if the remote end has ended the stream.
     ///
-    /// Dropping the future loses no frame. After `None` or an error every later call gives one of the two.
+    /// `None` alone does not prove a deliberate close. A session signals that by sending `Goodbye` first.
+    ///
+    /// This method is cancel-safe. After `None` or an error, every later call also returns `None` or an error.
     ///
     /// # Errors
-    /// `Unreachable` when the link broke; frames in flight may be lost. `Protocol` when the far side sent bytes that
-    /// are no frame, or a frame above the limit.
+    /// Returns `Unreachable` if the link broke, in which case frames in flight may be lost. Returns `Protocol` if the
+    /// remote end sent an invalid or oversized frame.
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError>;
 
-    /// The far side called, and was let in. Called once, after its `Hello` was checked and before it is answered; never for
-    /// a caller that is refused. A transport may bound what unknown callers cost until then. Wrappers pass it on. The
+    /// Tells the transport that the caller on this incoming link has been admitted.
+    ///
+    /// It is called once, after the `Hello` is checked and before the reply is sent, and never for a refused caller.
+    /// Until then, a transport may limit the resources that the caller uses. Wrappers must forward this call. The
     /// default does nothing.
     fn admitted(&mut self) {}
 
-    /// Whether a new link is to take the place of this one, soon and without haste: its connection is old, or a certificate
-    /// has changed. Asked of links that were dialled. Wrappers pass it on. The default: no.
+    /// Returns whether this link should be replaced soon, because its connection is old or a certificate has changed.
+    ///
+    /// It is called only on dialled links. Wrappers must forward this call. The default returns `false`.
     fn is_outdated(&self) -> bool {
         false
     }
 
-    /// The names that the far side has proven, on a transport that asks for proof. Wrappers pass it on. The default: none.
+    /// Returns the names that the remote end has proven, if the transport authenticates peers.
+    ///
+    /// Wrappers must forward this call. The default returns `None`.
     fn identity(&self) -> Option<&PeerIdentity> {
         None
     }

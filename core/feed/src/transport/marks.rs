@@ -1,7 +1,7 @@
-//! Positions between domain and wire: watermarks, vectors and marks.
+//! Conversion of watermarks, version vectors and offsets to and from their wire format.
 //!
-//! Frames of a peer are checked while they are decoded: counts are bounded, partitions exist and occur once, and no
-//! position is so high that adding to it could overflow. Both sides call this for every frame that they decode.
+//! Decoding validates a peer's input: counts are bounded, each partition exists and occurs once, and no offset is large
+//! enough to overflow in later arithmetic. Both sides use these functions for every frame that they decode.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::error::{LinkError, LinkErrorKind};
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 
-/// Offsets a peer may name end here: no log comes near, and adding any count to one below it is safe.
+/// The exclusive limit for offsets from a peer. No real log comes close, and adding a count below it cannot overflow.
 const OFFSET_END: u64 = 1 << 62;
 
 pub(super) fn violation(what: impl Into<String>) -> LinkError {
@@ -21,22 +21,22 @@ pub(super) fn violation(what: impl Into<String>) -> LinkError {
 fn partition(raw: u32, partitions: u16) -> Result<PartitionId, LinkError> {
     match u16::try_from(raw) {
         Ok(partition) if partition < partitions => Ok(PartitionId::new(partition)),
-        _ => Err(violation(format!("partition {raw} of a tree with {partitions} partitions"))),
+        _ => Err(violation(format!("no partition {raw} in a tree with {partitions} partitions"))),
     }
 }
 
 fn offset(raw: u64) -> Result<Offset, LinkError> {
-    if raw < OFFSET_END { Ok(Offset::new(raw)) } else { Err(violation(format!("offset {raw} cannot be"))) }
+    if raw < OFFSET_END { Ok(Offset::new(raw)) } else { Err(violation(format!("offset {raw} is too large"))) }
 }
 
 fn bounded<T>(what: &str, entries: &[T], most: usize) -> Result<(), LinkError> {
     if entries.len() <= most {
         return Ok(());
     }
-    Err(violation(format!("{} {what}, at most {most} can be", entries.len())))
+    Err(violation(format!("received {} {what}, but the limit is {most}", entries.len())))
 }
 
-/// The marks of one origin as they travel. Partitions of which nothing is covered are left out.
+/// Encodes the watermarks of one origin, omitting partitions in which nothing is covered.
 pub fn encode_origin(origin: OriginTag, marks: &OriginMarks) -> wire::OriginWatermarks {
     let partitions = marks.iter().filter(|(_, mark)| mark.next > Offset::ZERO).map(|(partition, mark)| {
         wire::PartitionWatermark {
@@ -52,15 +52,15 @@ pub fn encode_origin(origin: OriginTag, marks: &OriginMarks) -> wire::OriginWate
     }
 }
 
-/// The marks of every origin as they travel.
+/// Encodes the watermarks of every origin.
 pub fn encode_watermarks(watermarks: &Watermarks) -> Vec<wire::OriginWatermarks> {
     watermarks.iter().map(|(origin, marks)| encode_origin(origin, marks)).collect()
 }
 
-/// The marks of one origin, for a tree of that many partitions.
+/// Decodes the watermarks of one origin for a tree with `partitions` partitions.
 ///
 /// # Errors
-/// `Protocol` when a partition does not exist or is named twice, or an offset cannot be.
+/// Returns `Protocol` if a partition does not exist, occurs twice or is out of order, or if an offset is too large.
 pub fn decode_origin(
     sent: &wire::OriginWatermarks,
     partitions: u16,
@@ -78,32 +78,32 @@ pub fn decode_origin(
     Ok((OriginTag::new(sent.origin), marks))
 }
 
-/// The marks of every origin, for a tree of that many partitions.
+/// Decodes the watermarks of every origin for a tree with `partitions` partitions.
 ///
 /// # Errors
-/// `Protocol` as [`decode_origin`], and when there are more origins than can be known, or one twice.
+/// Fails like [`decode_origin`]. Also returns `Protocol` if there are too many origins or an origin occurs twice.
 pub fn decode_watermarks(sent: &[wire::OriginWatermarks], partitions: u16) -> Result<Watermarks, LinkError> {
     bounded("origins with watermarks", sent, MAX_KNOWN_CLUSTERS)?;
     let mut watermarks = Watermarks::default();
     for one in sent {
         let (origin, marks) = decode_origin(one, partitions)?;
         if watermarks.origin(origin).is_some() {
-            return Err(violation(format!("watermarks of origin {origin} twice")));
+            return Err(violation(format!("watermarks of origin {origin} occur twice")));
         }
         watermarks.insert(origin, marks);
     }
     Ok(watermarks)
 }
 
-/// A vector as it travels.
+/// Encodes a version vector.
 pub fn encode_vector(vector: &VersionVector) -> Vec<wire::OriginHlc> {
     vector.iter().map(|(origin, hlc)| wire::OriginHlc { origin: origin.get(), hlc: hlc.get() }).collect()
 }
 
-/// A vector.
+/// Decodes a version vector.
 ///
 /// # Errors
-/// `Protocol` when there are more origins than can be known, or one twice.
+/// Returns `Protocol` if there are too many origins or an origin occurs twice.
 pub fn decode_vector(sent: &[wire::OriginHlc]) -> Result<VersionVector, LinkError> {
     bounded("origins in a vector", sent, MAX_KNOWN_CLUSTERS)?;
     let entries: BTreeMap<_, _> =
@@ -114,7 +114,7 @@ pub fn decode_vector(sent: &[wire::OriginHlc]) -> Result<VersionVector, LinkErro
     Ok(entries.into_iter().collect())
 }
 
-/// Positions by partition as they travel.
+/// Encodes a list of per-partition offsets.
 pub fn encode_offsets(offsets: &[(PartitionId, Offset)]) -> Vec<wire::PartitionMark> {
     let mark = |(partition, offset): &(PartitionId, Offset)| wire::PartitionMark {
         partition: u32::from(partition.get()),
@@ -123,10 +123,10 @@ pub fn encode_offsets(offsets: &[(PartitionId, Offset)]) -> Vec<wire::PartitionM
     offsets.iter().map(mark).collect()
 }
 
-/// Positions by partition, sorted by it, for a tree of that many partitions.
+/// Decodes per-partition offsets for a tree with `partitions` partitions, and sorts them by partition.
 ///
 /// # Errors
-/// `Protocol` when a partition does not exist or is named twice, or an offset cannot be.
+/// Returns `Protocol` if a partition does not exist or occurs twice, or if an offset is too large.
 pub fn decode_offsets(
     sent: &[wire::PartitionMark],
     partitions: u16,

@@ -1,12 +1,12 @@
-//! Links between clusters: the frames, the links that carry them, and the transports that open links.
+//! Connections between sites: frames, the links that carry them, and the transports that open links.
 //!
-//! Owns the messages ([`wire`]), the traits ([`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`]), a
-//! transport in memory for tests and simulation ([`MemNetwork`]), a wrapper that cuts and slows any transport
-//! ([`CuttableTransport`]) and the conformance suite that every transport passes. The shipper dials and the applier
-//! listens; they define what the frames mean. Real transports live in the connectors crate.
+//! This module defines the messages ([`wire`]) and the traits ([`Transport`], [`Listener`], [`LinkSender`],
+//! [`LinkReceiver`]). It also provides an in-memory transport for tests and simulation ([`MemNetwork`]), a wrapper that
+//! cuts and delays any transport ([`CuttableTransport`]), and a conformance suite for transports. The shipper dials and
+//! the applier listens, and those two define the meaning of the frames. Real transports are in the connectors crate.
 //!
-//! Invariants: a link delivers whole frames in order, or breaks; the bytes in flight on it are bounded, and at the
-//! bound a sender waits.
+//! A link either delivers whole frames in order or breaks. The bytes in flight on it are bounded, and a sender waits at
+//! that bound.
 
 #[cfg(any(test, feature = "test-util"))]
 pub mod conformance;

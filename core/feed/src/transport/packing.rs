@@ -1,8 +1,8 @@
-//! Compressed parts of pages, for slow links; checked before they are unpacked.
+//! Compression of page parts for slow links.
 //!
-//! Packing changes no block: unpacking gives the same bytes, with the same checksums. A packed part states its unpacked
-//! length, which is checked against a bound before memory is reserved. No group and no block is built before the
-//! lengths of all are checked, because a few bytes could otherwise claim millions of empty blocks.
+//! Decompression restores every block byte for byte, including its checksum. A compressed part declares its original
+//! length, which is checked against a limit before memory is allocated. The lengths of all groups and blocks are
+//! checked before any is built, because a few bytes could otherwise expand to millions of empty blocks.
 
 use bytes::Bytes;
 use prost::Message;
@@ -15,15 +15,15 @@ use crate::error::LinkError;
 use crate::limits::BLOCK_BYTES;
 use crate::record::{BLOCK_HEADER_BYTES, FILTERED_RECORD_BYTES, RECORD_HEADER_BYTES};
 
-/// The capability of a session that packs.
+/// The capability that enables compression in a session.
 pub const ZSTD: &str = "zstd";
-/// The fastest of zstd's usual levels: half a gigabyte a second and core.
+/// The fastest of zstd's regular levels, at about half a gigabyte per second per core.
 const LEVEL: i32 = 1;
-/// What a part is beside its records, at most: heads of groups, of which there may be many small ones, or of a block. And
-/// what a filtered block says of each record beside it, of which a usual block holds so many.
+/// The maximum overhead of a part in addition to its records: the headers of many small groups or of one block, plus
+/// the per-record data of a filtered block of the usual size.
 const HEAD_BYTES: usize = 64 * 1024 + FILTERED_RECORD_BYTES * (BLOCK_BYTES / (RECORD_HEADER_BYTES + 1));
 
-/// Packs parts of pages. One for each sender: it keeps its tables.
+/// Compresses page parts. Use one per sender, because it reuses its compression tables.
 pub struct Packer(Compressor<'static>);
 
 impl std::fmt::Debug for Packer {
@@ -33,13 +33,13 @@ impl std::fmt::Debug for Packer {
 }
 
 impl Packer {
-    /// A packer; None where there is no memory for its tables.
+    /// Creates a compressor, or returns `None` if its tables cannot be allocated.
     pub fn new() -> Option<Self> {
         Compressor::new(LEVEL).ok().map(Self)
     }
 
-    /// Packs the groups of a part, if that leaves at most `most` of its bytes, a fraction of 1. Says how many bytes there
-    /// were and are.
+    /// Compresses the groups of `part` if that shrinks them to at most the fraction `most` of their size. Returns the
+    /// sizes in bytes before and after.
     pub fn pack(&mut self, part: &mut Page, most: f64) -> (usize, usize) {
         let groups = PackedGroups { groups: std::mem::take(&mut part.groups) };
         let plain = groups.encode_to_vec();
@@ -59,7 +59,7 @@ impl Packer {
     }
 }
 
-/// Unpacks parts of pages. One for each receiver: it keeps its tables, from the first part on.
+/// Decompresses page parts. Each receiver has one, which allocates its tables for the first part and reuses them.
 pub(super) struct Unpacker {
     most: usize,
     tables: Option<Decompressor<'static>>,
@@ -71,22 +71,22 @@ impl Unpacker {
         Self { most, tables: None }
     }
 
-    /// The groups of a packed part.
+    /// Decompresses the groups of a part.
     ///
     /// # Errors
-    /// `Protocol` when it is not what [`Packer::pack`] makes, or would be larger than a part may be.
+    /// Returns `Protocol` if the data is not valid output of [`Packer::pack`] or exceeds the size limit.
     pub(super) fn unpack(&mut self, packed: &[u8]) -> Result<Vec<PageGroup>, LinkError> {
         let most = self.most;
-        let no_frame = || violation("a packed part is not one zstd frame that states its length");
+        let no_frame = || violation("a compressed part is not one zstd frame that states its length");
         let stated = get_frame_content_size(packed).ok().flatten().ok_or_else(no_frame)?;
         let length = usize::try_from(stated).ok().filter(|length| *length <= most.saturating_add(HEAD_BYTES));
         let Some(length) = length else {
             return Err(violation(format!(
-                "a packed part states {stated} bytes, at most {most} of records may be: raise max_record_bytes here if \
-                 there are larger ones"
+                "a compressed part states {stated} bytes, but at most {most} bytes of records are allowed; \
+                 raise max_record_bytes on this site if the peer has larger records"
             )));
         };
-        let no_memory = |error| violation("there is no memory to unpack a part").with_source(error);
+        let no_memory = |error| violation("not enough memory to decompress a part").with_source(error);
         let tables = match &mut self.tables {
             Some(tables) => tables,
             none => none.insert(Decompressor::new().map_err(no_memory)?),
@@ -102,12 +102,16 @@ impl Unpacker {
     }
 }
 
-/// Walks the groups of a part and their blocks, and builds none: each is as long as the header of a block, at least.
+/// Checks, without building anything, that each group and block is at least as long as a block header.
 fn check_lengths(mut groups: &[u8]) -> Result<(), LinkError> {
     const GROUPS: usize = 1;
     const BLOCKS: usize = 2;
     let check = |whole: bool, what: &str| {
-        if whole { Ok(()) } else { Err(violation(format!("a packed part holds a {what} that is too short"))) }
+        if whole {
+            Ok(())
+        } else {
+            Err(violation(format!("a compressed part has a {what} that is too short")))
+        }
     };
     while !groups.is_empty() {
         let (field, mut group) = next_field(&mut groups)?;
@@ -120,9 +124,9 @@ fn check_lengths(mut groups: &[u8]) -> Result<(), LinkError> {
     Ok(())
 }
 
-/// Takes the next field of a message off: its number, and its bytes if it is of those that have a length.
+/// Consumes the next protobuf field. Returns its number and its bytes, which are empty for a varint.
 fn next_field<'a>(rest: &mut &'a [u8]) -> Result<(usize, &'a [u8]), LinkError> {
-    let no_field = || violation("a packed part holds what are no groups");
+    let no_field = || violation("a compressed part does not contain valid groups");
     let number = |rest: &mut &'a [u8]| {
         prost::decode_length_delimiter(rest).map_err(|error| no_field().with_source(error))
     };

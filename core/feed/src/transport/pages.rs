@@ -1,7 +1,7 @@
-//! [`Page`]: records of one origin in whole groups, with the range they cover; and its way over the wire in parts.
+//! [`Page`]: whole groups of records from one origin, with the offsets that they cover. A page is sent in parts.
 //!
-//! A shipper cuts a page with [`split`], an applier puts it together with an [`Assembler`], which checks ids, parts,
-//! sizes, origins and ranges before it returns a page. Records are checked later.
+//! A shipper divides a page with [`split`], and an applier reassembles it with an [`Assembler`]. The assembler
+//! validates IDs, part numbers, sizes, origins and ranges before it returns a page. The records are validated later.
 
 use super::marks::{decode_offsets, encode_offsets, violation};
 use super::packing::Unpacker;
@@ -10,30 +10,30 @@ use crate::error::LinkError;
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PageId, PartitionId};
 use crate::record::Block;
 
-/// Bytes of blocks that one part aims at. A larger block travels in a part of its own.
+/// The target size of the blocks in one part, in bytes. A larger block is sent in a part of its own.
 pub const PART_BYTES: usize = 256 * 1024;
-/// The memory that a block takes beside its bytes, counted against the bound of an [`Assembler`].
+/// The memory overhead of a block, which counts against the limit of an [`Assembler`].
 const BLOCK_OVERHEAD: usize = 64;
 
-/// A group of a page: applied whole or not at all.
+/// A group of records in a page. It is applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PageGroup {
     /// The HLC up to which the origin is complete once the group is applied.
     pub closed: Hlc,
-    /// Its blocks, at least one, all of the page's origin.
+    /// The blocks of the group. There is at least one, and all are from the page's origin.
     pub blocks: Vec<Block>,
 }
 
 /// The unit in which the records of one origin are sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// Its number in the session: from 1, one more each.
+    /// The sequence number of the page in its session, starting at 1.
     pub id: PageId,
-    /// Where the records were first committed.
+    /// The site where the records were first committed.
     pub origin: OriginTag,
-    /// The incarnation of that cluster's log.
+    /// The incarnation of the origin's log.
     pub incarnation: Incarnation,
-    /// The offsets that must be covered before the page, by partition in order.
+    /// The offsets that the receiver must cover before it applies the page, sorted by partition.
     pub after: Vec<(PartitionId, Offset)>,
     /// The groups, in the order of the origin's log.
     pub groups: Vec<PageGroup>,
@@ -42,23 +42,26 @@ pub struct Page {
 }
 
 impl Page {
-    /// Bytes of its blocks: what counts against credit.
+    /// Returns the total size of the blocks in bytes, which counts against the sender's credit.
     pub fn bytes(&self) -> u64 {
         self.blocks().map(|block| block.bytes().len() as u64).sum()
     }
 
-    /// How many records its blocks hold.
+    /// Returns the number of records in the page.
     pub fn records(&self) -> u64 {
         self.blocks().map(|block| u64::from(block.count())).sum()
     }
 
-    /// Its blocks, over all groups.
+    /// Returns an iterator over the blocks of all groups.
     pub fn blocks(&self) -> impl Iterator<Item = &Block> {
         self.groups.iter().flat_map(|group| &group.blocks)
     }
 }
 
-/// Cuts a page into the parts that are sent: whole blocks, about [`PART_BYTES`] each. There is always one.
+/// Splits a page into one or more parts, each with about [`PART_BYTES`] of whole blocks.
+///
+/// # Panics
+/// Panics if a group has no blocks.
 pub fn split(page: &Page) -> Vec<wire::Page> {
     split_into(page, PART_BYTES)
 }
@@ -105,15 +108,15 @@ struct PartialPage {
     page: Page,
     next_part: u32,
     bytes: usize,
-    /// The last group goes on in the next part.
+    /// Whether the last group continues in the next part.
     more: bool,
 }
 
-/// Puts pages together from the parts of one session, in order. After an error the session is over.
+/// Reassembles pages from the parts of one session, in order. Any error ends the session.
 pub struct Assembler {
     partitions: u16,
     most_bytes: usize,
-    /// There if parts may come packed.
+    /// Set if the session allows compressed parts.
     unpacker: Option<Unpacker>,
     next: PageId,
     partial: Option<PartialPage>,
@@ -126,36 +129,38 @@ impl std::fmt::Debug for Assembler {
 }
 
 impl Assembler {
-    /// For a session about a tree of that many partitions. A page of more than `most_bytes` is refused.
+    /// Creates an assembler for a tree with `partitions` partitions. It refuses a page larger than `most_bytes`.
     pub fn new(partitions: u16, most_bytes: usize) -> Self {
         Self { partitions, most_bytes, unpacker: None, next: PageId::new(1), partial: None }
     }
 
-    /// Takes packed parts too: the session has the capability. A part is several blocks of usual size, or one record of
-    /// at most `max_record_bytes` in its block.
+    /// Also accepts compressed parts, for a session that has that capability.
+    ///
+    /// A part may expand to several blocks of the usual size, or to one block with a record of up to
+    /// `max_record_bytes`.
     #[must_use]
     pub fn unpacking(self, max_record_bytes: usize) -> Self {
         Self { unpacker: Some(Unpacker::new(PART_BYTES.max(max_record_bytes))), ..self }
     }
 
-    /// Bytes that wait for the rest of their page.
+    /// Returns the number of bytes buffered for an incomplete page.
     pub fn bytes(&self) -> usize {
         self.partial.as_ref().map_or(0, |partial| partial.bytes)
     }
 
-    /// Whether a page has begun and not ended: then nothing but its next part may come.
+    /// Returns whether a page is incomplete, in which case the next frame must be its next part.
     pub fn is_midway(&self) -> bool {
         self.partial.is_some()
     }
 
-    /// Takes the next part; gives the page out if it was the last one.
+    /// Adds the next part, and returns the page if this part completes it.
     ///
     /// # Errors
-    /// `Protocol` when the part is not the one that must come now, or says what cannot be.
+    /// Returns `Protocol` if the part is out of sequence or invalid.
     pub fn push(&mut self, mut part: wire::Page) -> Result<Option<Page>, LinkError> {
         if !part.packed.is_empty() {
             let Some(unpacker) = self.unpacker.as_mut().filter(|_| part.groups.is_empty()) else {
-                return Err(violation(format!("page {} is packed, which was not agreed", part.page_id)));
+                return Err(violation(format!("page {} is compressed, which was not agreed", part.page_id)));
             };
             part.groups = unpacker.unpack(&std::mem::take(&mut part.packed))?;
         }
@@ -169,7 +174,7 @@ impl Assembler {
             && part.incarnation == page.incarnation.get();
         if !same || part.part != partial.next_part {
             return Err(violation(format!(
-                "part {} of page {} where part {} of page {} must come",
+                "received part {} of page {}, but expected part {} of page {}",
                 part.part, part.page_id, partial.next_part, page.id
             )));
         }
@@ -184,10 +189,7 @@ impl Assembler {
         let mut continues = std::mem::take(&mut partial.more);
         for group in part.groups {
             if partial.more {
-                return Err(violation(format!(
-                    "page {} goes on with another group too early",
-                    partial.page.id
-                )));
+                return Err(violation(format!("page {} starts another group too early", partial.page.id)));
             }
             self.take_group(&mut partial, group, std::mem::take(&mut continues))?;
         }
@@ -224,7 +226,7 @@ impl Assembler {
         if !continues {
             partial.page.groups.push(PageGroup { closed: Hlc::ZERO, blocks: Vec::new() });
         }
-        let into = partial.page.groups.last_mut().expect("a group goes on only after it began");
+        let into = partial.page.groups.last_mut().expect("a group continues only after it has started");
         into.closed = Hlc::new(group.closed);
         for bytes in group.blocks {
             partial.bytes += bytes.len() + BLOCK_OVERHEAD;
@@ -232,7 +234,7 @@ impl Assembler {
                 return Err(violation(format!("page {id} is over the limit of {} bytes", self.most_bytes)));
             }
             let block = Block::parse(bytes).map_err(|error| {
-                violation(format!("page {id} holds bytes that are no block")).with_source(error)
+                violation(format!("page {id} contains an invalid block")).with_source(error)
             })?;
             if block.origin() != partial.page.origin {
                 return Err(violation(format!("page {id} holds a block of origin {}", block.origin())));

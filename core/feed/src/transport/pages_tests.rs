@@ -1,4 +1,4 @@
-//! Claims about pages: cut into parts and put together, also from parts that a hostile peer made.
+//! Tests of splitting and reassembling pages, including malformed parts from a hostile peer.
 
 use std::collections::BTreeMap;
 

@@ -1,36 +1,36 @@
-//! [`Protocols`]: the versions of the protocol that a cluster speaks, and what two clusters have in common.
+//! [`Protocols`]: negotiation of the protocol version and the capabilities that two sites use.
 
 use super::{ZSTD, wire};
 
-/// The versions that are spoken here.
+/// The protocol versions that this build supports.
 pub const PROTOCOLS: Protocols = Protocols { lowest: 1, highest: 1 };
 
-/// The optional parts of the protocol that are known here.
+/// The optional protocol features that this build supports.
 const CAPABILITIES: [&str; 5] = [ZSTD, wire::RELAY, wire::PARTIAL, wire::STREAMS, wire::VERIFY];
 
-/// A range of versions.
+/// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Protocols {
-    /// The oldest of them.
+    /// The oldest supported version.
     pub lowest: u32,
-    /// The newest of them.
+    /// The newest supported version.
     pub highest: u32,
 }
 
 impl Protocols {
-    /// The version that two clusters speak with each other: the newest that both know.
+    /// Returns the newest version in both ranges, or `None` if they do not overlap.
     pub fn common(self, other: Self) -> Option<u32> {
         let newest = self.highest.min(other.highest);
         (newest >= self.lowest.max(other.lowest)).then_some(newest)
     }
 
-    /// Whether a version is one of them.
+    /// Returns whether `version` is in the range.
     pub fn include(self, version: u32) -> bool {
         (self.lowest..=self.highest).contains(&version)
     }
 }
 
-/// Those of a peer's capabilities that are known here too: only they are used between the two.
+/// Returns the capabilities of a peer that this build also supports. The session uses only these.
 pub fn common_capabilities(theirs: &[String]) -> Vec<String> {
     theirs.iter().filter(|name| CAPABILITIES.contains(&name.as_str())).cloned().collect()
 }

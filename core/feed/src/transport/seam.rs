@@ -1,4 +1,4 @@
-//! [`Transport`]: dials links to other clusters. Its listener accepts them.
+//! [`Transport`] dials links to other sites, and its [`Listener`] accepts links from them.
 
 use async_trait::async_trait;
 
@@ -7,64 +7,103 @@ use super::link::Link;
 use crate::error::LinkError;
 use crate::id::ClusterId;
 
-/// The cluster to dial.
+/// The site to dial.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DialTarget {
-    /// The cluster that should answer. The session checks that it does.
+    /// The site that is expected to answer. The session verifies its name.
     pub peer: ClusterId,
-    /// Where it is; what this may look like is the transport's affair.
+    /// The address of the site, in a format that the transport defines.
     pub url: String,
 }
 
-/// A way to reach other clusters. One per cluster, used by every shipper at once.
+/// Opens links to other sites. All shippers of a site use the same transport concurrently.
 ///
-/// An implementation bounds by constants the memory that an unknown client can make it reserve, notices a dead far side
-/// within 30 seconds, and passes `conformance` (feature `test-util`).
+/// An implementation must:
+///
+/// - put a constant limit on the memory that an unknown client can make it allocate,
+/// - detect a dead peer within 30 seconds, and
+/// - pass the `conformance` suite (feature `test-util`).
+///
+/// # Examples
+///
+/// Sending a frame over the in-memory transport:
+///
+/// ```
+/// use tidewire_core_feed::transport::wire::{Frame, Hello, frame::Body};
+/// use tidewire_core_feed::transport::{DialTarget, MemNetwork, Transport};
+/// use tidewire_core_log::{id::ClusterId, random::Random};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let network = MemNetwork::new(&Random::from_seed(1));
+/// let (europe, america) = (ClusterId::new("eu-west")?, ClusterId::new("us-east")?);
+/// let mut listener = network.endpoint(&america).listen().await?;
+///
+/// let target = DialTarget { peer: america, url: listener.address() };
+/// let mut outgoing = network.endpoint(&europe).dial(&target).await?;
+/// let hello = Frame::new(0, Body::Hello(Hello::default()));
+/// outgoing.sender.send(hello.clone()).await?;
+///
+/// let mut incoming = listener.accept().await?;
+/// assert_eq!(incoming.receiver.receive().await?, Some(hello));
+/// # Ok(())
+/// # }
+/// ```
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
-    /// Opens a link. Bounded in time by the transport (about 5 seconds); dropping the future leaves nothing behind.
+    /// Opens a link to `target`. The transport must time out after about 5 seconds, and must not leak anything if the
+    /// future is dropped.
     ///
     /// # Errors
-    /// `Unreachable` without an answer, `Config` when the url cannot work, `Protocol` when another program answers.
+    /// Returns `Unreachable` if there is no response, `Config` if the URL is invalid, and `Protocol` if a different
+    /// program responds.
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError>;
 
-    /// Starts to accept links, at the address that the transport was made with. Called once.
+    /// Starts accepting links at the transport's configured address. It is called once.
     ///
     /// # Errors
-    /// `Config` when the address cannot work or is taken.
+    /// Returns `Config` if the address is invalid or already in use.
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError>;
 
-    /// The names in the certificate of this cluster, on a transport that proves them. Wrappers pass it on. The default: none.
+    /// Returns the names in this site's own certificate, if the transport authenticates peers.
+    ///
+    /// Wrappers must forward this call. The default returns `None`.
     fn identity(&self) -> Option<PeerIdentity> {
         None
     }
 
-    /// How many connections were accepted on which no session has let in a peer; 0 on a transport that does not count them.
+    /// Returns the number of accepted connections on which no peer has been admitted, or 0 if the transport does not
+    /// count them.
     fn unknown_connections(&self) -> usize {
         0
     }
 }
 
-/// Accepts the links that others dial.
+/// Accepts the links that other sites dial.
 #[async_trait]
 pub trait Listener: Send {
-    /// The next link. A caller that misbehaves costs its own connection and is never an error here. Cancel-safe.
+    /// Waits for the next incoming link. This method must be cancel-safe.
+    ///
+    /// A misbehaving caller only loses its own connection, and must not cause an error here.
     ///
     /// # Errors
-    /// `Closed` after [`close`](Self::close), or when the transport can accept no more.
+    /// Returns `Closed` after [`close`](Self::close), or if the transport cannot accept any more links.
     async fn accept(&mut self) -> Result<Link, LinkError>;
 
-    /// The address where others can dial, with the port that was really bound.
+    /// Returns the address that other sites can dial, with the port that was actually bound.
     fn address(&self) -> String;
 
-    /// Whether every caller has to prove its name: then a link without an
-    /// [`identity`](super::LinkReceiver::identity) is refused. Wrappers pass it on. The default: no.
+    /// Returns whether every caller must authenticate. If so, a link without an
+    /// [`identity`](super::LinkReceiver::identity) is refused.
+    ///
+    /// Wrappers must forward this call. The default returns `false`.
     fn proves_identity(&self) -> bool {
         false
     }
 
-    /// Stops accepting and frees the address. Links that were accepted earlier may break with it, after a moment to
-    /// close cleanly, so a session says its goodbyes first. When this returns, no task of the listener is left. May be
-    /// repeated; dropping a listener does the same without the moment.
+    /// Stops accepting links and frees the address. No task of the listener may remain when this returns.
+    ///
+    /// Accepted links may break after a short grace period, so sessions send `Goodbye` first. This method is
+    /// idempotent. Dropping the listener has the same effect, without the grace period.
     async fn close(&mut self);
 }

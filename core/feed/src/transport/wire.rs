@@ -1,8 +1,8 @@
 //! The messages of `tidewire.replication.v1` as Rust types, generated from `core/feed/proto/replication.proto`.
 //!
-//! The generated code is committed beside the `.proto`, so that building needs neither a build script nor protoc. After a
-//! change of the `.proto`, run `TIDEWIRE_REGENERATE=1 cargo test -p tidewire-tidy`. Bytes are
-//! [`Bytes`](bytes::Bytes): a block that was read from the log is framed without being copied.
+//! The generated code is committed next to the `.proto`, so that building needs neither a build script nor protoc.
+//! After changing the `.proto`, run `TIDEWIRE_REGENERATE=1 cargo test -p tidewire-tidy`. Byte fields use
+//! [`Bytes`](bytes::Bytes), so a block from the log is put into a frame without being copied.
 
 #![allow(
     clippy::doc_markdown,
@@ -11,25 +11,26 @@
 
 include!("../../proto/replication.rs");
 
-/// Full name of the gRPC service.
+/// The full name of the gRPC service.
 pub const SERVICE: &str = "tidewire.replication.v1.Replication";
-/// Path of its one method.
+/// The path of the service's only method.
 pub const REPLICATE: &str = "/tidewire.replication.v1.Replication/Replicate";
 
-/// The capability of a shipper that forwards what it is asked for.
+/// The capability of a shipper that forwards the writes of other sites on request.
 pub const RELAY: &str = "relay";
 
-/// The capability of a shipper that gives no seed of all that it holds now: it waits for one itself.
+/// The capability of a shipper that cannot provide a seed for all of its keys, because it is waiting for one itself.
 pub const PARTIAL: &str = "partial";
 
-/// The capability of a cluster that knows streams. Older ones carry them as keys that anybody may see and change.
+/// The capability of a site that supports streams. Older versions treat stream data as ordinary keys, which any client
+/// can read and change.
 pub const STREAMS: &str = "streams";
 
-/// The capability of a cluster that says what its trees show, so that they can be compared.
+/// The capability of a site that answers digest requests, so that trees can be compared.
 pub const VERIFY: &str = "verify";
 
 impl Frame {
-    /// A frame of a session.
+    /// Creates a frame for the given session.
     pub fn new(session: u64, body: frame::Body) -> Self {
         Self { session, body: Some(body) }
     }

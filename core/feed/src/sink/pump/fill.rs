@@ -1,9 +1,9 @@
-//! [`Fill`]: the rows of the state that a sink needs because the log does not hold them, and how a pump delivers them.
+//! [`Fill`]: delivery of the snapshot rows that a sink needs because their writes are not in the log.
 //!
-//! Rows of a seed are in no log, and a new sink may start above trimmed entries. In both cases the pump delivers rows
-//! of the state, at one position of the log: after every record that may be older than a row, and before every record
-//! that may be newer. A row that the log overwrites meanwhile is left out, because the log delivers the newer write.
-//! After an interruption the rows are delivered again from the first, unless the destination knows which ones it has.
+//! The rows of a seed are not in the log, and a new sink may start after the log was trimmed. In both cases the pump
+//! delivers snapshot rows at one log position: after every record that may be older than a row, and before every record
+//! that may be newer. It skips a row that is overwritten in the meantime, because the log delivers the newer write.
+//! After an interruption it starts again from the first row, unless the destination stores its snapshot position.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,17 +14,17 @@ use crate::id::{Lsn, SeedNumber};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 
-/// Called when a sink has the rows of a seed.
+/// A callback that runs when a sink has received all rows of a seed.
 pub type OnFilled = Arc<dyn Fn(SeedNumber) + Send + Sync>;
 
-/// The rows that a sink needs.
+/// Describes the snapshot rows that a sink needs.
 #[derive(Clone)]
 pub struct Fill {
     /// The last seed whose rows the sink has.
     pub seed: SeedNumber,
-    /// It is new: it lacks what lies below this position, too.
+    /// For a new sink, the log position before which it also needs all data.
     pub below: Option<Lsn>,
-    /// Called when it has all of them.
+    /// Called when the sink has all rows.
     pub on_filled: OnFilled,
 }
 
@@ -36,7 +36,7 @@ impl fmt::Debug for Fill {
 }
 
 impl Fill {
-    /// Whether something is lacking while the state holds a seed.
+    /// Whether the sink needs rows, given the last seed that the tree imported.
     pub(super) fn is_due(&self, seeded: SeedNumber) -> bool {
         self.below.is_some() || self.seed < seeded
     }
@@ -45,22 +45,22 @@ impl Fill {
 /// Rows that are handed over at one place of the log.
 struct DueRows {
     at: Cursor,
-    /// Those that were written last below this position.
+    /// Only rows last written before this position are due.
     below: Lsn,
-    /// The last seed of the state: another one ends it.
+    /// The tree's last seed. A newer seed aborts the delivery.
     seeded: SeedNumber,
-    /// What the destination has already.
+    /// The rows that the destination already has.
     snapshot: SnapshotPosition,
 }
 
 impl PumpWorker {
-    /// Whether the sink lacks something that the log does not hold.
+    /// Whether the sink needs snapshot rows.
     pub(crate) fn owes_rows(&self) -> bool {
         self.pump.fill.as_ref().is_some_and(|fill| fill.is_due(self.pump.log.seeded()))
     }
 
-    /// Hands over what the sink lacks that the log does not hold, and everything of the log that comes before it. Answers
-    /// where to go on; None when the pump is stopped meanwhile.
+    /// Delivers the log records that precede the snapshot rows, and then the rows. Returns the position to continue
+    /// from, or `None` if the pump was stopped.
     pub(super) async fn fill(
         &mut self,
         sink: &mut dyn Sink,
@@ -84,7 +84,7 @@ impl PumpWorker {
             consumer = self.pump.name,
             %seed,
             lsn = %at.lsn,
-            "what the log does not hold is delivered"
+            "snapshot rows delivered"
         );
         (fill.on_filled)(seed);
         self.pump.fill = Some(Fill { seed, below: None, ..fill });
@@ -96,14 +96,14 @@ impl PumpWorker {
         let (seeded, end) = (self.pump.log.seeded(), self.pump.log.end());
         // A new sink has the state of the moment in which it looked for its first position.
         let seed = if fill.below.is_some() { fill.seed } else { seeded };
-        // Rows of a seed count as lying at the first position.
+        // Rows from a seed are treated as if written at the first log position.
         let (seeds, handed) = (Lsn::ZERO.next(), from.lsn.max(Lsn::ZERO.next()));
         let (at, below, snapshot) = match (fill.below, self.snapshot.take()) {
             (_, Some(has)) if has.seed == seed && has.complete => (from, seeds, has),
-            // The log goes on where the first rows were handed over.
+            // The log resumes at the position where the first rows were delivered.
             (Some(_), Some(has)) if has.seed == seed => (from, handed, has),
             (None, Some(has)) if has.seed == seed => (end, seeds, has),
-            // Behind everything that the seed may have overtaken.
+            // Deliver after every record that the seed may have superseded.
             (Some(_), Some(_)) => (end, handed, SnapshotPosition { seed, ..SnapshotPosition::default() }),
             (None, _) => (end, seeds, SnapshotPosition { seed, ..SnapshotPosition::default() }),
             // A new sink was handed nothing yet.
@@ -112,8 +112,7 @@ impl PumpWorker {
         DueRows { at, below, seeded, snapshot }
     }
 
-    /// Hands over the rows, and deletes what only the destination has if the sink begins anew; false when the pump is stopped
-    /// meanwhile.
+    /// Delivers the rows and, if the sink is starting over, deletes stale keys. Returns false if the pump was stopped.
     async fn deliver_snapshot(&mut self, sink: &mut dyn Sink, due: DueRows) -> Result<bool, RunFault> {
         let (at, seed) = (due.at, due.snapshot.seed);
         if !self.hand_over_rows(sink, due).await? {
@@ -137,7 +136,7 @@ impl PumpWorker {
         loop {
             let some = self.pump.log.rows(below, snapshot.after.as_deref());
             if self.pump.log.seeded() != seeded {
-                // Rows of a seed that came just now may belong behind later log entries.
+                // The rows of the new seed may belong after later log records.
                 return Err(FeedError::Seeded.into());
             }
             let more = some.after.is_some();
@@ -154,7 +153,8 @@ impl PumpWorker {
             if bytes > 0 && (!more || bytes >= self.pump.settings.window_bytes) {
                 let synced = self.synced(sink).await.map_err(RunFault::of_row)?;
                 let Some(cursor) = synced else { return Ok(false) };
-                // Less would be stored as where to go on, with rows behind it that are not handed over again.
+                // An earlier cursor would be stored as the checkpoint, but the rows that follow it would not be
+                // redelivered.
                 if cursor != at {
                     return Err(RunFault::Claim(cursor));
                 }

@@ -1,4 +1,4 @@
-//! [`PumpHandle`] and [`PumpStatus`]: controls a pump and shows its status.
+//! [`PumpHandle`] and [`PumpStatus`]: control and status of a running pump.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,38 +13,38 @@ use crate::feed::Cursor;
 /// The state of a pump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PumpState {
-    /// Asks the sink where it stands.
+    /// The pump is waiting for the sink's `resume`.
     Resuming,
-    /// Feeds the sink.
+    /// The pump is writing batches to the sink.
     Running,
-    /// Everything in the log has been handed over.
+    /// The whole log has been written to the sink.
     CaughtUp,
-    /// A run has failed; the next one comes after a wait.
+    /// A run failed, and the pump is waiting to retry.
     BackingOff,
-    /// A run has failed in a way that only a change of settings can cure; waits for a restart.
+    /// A run failed with an error that an operator must fix. The pump is waiting for a restart.
     Halted,
-    /// Ended, for good.
+    /// The pump has stopped permanently.
     Stopped,
 }
 
-/// A pump at one moment.
+/// The status of a pump.
 #[derive(Clone, Debug)]
 pub struct PumpStatus {
-    /// Its state.
+    /// The current state.
     pub state: PumpState,
-    /// Up to where the sink has answered for durability; none before its first answer.
+    /// The last position that the sink reported as durable, or `None` if none is known yet.
     pub durable: Option<Cursor>,
-    /// Failed runs in a row.
+    /// The number of consecutive failed runs.
     pub failures: u32,
-    /// Why the last run failed; none once something was made durable again.
+    /// The error of the last failed run. It is cleared when the sink makes progress again.
     pub error: Option<String>,
-    /// When the next run begins, after a failed one.
+    /// When the next run starts after a failure.
     pub next_try: Option<Instant>,
-    /// Since when the pump waits for the sink: for `resume`, or for a batch to become durable.
+    /// When the pump started waiting for `resume` to return or for a batch to become durable.
     pub waiting_since: Option<Instant>,
-    /// The clock reading of the oldest record that is handed over and not durable, in milliseconds since 1970.
+    /// The timestamp of the oldest record that is written but not durable, in milliseconds since 1970.
     pub oldest_ms: Option<u64>,
-    /// Bytes that are handed over and not durable.
+    /// The number of bytes that are written to the sink but not durable.
     pub buffered: u64,
 }
 
@@ -63,7 +63,7 @@ impl PumpStatus {
     }
 }
 
-/// The handle of a running pump. Dropping it stops nothing: the task belongs to its `Tasks`.
+/// A handle to a running pump. Dropping it does not stop the pump, whose task belongs to its `Tasks`.
 #[derive(Clone)]
 pub struct PumpHandle {
     pub(super) stop: CancellationToken,
@@ -79,12 +79,12 @@ impl std::fmt::Debug for PumpHandle {
 }
 
 impl PumpHandle {
-    /// Its present status.
+    /// Returns the current status.
     pub fn status(&self) -> PumpStatus {
         self.status.borrow().clone()
     }
 
-    /// Ends a wait at once, also that of a halted pump: try again now.
+    /// Makes a pump that is backing off or halted retry immediately.
     pub fn restart(&self) {
         self.wake.notify_one();
     }
@@ -94,25 +94,26 @@ impl PumpHandle {
         self.stop.cancel();
     }
 
-    /// Stops: reads no more, makes durable what was taken over as far as the budget of the settings allows, closes the
-    /// sink. Ready when that is done. Also the way to pause: a new pump goes on where this one ended.
+    /// Stops reading, syncs the sink within [`stop_budget`](crate::sink::PumpSettings::stop_budget), and closes it.
+    /// Returns when the pump has stopped.
+    ///
+    /// This also serves as a pause, because a new pump can resume where this one ended.
     pub async fn stop(&self) {
         self.stop.cancel();
         let mut status = self.status.clone();
-        // An error says that the task is gone, which is as stopped as can be.
+        // An error means that the task is gone, which also counts as stopped.
         let _ = status.wait_for(|status| status.state == PumpState::Stopped).await;
     }
 
-    /// Goes on until everything that is in the log now is durable at the sink, for `budget` at most, then stops. Says
-    /// whether all of it is.
+    /// Waits up to `budget` for the current contents of the log to become durable in the sink, then stops the pump.
+    /// Returns whether they all did.
     pub async fn drain(&self, budget: Duration) -> bool {
         let end = self.delivered(budget).await;
         self.stop().await;
         Self::reached(&self.status.borrow(), end)
     }
 
-    /// Waits until everything that is in the log now is durable at the sink, for `budget` at most, and answers where that
-    /// is.
+    /// Waits up to `budget` for the sink to reach the current end of the log, and returns that end.
     pub(crate) async fn delivered(&self, budget: Duration) -> Cursor {
         let end = self.log.end();
         let mut status = self.status.clone();

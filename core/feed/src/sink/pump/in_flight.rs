@@ -1,4 +1,4 @@
-//! [`InFlightBatches`]: the batches that a sink has taken and not made durable yet. Pure.
+//! [`InFlightBatches`]: tracks the batches that a sink has accepted but not yet made durable. It does no I/O.
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ struct Outstanding {
     millis: Option<u64>,
 }
 
-/// The way of one run: `durable <= written`, and the bytes between the two are bounded.
+/// The progress of one run. `durable <= written`, and the bytes between the two are bounded.
 #[derive(Debug)]
 pub(super) struct InFlightBatches {
     durable: Cursor,
@@ -62,8 +62,7 @@ impl InFlightBatches {
         }
     }
 
-    /// Takes an answer of the sink over: whether it moved the durable position, or None if it claims what was never
-    /// written.
+    /// Records a durable position. Returns whether it advanced, or `None` if it is past the written position.
     pub(super) fn advance(&mut self, cursor: Cursor) -> Option<bool> {
         if cursor.incarnation != self.written.incarnation || cursor.lsn > self.written.lsn {
             return None;

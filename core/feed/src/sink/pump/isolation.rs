@@ -1,10 +1,10 @@
-//! [`PoisonSearch`]: finds the record that a destination refuses, by sending ever smaller pieces. Pure.
+//! [`PoisonSearch`]: finds the record that a destination rejects by bisecting a range of the log. It does no I/O.
 
 use crate::feed::Batch;
 use crate::id::Lsn;
 
-/// A stretch of the log with a record in it that is not taken. Pieces of it are handed over one at a time, each made
-/// durable before the next; one that is refused is halved, so a stretch of n records takes about log2(n) runs.
+/// A range of the log that contains a rejected record. Pieces of it are written and synced one at a time. A rejected
+/// piece is halved, so a range of n records takes about log2(n) runs.
 #[derive(Debug)]
 pub(super) struct PoisonSearch {
     until: Lsn,
@@ -17,7 +17,7 @@ pub(super) struct PoisonSearch {
 /// The conclusion from a refusal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refused {
-    /// It is one of the records of a piece; smaller ones come next.
+    /// The record is in the last piece, so smaller pieces follow.
     Narrowed,
     /// It is this record.
     Found(Lsn),
@@ -31,7 +31,7 @@ impl PoisonSearch {
         Self { until, size: (records / 2).max(1), offered: None, found: None }
     }
 
-    /// Where the stretch ends; from there on everything goes its usual way.
+    /// Returns the end of the range, after which normal delivery resumes.
     pub(super) fn until(&self) -> Lsn {
         self.until
     }
@@ -39,7 +39,7 @@ impl PoisonSearch {
     /// The next piece of a batch, from a position: as many records as may be offered at once.
     pub(super) fn piece(&mut self, batch: &Batch, from: Lsn) -> Batch {
         if self.found.take_if(|found| *found < from).is_some() {
-            // It is taken or left out: what is behind it may all be good, so pieces are large again.
+            // The record was accepted or skipped. The remaining records may all be fine, so use large pieces again.
             self.size = self.until.since(from).max(1);
         }
         let rest = batch.slice(from, batch.end().lsn);
@@ -51,12 +51,12 @@ impl PoisonSearch {
         self.offered = Some((piece.lsn_of(0), piece.records()));
     }
 
-    /// It was taken, and is durable.
+    /// Records that the last piece is durable.
     pub(super) fn taken(&mut self) {
         self.offered = None;
     }
 
-    /// It was not taken.
+    /// Records that the last piece was rejected.
     pub(super) fn refused(&mut self) -> Refused {
         match self.offered.take() {
             None => Refused::Nothing,

@@ -1,10 +1,11 @@
-//! [`Pump`]: the one loop that drives every sink.
+//! [`Pump`]: the loop that drives every sink.
 //!
-//! A run asks the sink for its position and reads the feed from there. It hands batches over while the bytes that are
-//! not durable yet stay below a bound, and reports each position that the sink makes durable. An error or a panic ends
-//! the run; the pump closes the sink and, after a wait, starts a new run. If the destination refuses a record, the pump
-//! finds it by sending ever smaller pieces. The decisions are pure code (`InFlightBatches`, `PoisonSearch`,
-//! [`Backoff`](super::Backoff)); `worker` acts on them.
+//! A run asks the sink for its position and reads the feed from there. It writes batches as long as the bytes that are
+//! not yet durable stay below a limit, and reports each position that the sink makes durable. An error or a panic ends
+//! the run. The pump then closes the sink, waits, and starts a new run. If the destination rejects a record, the pump
+//! finds it by sending smaller and smaller pieces.
+//!
+//! `InFlightBatches`, `PoisonSearch` and [`Backoff`](super::Backoff) make the decisions, and `worker` does the I/O.
 
 pub(super) mod fill;
 pub(super) mod handle;
@@ -35,44 +36,44 @@ use crate::feed::{Cursor, FeedSource};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
-/// A log that a pump reads: a tree.
+/// A log that a pump can read, such as a tree.
 pub trait PumpLog: FeedSource + LogView + ChangeView {}
 
 impl<T: FeedSource + LogView + ChangeView> PumpLog for T {}
 
-/// Called with each durable position of a sink, in the order in which the sink reports them. It may go back once at the
-/// start of a run, when a destination was restored.
+/// A callback that receives each durable position of a sink, in order. The position can move backward once at the start
+/// of a run, if the destination was restored.
 pub type OnDurable = Arc<dyn Fn(Cursor) + Send + Sync>;
 
-/// How a pump drives its sink.
+/// The settings of a [`Pump`].
 #[derive(Clone, Debug)]
 pub struct PumpSettings {
-    /// Waits between failed runs.
+    /// The backoff between failed runs.
     pub backoff: BackoffSettings,
-    /// After a fault that does not pass by itself: try again after this long, or only on request. Default: 5 minutes,
-    /// because a right that is granted again at the destination tells nobody here.
+    /// How long a halted pump waits before it retries, or `None` to retry only on request. The default is 5 minutes,
+    /// because the pump is not notified of a fix at the destination, such as a restored permission.
     pub halted_retry: Option<Duration>,
-    /// Bytes that a sink may have taken over without having made them durable. Default 16 MiB.
+    /// The maximum number of bytes that are written to the sink but not yet durable. Default 16 MiB.
     pub window_bytes: u64,
-    /// How long after the last record the first batch without records comes. Default 100 ms.
+    /// The delay between the last record and the first empty progress batch. Default 100 ms.
     pub idle_first: Duration,
-    /// The time between such batches doubles up to this. Default 1 s.
+    /// The longest interval between progress batches. The interval doubles up to this limit. Default 1 s.
     pub idle_most: Duration,
-    /// How long a write, a sync and a close may take together when the pump stops. Default 3 s.
+    /// The total time allowed for the last write, sync and close when the pump stops. Default 3 s.
     pub stop_budget: Duration,
-    /// Whether the sink is left alone until there is something for it. Default: no.
+    /// Whether to delay the first run until there is something to deliver. Default `false`.
     pub dormant: bool,
     /// How to handle a record that the destination refuses. Default: stop.
     pub on_poison: OnPoison,
 }
 
-/// How to handle a record that the destination will never take.
+/// The policy for a record that the destination permanently rejects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnPoison {
-    /// The sink halts and says so; nothing is left out.
+    /// The sink halts and reports the error. No record is skipped.
     #[default]
     Stop,
-    /// It is parked among the dead letters, and the sink goes on.
+    /// The record becomes a dead letter, and the sink continues.
     DeadLetter,
 }
 
@@ -91,31 +92,30 @@ impl Default for PumpSettings {
     }
 }
 
-/// Everything that a pump needs beside its sink.
+/// Reads a log and writes it to a [`Sink`], retrying after failures. Start it with [`spawn`](Self::spawn).
 pub struct Pump {
-    /// Name of the consumer, for the log and the task.
+    /// The name of the consumer, used for log messages and the task.
     pub name: String,
     /// The log to read.
     pub log: Arc<dyn PumpLog>,
-    /// How.
+    /// The pump's settings.
     pub settings: PumpSettings,
-    /// The seeded generator of this consumer.
+    /// The pump's seeded random number generator.
     pub random: Random,
-    /// Where a sink starts that does not keep its own position; without it, at the beginning of the log.
+    /// The start position for a sink that does not store its own, or `None` for the beginning of the log.
     pub checkpoint: Option<Cursor>,
     /// Called with each durable position.
     pub on_durable: OnDurable,
-    /// Where records are parked that are never taken, and the clock that says when. Without it, a sink that does not take
-    /// a record halts.
+    /// The store for dead letters and the clock that timestamps them. Without it, a rejected record halts the sink.
     pub letters: Option<(Arc<DeadLetters>, Arc<dyn WallClock>)>,
-    /// Ends the wait after a failure, and is signalled when the destination is reached.
+    /// Ends the wait after a failure when another consumer reaches its destination.
     pub news: RetrySignal,
-    /// The rows that the sink needs and the log does not hold; None: it gets no rows.
+    /// The snapshot rows that the sink needs, or `None` if it never receives any.
     pub fill: Option<Fill>,
 }
 
 impl Pump {
-    /// Starts to drive a sink, until the handle or the tasks stop it.
+    /// Spawns a task that drives `sink` until the returned handle or `tasks` stops it.
     pub fn spawn(self, tasks: &Tasks, mut sink: Box<dyn Sink>) -> PumpHandle {
         let name = self.name.clone();
         let (mut driver, handle) = self.prepare(tasks);

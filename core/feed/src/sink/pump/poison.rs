@@ -1,4 +1,4 @@
-//! What the worker does about a record that the destination refuses: finds it, and parks it if that is the policy.
+//! Handling of a rejected record: the worker finds it and, if the policy allows, stores it as a dead letter.
 
 use super::OnPoison;
 use super::isolation::{PoisonSearch, Refused};
@@ -8,11 +8,11 @@ use crate::feed::Cursor;
 use crate::sink::dead_letter::DeadLetter;
 use crate::sink::fault::RunFault;
 
-/// What the worker does after a failed run.
+/// The worker's next step after a failed run.
 pub(super) enum Next {
-    /// Another one, at once.
+    /// Start another run immediately.
     Again,
-    /// Another one, after a wait that the fault decides.
+    /// Start another run after a wait that depends on the fault.
     Wait(RunFault),
 }
 
@@ -26,7 +26,7 @@ impl PumpWorker {
             if records == 0 {
                 return Next::Wait(fault);
             }
-            tracing::info!(consumer = self.pump.name, records, %error, "looking for a record that is not taken");
+            tracing::info!(consumer = self.pump.name, records, %error, "searching for a rejected record");
             self.isolation = Some(PoisonSearch::new(self.written, records));
             return Next::Again;
         };
@@ -40,7 +40,7 @@ impl PumpWorker {
         }
     }
 
-    /// The record that is not taken is this one.
+    /// Applies the poison policy to the rejected record at `at`.
     async fn found(&mut self, at: Cursor, error: SinkError) -> Result<(), RunFault> {
         let batch = self.pump.log.feed(at).next().await?;
         let changes = self.pump.log.decode(&batch.slice(at.lsn, at.lsn.next()), at.lsn);
@@ -59,7 +59,7 @@ impl PumpWorker {
             return Err(RunFault::Poison { lsn: at.lsn, dot, error });
         }
         letters.park(&letter).await.map_err(RunFault::Parking)?;
-        tracing::warn!(consumer = self.pump.name, lsn = %at.lsn, dot, %error, "record parked");
+        tracing::warn!(consumer = self.pump.name, lsn = %at.lsn, dot, %error, "record stored as a dead letter");
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! [`Asked`]: what operators ask of a running sink: keys to send once more, and a record to leave out.
+//! [`Asked`]: operator requests to a running sink, to resend keys or to skip a record.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use crate::sink::dead_letter::DeadLetter;
 use crate::sink::runner::handle::SinkHandle;
 use crate::sink::runner::status::SinkState;
 
-/// How long a destination may take for some keys.
+/// The timeout for one resend request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
-/// What a [`resend`](SinkHandle::resend) has done.
+/// The result of [`SinkHandle::resend`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resent {
-    /// How many keys were sent, deleted ones included. A key that a later record of the log changes is not among them: the
-    /// sink gets it by that.
+    /// The number of keys sent, including deleted keys. It excludes keys that a later log record changes, because the
+    /// sink receives those from the log.
     pub keys: u64,
-    /// The keys that are left for the next call.
+    /// The keys that remain for the next call, if any.
     pub rest: Option<KeyRange>,
 }
 
@@ -58,7 +58,7 @@ impl Asked {
         waiting.front().map(|(keys, _)| keys.clone())
     }
 
-    /// Says what became of them.
+    /// Sends the result of the first request to its caller.
     pub(super) fn answer(&self, answer: Answer) {
         if let Some((_, caller)) = self.waiting.lock().pop_front() {
             // A caller that is gone does not want to know.
@@ -66,15 +66,15 @@ impl Asked {
         }
     }
 
-    /// Answers everybody: the sink sends nothing for the time being.
+    /// Fails all pending requests, because the sink has stopped delivering.
     pub(crate) fn give_up(&self) {
         for (_, answer) in self.waiting.lock().drain(..) {
-            let said = "the sink was paused, changed or removed meanwhile; ask again when it runs";
+            let said = "the sink was paused, changed or removed meanwhile; retry when it is running";
             drop(answer.send(Err(Error::new(ErrorKind::Conflict, said))));
         }
     }
 
-    /// A run begins: whether a record is refused is open again.
+    /// Clears the rejected record at the start of a run, which retries it.
     pub(super) fn begin_run(&self) {
         *self.refused.lock() = None;
     }
@@ -86,12 +86,14 @@ impl Asked {
 }
 
 impl SinkHandle {
-    /// Sends the present state of some keys once more, as rows of the state, between two batches: an old value never comes
-    /// after a newer one. Ready when the destination has made them durable. At most about 1,000 keys or 256 KiB at once.
+    /// Resends the current state of `keys` as snapshot rows, and returns when the destination has made them durable.
+    ///
+    /// The rows are sent between two batches, so an old value never follows a newer one. One call sends at most about
+    /// 1,000 keys or 256 KiB.
     ///
     /// # Errors
-    /// `Conflict` when the sink does not deliver at present, or the destination refuses one of the keys; `Unavailable` when
-    /// that takes longer than 30 s. Some of the keys may have been sent then, which does no harm.
+    /// Returns `Conflict` if the sink is not delivering or the destination rejects a key, and `Unavailable` after 30 s.
+    /// Some keys may have been sent anyway, which is harmless.
     pub async fn resend(&self, keys: KeyRange) -> Result<Resent, Error> {
         let status = self.status();
         if matches!(
@@ -103,7 +105,7 @@ impl SinkHandle {
                 | SinkState::Stopped
         ) {
             let (state, reason) = (status.state.name(), status.reason.unwrap_or_default());
-            let said = format!("the sink is {state} and sends nothing: {reason}");
+            let said = format!("the sink is {state} and cannot resend keys: {reason}");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         match timeout(ANSWER_WITHIN, self.board.asked.ask(keys)).await {
@@ -111,7 +113,7 @@ impl SinkHandle {
             Ok(Err(_)) => Err(Error::new(ErrorKind::Conflict, "the sink was removed")),
             Err(_) => {
                 let said = format!(
-                    "the destination has not taken them within {} s; see `tidewire sinks list`, and ask again",
+                    "the destination did not confirm the keys within {} s; check `tidewire sinks list` and retry",
                     ANSWER_WITHIN.as_secs()
                 );
                 Err(Error::new(ErrorKind::Unavailable, said))
@@ -119,16 +121,16 @@ impl SinkHandle {
         }
     }
 
-    /// The record that the destination refuses, if the sink is halted there.
+    /// Returns the rejected record at which the sink is halted, if any.
     pub fn refused(&self) -> Option<DeadLetter> {
         let is_halted = self.status().state == SinkState::Halted;
         self.board.asked.refused.lock().clone().filter(|_| is_halted)
     }
 
-    /// Makes the record at which the sink is halted a dead letter, durably, and lets the sink go on behind it.
+    /// Durably stores the rejected record as a dead letter, and restarts the sink after it.
     ///
     /// # Errors
-    /// `TooLarge` when there is no room for it among the dead letters; else when it cannot be stored.
+    /// Returns `TooLarge` if there is no room for another dead letter. Also fails if it cannot be stored.
     pub async fn skip(&self, refused: &DeadLetter) -> Result<(), Error> {
         self.board.letters.park(refused).await?;
         self.restart();

@@ -1,7 +1,7 @@
-//! How a pump sends keys once more: their present state, as rows, between two batches.
+//! Resending of keys: the pump delivers their current state as snapshot rows between two batches.
 //!
-//! The rows belong behind everything that was handed over, and before everything that is to come. A key that something to
-//! come changes is left out, because the log brings that. So the versions of a key only rise at the destination.
+//! The rows come after all records written so far and before all later ones. A key that a later record changes is
+//! skipped, because the log delivers that change. The destination therefore never sees a key's version decrease.
 
 use super::in_flight::InFlightBatches;
 use super::requests::Resent;
@@ -21,20 +21,20 @@ impl PumpWorker {
         }
     }
 
-    /// Whether a record is refused is open again.
+    /// Clears the rejected record, which the new run retries.
     pub(super) fn begin_run(&self) {
         self.identity.iter().for_each(|identity| identity.board.asked.begin_run());
     }
 
-    /// Sends the keys that are asked for. `at` is the end of what was handed over. A request is answered when its keys are
-    /// durable, or one of them is refused; after any other failure the next run takes it up again.
+    /// Resends the requested keys at `at`, the end of the records written so far. A request completes when its keys
+    /// are durable or one is rejected. After any other failure, the next run retries it.
     pub(super) async fn resend(
         &mut self,
         sink: &mut dyn Sink,
         at: Cursor,
         taken: &mut InFlightBatches,
     ) -> Result<(), RunFault> {
-        // Before that, a refusal could be that of a record.
+        // Sync first, so that a later rejection cannot be caused by a log record.
         let Some(durable) = self.synced(sink).await? else { return Ok(()) };
         self.advance(taken, durable)?;
         let Some(board) = self.identity.as_ref().map(|identity| identity.board.clone()) else {
@@ -43,7 +43,7 @@ impl PumpWorker {
         let Some(keys) = board.asked.first() else { return Ok(()) };
         let mut found = self.pump.log.rows_of(&keys, at.lsn.max(Lsn::ZERO.next()));
         if self.owes_rows() {
-            // Rows of a seed that came just now may belong behind later log entries.
+            // The rows of the new seed may belong after later log records.
             return Err(FeedError::Seeded.into());
         }
         found.rows.retain(|row| sink.wants(&row.key));
@@ -58,9 +58,9 @@ impl PumpWorker {
             };
             match sent {
                 Err(RunFault::Sink(error)) if error.kind() == SinkErrorKind::Record => {
-                    let said = format!("the destination refuses it: {error}");
+                    let said = format!("the destination refuses a key: {error}");
                     board.asked.answer(Err(Error::new(ErrorKind::Conflict, said)));
-                    return Err(SinkError::new_run("a key that was to be sent once more is refused").into());
+                    return Err(SinkError::new_run("the destination refuses a resent key").into());
                 }
                 Err(fault) => return Err(fault),
                 Ok(None) => return Ok(()),

@@ -1,4 +1,4 @@
-//! How a run of a pump ends when the pump is stopped: quickly, whatever the destination does.
+//! Shutdown of a pump, which ends the run within a time limit even if the destination hangs.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::OnceLock;
@@ -13,7 +13,7 @@ use crate::feed::Batch;
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 
-/// The time that a pump has from its stop on.
+/// The time that a pump has to shut down.
 #[derive(Debug)]
 pub(super) struct StopBudget {
     most: Duration,
@@ -25,7 +25,7 @@ impl StopBudget {
         Self { most, over: OnceLock::new() }
     }
 
-    /// What is left of it; the first call begins it.
+    /// Returns the remaining time. The first call starts the countdown.
     fn left(&self) -> Duration {
         let now = Instant::now();
         self.over.get_or_init(|| now + self.most).saturating_duration_since(now)
@@ -57,7 +57,7 @@ impl PumpWorker {
         }
     }
 
-    /// The end of a run by a stop: what was taken over becomes durable if that goes quickly.
+    /// Ends a run by syncing the sink, within the stop budget.
     pub(super) async fn finish(
         &mut self,
         sink: &mut dyn Sink,
@@ -70,10 +70,10 @@ impl PumpWorker {
                 self.advance(taken, cursor)?;
             }
             Ok(Err(error)) => {
-                tracing::info!(consumer = self.pump.name, %error, "sink not synced at the stop")
+                tracing::info!(consumer = self.pump.name, %error, "cannot sync the sink while stopping")
             }
             Err(_) => {
-                tracing::info!(consumer = self.pump.name, "sink not synced within the budget of the stop")
+                tracing::info!(consumer = self.pump.name, "timed out syncing the sink while stopping")
             }
         }
         Ok(())

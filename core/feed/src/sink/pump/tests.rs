@@ -1,4 +1,4 @@
-//! Claims about the pump: order, progress, backing off, halting and draining, over a feed in memory.
+//! Tests of the pump with an in-memory feed: ordering, progress, backoff, halting and draining.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
-//! [`PumpWorker`]: the task of a pump. It reads the feed, hands batches to the sink, takes its answers, and waits between
-//! runs.
+//! [`PumpWorker`]: the task of a pump. It reads the feed, writes batches to the sink, tracks the durable position, and
+//! waits between runs.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -26,10 +26,10 @@ use crate::sink::fault::RunFault;
 use crate::sink::identity::{GONE_HALT, PositionLost, SinkIdentity};
 use crate::tasks::{Tasks, panic_text};
 
-/// A sink that recognises its destination is closed after so long without a record. The next run looks whether the
-/// destination is still the same, and the sink needs no connection until there is something to deliver.
+/// A stateful sink is closed after this long without a record. The next run checks that the destination is unchanged,
+/// and the sink needs no connection until there is something to deliver.
 const CLOSE_AFTER: Duration = Duration::from_mins(10);
-/// A run in which no record has come ends after this time already: looking is all that it does.
+/// A run that has received no record ends after this shorter time, because it only checks the destination.
 const LOOK_AFTER: Duration = Duration::from_mins(1);
 
 enum PumpEvent {
@@ -44,11 +44,11 @@ enum PumpEvent {
 pub(crate) struct PumpWorker {
     pub(crate) pump: Pump,
     pub(crate) tasks: Tasks,
-    /// Of the sink that a runner has it drive.
+    /// Set if the pump belongs to a runner.
     pub(crate) identity: Option<SinkIdentity>,
-    /// What belongs to the durable position.
+    /// The sink's state at the durable position.
     pub(crate) known: StoredSink,
-    /// Which rows of the state the destination had when the run began.
+    /// The snapshot rows that the destination had when the run started.
     pub(super) snapshot: Option<SnapshotPosition>,
     backoff: Backoff,
     pub(super) isolation: Option<PoisonSearch>,
@@ -93,8 +93,8 @@ impl PumpWorker {
         }
     }
 
-    /// Drives a sink until the pump is stopped, or the sink has to begin anew, through as many runs as it takes. Answers why
-    /// it begins anew, if it does.
+    /// Drives a sink, run after run, until the pump is stopped or the sink must start over. In the second case it
+    /// returns the reason.
     pub(crate) async fn drive(&mut self, sink: &mut dyn Sink) -> Option<PositionLost> {
         let lost = loop {
             let started = Instant::now();
@@ -204,7 +204,7 @@ impl PumpWorker {
         self.written = from.lsn;
         let mut from = from;
         loop {
-            // A reading that was begun before the look at the seeds ends with the next one.
+            // Open the reader before checking for seeds, so that a seed that arrives after the check ends the read.
             let reader = self.pump.log.feed(from);
             if !self.owes_rows() {
                 return self.feed(sink, reader, None).await;
@@ -218,7 +218,7 @@ impl PumpWorker {
         self.stop.is_cancelled()
     }
 
-    /// Shows what was handed over and waits for an answer.
+    /// Publishes the number of bytes that are written but not durable.
     pub(super) fn owe(&self, bytes: u64) {
         let since = (bytes > 0).then(Instant::now);
         self.status.send_modify(|status| {
@@ -243,7 +243,7 @@ impl PumpWorker {
         }
     }
 
-    /// Waits until the log has something behind a position; false when the pump is stopped meanwhile.
+    /// Waits until the log has a record at or after `from`. Returns false if the pump was stopped.
     async fn awake(&self, from: Cursor) -> Result<bool, RunFault> {
         if self.pump.log.end() == from {
             self.set_state(PumpState::CaughtUp);
@@ -256,7 +256,7 @@ impl PumpWorker {
         Ok(batch.transpose()?.is_some())
     }
 
-    /// Hands over what is read: until the pump is stopped, or up to a position, and then everything is durable.
+    /// Writes batches to the sink until the pump is stopped, or until it reaches `until` and has synced.
     pub(super) async fn feed(
         &mut self,
         sink: &mut dyn Sink,
@@ -319,16 +319,16 @@ impl PumpWorker {
     async fn idle(&self, reader: &mut dyn FeedReader) -> Result<Option<Batch>, RunFault> {
         match reader.idle().await {
             Err(FeedError::Failed(error)) => {
-                // No promise can be made now, but what is in the log can still be handed over.
-                tracing::debug!(consumer = self.pump.name, %error, "no progress without records");
+                // No timestamp can be closed at the moment, but records can still be delivered.
+                tracing::debug!(consumer = self.pump.name, %error, "cannot report idle progress");
                 Ok(None)
             }
             other => Ok(other?),
         }
     }
 
-    /// Hands a batch over, without what is parked, and in pieces where a record is looked for. False when that was given
-    /// up because the pump stops.
+    /// Writes a batch, skipping dead letters, and in pieces during a poison search. Returns false if the pump was
+    /// stopped.
     async fn take_over(
         &mut self,
         sink: &mut dyn Sink,
@@ -364,7 +364,7 @@ impl PumpWorker {
         }
         taken.take(end, 0, None);
         self.written = end.lsn;
-        // What is parked at the end needs no answer of the sink.
+        // Dead letters at the end of the batch need no acknowledgement from the sink.
         let durable = taken.durable();
         self.advance(taken, durable)?;
         Ok(true)

@@ -1,4 +1,4 @@
-//! Claims about destinations that are replaced, emptied, exchanged or restored, and about sinks that begin anew.
+//! Tests of destinations that are replaced, emptied, swapped or restored, and of sinks that start over.
 
 use async_trait::async_trait;
 
@@ -165,7 +165,7 @@ async fn an_interrupted_resnapshot_begins_again_and_ends_complete() {
     seconds(5).await;
     let status = sink.status();
     assert_eq!(status.state, SinkState::Running);
-    assert!(status.reason.is_some_and(|reason| reason.contains("delivered anew")));
+    assert!(status.reason.is_some_and(|reason| reason.contains("redelivering all data")));
     sink.stop().await;
     let sink = bench.spawn("out").await;
     seconds(5).await;

@@ -8,7 +8,7 @@ use super::status::{SinkState, SinkStatus};
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
 
-/// The handle of a sink that is run. Dropping it stops nothing.
+/// A handle to a running sink. Dropping it does not stop the sink.
 #[derive(Clone)]
 pub struct SinkHandle {
     pub(crate) board: Arc<RunnerState>,
@@ -25,29 +25,29 @@ impl SinkHandle {
         Self { board }
     }
 
-    /// Its present status. Also updates its gauges: call it before metrics are rendered.
+    /// Returns the current status. It also updates the sink's gauges, so call it before rendering metrics.
     pub fn status(&self) -> SinkStatus {
         self.board.status()
     }
 
-    /// The records that its destination does not take.
+    /// Returns the records that the destination has rejected.
     pub fn dead_letters(&self) -> &Arc<DeadLetters> {
         &self.board.letters
     }
 
-    /// Stops after what is in flight, stores the position, gives the lease back, and stays so until
-    /// [`resume`](Self::resume). Ready when that is done.
+    /// Pauses the sink until [`resume`](Self::resume) is called. Returns after the sink has finished the batches in
+    /// flight, stored its position and released its lease.
     pub async fn pause(&self) {
         self.end(false).await;
     }
 
-    /// Ends a pause.
+    /// Resumes a paused sink.
     pub fn resume(&self) {
         self.board.wish(false, false);
     }
 
-    /// Begins anew at once: ends a wait, also when it is halted; closes a destination that it works with or waits for, and
-    /// opens it again.
+    /// Starts a new run immediately, even if the sink is backing off or halted. An open destination is closed and
+    /// reopened.
     pub fn restart(&self) {
         match self.board.pump() {
             Some(pump) if matches!(pump.status().state, PumpState::BackingOff | PumpState::Halted) => {
@@ -59,13 +59,16 @@ impl SinkHandle {
         }
     }
 
-    /// Ends it: stops after what is in flight, stores the position, gives the lease back. Ready when that is done.
+    /// Stops the sink permanently. Returns after the sink has finished the batches in flight, stored its position and
+    /// released its lease.
     pub async fn stop(&self) {
         self.end(true).await;
     }
 
-    /// Goes on until everything that is in the log now is durable at the destination, for `budget` at most, then stops.
-    /// Says whether all of it is. A sink that delivers nothing at present is stopped at once.
+    /// Waits up to `budget` for the current contents of the log to become durable at the destination, then stops the
+    /// sink. Returns whether they all did.
+    ///
+    /// A sink that is not delivering is stopped immediately.
     pub async fn drain(&self, budget: Duration) -> bool {
         let delivers =
             matches!(self.status().state, SinkState::Starting | SinkState::Running | SinkState::CaughtUp);
@@ -81,7 +84,7 @@ impl SinkHandle {
         done
     }
 
-    /// Takes its series out of the metrics: it is removed.
+    /// Unregisters the sink's metrics. Call it when the sink is removed.
     pub fn forget(&self) {
         self.board.series.remove();
     }

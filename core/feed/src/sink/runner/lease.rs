@@ -1,8 +1,8 @@
-//! [`Leases`] and [`Lease`]: one active runner for each sink of a tree, and an epoch that goes with each of its effects.
+//! [`Leases`] and [`Lease`]: ensure that each sink has one active runner, and give that runner an epoch for fencing.
 //!
-//! A grant takes the next number of a counter that all leases of a store share, so an epoch is never given out twice,
-//! whatever is deleted in between. A lease is a record under `lease/`. A write that depends on the lease names that
-//! record as a condition, and is refused once another lease has been granted.
+//! All leases of a metadata store share one epoch counter, so an epoch is never reused, even after a lease is deleted.
+//! A lease is a record under `lease/`. A write that depends on the lease has that record as a condition, and fails once
+//! another lease has been granted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,16 +18,16 @@ use crate::meta::{MetaChange, MetaStore};
 /// The next epoch, shared by all leases of a store.
 const NEXT_EPOCH: &str = "lease-epoch";
 
-/// Whether a holder of another run of the process can still be alive.
+/// Whether another process that holds a lease can still be alive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Others {
-    /// It cannot: the store belongs to one process at a time, and this is it. Taken over at once.
+    /// This process has exclusive access to the store, so it takes over the leases of other processes immediately.
     Gone,
-    /// It can: taken over when it has shown no sign of life for the time to live.
+    /// Another process may be alive, so its lease is taken over only after a full TTL without a renewal.
     MayLive,
 }
 
-/// Grants leases out of a store. Cheap to clone.
+/// Grants leases that are recorded in a metadata store. Cheap to clone.
 #[derive(Clone)]
 pub struct Leases {
     meta: Arc<dyn MetaStore>,
@@ -37,16 +37,17 @@ pub struct Leases {
 }
 
 impl Leases {
-    /// Leases for this run of the process; a holder that shows no sign of life for `ttl` is taken over.
+    /// Creates the leases for the process `boot`. A lease that is not renewed for `ttl` can be taken over.
     pub fn new(meta: Arc<dyn MetaStore>, boot: BootId, others: Others, ttl: Duration) -> Self {
         Self { meta, boot, others, ttl }
     }
 
-    /// Waits until the lease of a sink is free, and takes it. When the future is dropped it may have been granted; then
-    /// it is free again after the time to live.
+    /// Waits until the lease of a sink is free, and acquires it.
+    ///
+    /// If the future is dropped, the lease may already have been granted. It then becomes free after the TTL.
     ///
     /// # Errors
-    /// When the store fails.
+    /// Fails if the metadata store fails.
     pub async fn acquire(&self, tree: &TreeName, sink: &SinkName) -> Result<Lease, MetaError> {
         let (key, beat_key) = (format!("lease/{tree}/{sink}"), format!("beat/{tree}/{sink}"));
         let mut seen: Option<(Option<Bytes>, Option<Bytes>, Instant)> = None;
@@ -71,7 +72,7 @@ impl Leases {
         }
     }
 
-    /// Where the log of a sink ended that was restored and that the sink has not read since.
+    /// Returns the restored end of the log, if the sink has not run since a restore.
     pub(super) async fn restored_log(
         &self,
         tree: &TreeName,
@@ -91,7 +92,7 @@ impl Leases {
         let epoch = match &next {
             Some(text) => {
                 std::str::from_utf8(text).ok().and_then(|text| text.parse().ok()).ok_or_else(|| {
-                    MetaError::new(MetaErrorKind::Corrupt, format!("{NEXT_EPOCH} holds no number"))
+                    MetaError::new(MetaErrorKind::Corrupt, format!("{NEXT_EPOCH} is not a number"))
                 })?
             }
             None => 1_u64,
@@ -126,7 +127,7 @@ impl Leases {
     }
 }
 
-/// A lease that was granted. Dropping it does not release it: that takes the time to live.
+/// A granted lease. Dropping it does not release it, so it stays taken until the TTL expires.
 pub struct Lease {
     meta: Arc<dyn MetaStore>,
     key: String,
@@ -146,21 +147,22 @@ impl std::fmt::Debug for Lease {
 }
 
 impl Lease {
-    /// The number of this grant.
+    /// Returns the epoch of this lease.
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// A condition for every transaction of the holder: the transaction fails once another lease was granted.
+    /// Returns a condition that makes a transaction fail once another lease has been granted. Include it in every
+    /// transaction that depends on the lease.
     pub fn fence(&self) -> MetaChange {
         MetaChange::expect(self.key.clone(), Some(self.record.clone()))
     }
 
-    /// Shows that the holder is alive, if it is time to. Call it more often than three times in the time to live.
+    /// Renews the lease if a renewal is due. Call it more than three times per TTL.
     ///
     /// # Errors
-    /// `Conflict` when the lease is another's; also `Io`, and then the holder has to end when it lasts for the time to
-    /// live, which the answer of [`is_stale`](Self::is_stale) says.
+    /// Returns `Conflict` if the lease was taken over, and `Io` if the store fails. After `Io` errors, the caller must
+    /// stop once [`is_stale`](Self::is_stale) returns true.
     pub async fn renew(&mut self) -> Result<(), MetaError> {
         if !self.shows_life || self.shown.elapsed() < self.ttl / 3 {
             return Ok(());
@@ -172,15 +174,16 @@ impl Lease {
         Ok(())
     }
 
-    /// Whether the last sign of life is so old that another may have taken over.
+    /// Returns whether the last renewal is so old that another process may have taken over.
     pub fn is_stale(&self) -> bool {
         self.shows_life && self.shown.elapsed() >= self.ttl
     }
 
-    /// Gives the lease back: the next one is granted at once.
+    /// Releases the lease, so that it can be granted again immediately.
     ///
     /// # Errors
-    /// `Conflict` when it is another's already, or when the store fails; then it is free after the time to live.
+    /// Returns `Conflict` if the lease was already taken over. If the store fails, the lease becomes free after the
+    /// TTL.
     pub async fn release(self) -> Result<(), MetaError> {
         let gone = [MetaChange::delete(self.key.clone()), MetaChange::delete(self.beat_key.clone())];
         self.meta.commit([vec![self.fence()], gone.to_vec()].concat()).await

@@ -1,10 +1,10 @@
-//! [`SinkRunner`]: runs one sink of a tree, from its lease to its checkpoint, over failures and restarts.
+//! [`SinkRunner`]: runs one sink of a tree across failures and restarts.
 //!
-//! It takes the lease, starts at the stored position, lets a pump drive the sink, stores the durable position once a
-//! second, and gives the lease back at the end. The position is kept in the log's registry of consumers alone, so no
-//! second copy can differ, and it is written only while the lease is held. What the sink said of its destination there is
-//! stored with it. The number of the last seed whose rows were delivered is stored beside it, never before the position
-//! behind those rows.
+//! The runner acquires the lease, starts a pump at the stored position, stores the durable position once per second,
+//! and releases the lease at the end. The position is stored only in the log's registry of consumers, so there is no
+//! second copy that could differ, and it is written only under the lease. The sink's destination state is stored with
+//! it. The number of the last delivered seed is stored separately, and never before the position that follows the
+//! seed's rows.
 
 pub(super) mod handle;
 pub(super) mod lease;
@@ -39,18 +39,18 @@ use crate::id::{Lsn, SeedNumber, SinkName, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
-/// How a runner goes about its work.
+/// The settings of a [`SinkRunner`].
 #[derive(Clone, Debug)]
 pub struct SinkSettings {
-    /// Of the pump. Waits between failed runs grow from 1 s to 60 s; the sink is left alone until there is something.
+    /// The pump's settings. By default, backoff grows from 1 s to 60 s, and the sink is dormant until it has work.
     pub pump: PumpSettings,
     /// How often the position is stored. Default 1 s.
     pub checkpoint_every: Duration,
-    /// A destination that has not answered for this long is stalled. Default 30 s.
+    /// How long the destination may be unresponsive before the sink counts as stalled. Default 30 s.
     pub stall_after: Duration,
-    /// Where a sink starts that has never run. Default: with the oldest change that is retained.
+    /// Where a new sink starts. Default: [`Start::Beginning`].
     pub start: Start,
-    /// What it does when the destination is another one, or the log does not hold its position. Default: stop.
+    /// The policy for when the destination has changed or the log does not contain the sink's position. Default: stop.
     pub on_position_lost: OnPositionLost,
 }
 
@@ -76,7 +76,7 @@ impl Default for SinkSettings {
     }
 }
 
-/// Everything that a sink needs to be run.
+/// Runs a sink under a lease and stores its checkpoint. Start it with [`spawn`](Self::spawn).
 pub struct SinkRunner {
     /// The tree.
     pub tree: TreeName,
@@ -84,23 +84,23 @@ pub struct SinkRunner {
     pub name: SinkName,
     /// The log to read.
     pub log: Arc<dyn PumpLog>,
-    /// Where the position is kept.
+    /// The registry that stores the sink's position.
     pub cursors: Arc<Registry>,
     /// The leases of the sinks.
     pub leases: Leases,
-    /// The records that its destination refuses.
+    /// The store for records that the destination rejects.
     pub letters: Arc<DeadLetters>,
-    /// How.
+    /// The runner's settings.
     pub settings: SinkSettings,
-    /// The cluster's wall clock.
+    /// The site's wall clock.
     pub wall: Arc<dyn WallClock>,
-    /// The seeded generator of this sink.
+    /// The sink's seeded random number generator.
     pub random: Random,
-    /// Where to count.
+    /// The metrics that the sink reports to.
     pub metrics: SinkMetrics,
 }
 
-/// Where a run begins, and what is known of the sink there.
+/// The start position of a run and the sink's state there.
 struct Beginning {
     from: Cursor,
     fill: Fill,
@@ -127,7 +127,8 @@ impl Drop for Ended {
 }
 
 impl SinkRunner {
-    /// Starts to run a sink, unless it is paused, until the handle or the tasks stop it.
+    /// Spawns a task that runs `sink` until the returned handle or `tasks` stops it. If `paused` is true, it starts
+    /// paused.
     pub fn spawn(self, tasks: &Tasks, mut sink: Box<dyn Sink>, paused: bool) -> SinkHandle {
         let board = Arc::new(RunnerState::new(&self, sink.as_ref(), paused));
         let handle = SinkHandle::new(board.clone());
@@ -151,7 +152,7 @@ impl Running {
                 return;
             }
             if self.board.wants_pause() {
-                self.board.enter(Phase::Paused, Some("paused; it keeps its hold on the log".to_owned()));
+                self.board.enter(Phase::Paused, Some("paused; the log is retained for it".to_owned()));
                 tokio::select! { biased;
                     () = stop.cancelled() => return,
                     () = self.board.wake.notified() => continue,
@@ -168,7 +169,7 @@ impl Running {
                     Ok(()) => continue,
                     Err(reason) => reason,
                 },
-                Err(error) => format!("cannot begin: {error}"),
+                Err(error) => format!("cannot start: {error}"),
             };
             let wait = self.backoff.failed(&self.runner.random);
             if self.backoff.complains(Instant::now()) {
@@ -194,14 +195,14 @@ impl Running {
                 Ok((lease, beginning))
             }
             Err(error) => {
-                // Not to wait for ourselves at the next attempt.
+                // Release the lease, so that the next attempt does not wait for it to expire.
                 drop(lease.release().await);
                 Err(error)
             }
         }
     }
 
-    /// The stored position, or the first one of a sink that has none, and what belongs to it.
+    /// Loads the stored position and state, or determines the first position of a new sink.
     async fn beginning(&self, lease: &Lease) -> Result<Beginning, Error> {
         let SinkRunner { tree, name, log, cursors, random, leases, .. } = &self.runner;
         let (consumer, restored) = (consumer_of(name), leases.restored_log(tree, name).await?);
@@ -209,10 +210,10 @@ impl Running {
         let known = match cursors.sink(&consumer) {
             Some(known) => known,
             None => {
-                // A version that stored positions alone did not ask for destinations.
+                // Older versions stored only the position, so the destination's state is unknown.
                 let unseen = stored.is_some_and(|stored| stored.lsn > Lsn::ZERO);
                 let known = StoredSink { unseen, ..StoredSink::begun(random) };
-                // An interrupted beginning is still the same one.
+                // Store the instance first, so that an interrupted start keeps the same one.
                 cursors.describe_sink(&consumer, known.clone(), Some(lease.fence())).await?;
                 known
             }
@@ -220,7 +221,7 @@ impl Running {
         let (from, fill) = match stored {
             Some(stored) => (stored, self.fill(None)),
             None if known.resnapshot => {
-                // All that the state holds, and nothing older than that.
+                // Deliver a snapshot of the whole tree and skip all older records.
                 let (seed, end) = (log.seeded(), log.end());
                 (end, Fill { seed, ..self.fill(Some(end.lsn.max(Lsn::ZERO.next()))) })
             }
@@ -229,19 +230,20 @@ impl Running {
         Ok(Beginning { from, fill, known, restored })
     }
 
-    /// The first position of a sink that has never run, and what it lacks that the log does not hold.
+    /// Returns the first position of a new sink and the snapshot rows that it needs.
     async fn first_position(&self, lease: &Lease) -> Result<(Cursor, Fill), Error> {
         let SinkRunner { name, log, cursors, settings, .. } = &self.runner;
         let consumer = consumer_of(name);
-        // The log keeps what this sink may need from here on; only now its first position is looked up.
+        // The sink is already registered, so the log cannot be trimmed past the position chosen here.
         let start = match settings.start {
             Start::Beginning => {
-                // What of the log is older than a seed may be dead by it, and what says so may be forgotten: then it begins with
-                // the state. Looked at in this order: a seed that comes in between is handed over by itself.
+                // A seed may have deleted keys that older records set, and the tombstones may be gone. A seeded tree
+                // therefore starts with a snapshot. Read the seed number first, so that a seed that arrives in between
+                // is delivered separately.
                 let seed = log.seeded();
                 let first = if seed > SeedNumber::ZERO { log.end() } else { log.first() };
                 if first.lsn > Lsn::ZERO {
-                    // No position is stored before it has what lies below the first one.
+                    // No position is stored until the sink has the rows that precede it.
                     return Ok((first, Fill { seed, ..self.fill(Some(first.lsn)) }));
                 }
                 first
@@ -322,15 +324,19 @@ impl Running {
             None => self.store(&lease).await,
         };
         stored.unwrap_or_else(|error| {
-            tracing::warn!(sink = %name, %error, "the last position is not stored; the next run delivers some again");
+            tracing::warn!(
+                sink = %name,
+                %error,
+                "cannot store the last position; the next run redelivers some changes"
+            );
         });
         lease.release().await.unwrap_or_else(|error| {
-            tracing::warn!(sink = %name, %error, "the lease is not released; it ends by itself");
+            tracing::warn!(sink = %name, %error, "cannot release the lease; it will expire");
         });
-        lost.map_or(Ok(()), |lost| Err(format!("everything is delivered anew: {}", lost.reason)))
+        lost.map_or(Ok(()), |lost| Err(format!("redelivering all data: {}", lost.reason)))
     }
 
-    /// Stores the position and shows life, until the lease is lost.
+    /// Periodically stores the position and renews the lease. Returns when the lease is lost.
     async fn keep(&self, lease: &mut Lease) -> Error {
         let mut troubles = Backoff::new(BackoffSettings::default());
         loop {
@@ -345,27 +351,32 @@ impl Running {
                 Err(error) => {
                     troubles.failed(&self.runner.random);
                     if troubles.complains(Instant::now()) {
-                        tracing::warn!(sink = %self.runner.name, %error, "position not stored; tried again in a moment");
+                        tracing::warn!(sink = %self.runner.name, %error, "cannot store the position; retrying");
                     }
                 }
             }
         }
     }
 
-    /// Has the next run deliver everything that the tree holds.
+    /// Resets the sink, so that the next run delivers the whole tree.
     async fn begin_anew(&self, lease: &Lease, lost: &PositionLost) -> Result<(), Error> {
         let SinkRunner { name, tree, cursors, random, .. } = &self.runner;
-        tracing::warn!(sink = %name, %tree, reason = lost.reason, "the position of the sink is lost; everything is delivered anew");
+        tracing::warn!(
+            sink = %name,
+            %tree,
+            reason = lost.reason,
+            "the position of the sink is lost; redelivering all data"
+        );
         let anew = StoredSink { emptied: lost.emptied, ..StoredSink::anew(random) };
         cursors.begin_anew(&consumer_of(name), None, anew, Some(lease.fence())).await
     }
 
     async fn store(&self, lease: &Lease) -> Result<(), Error> {
-        // Looked at in this order: what was delivered of a seed lies below what is durable since.
+        // Read the seed number first, so that the position read next is past that seed's rows.
         let filled = self.board.last_filled();
         let (cursors, consumer) = (&self.runner.cursors, consumer_of(&self.runner.name));
         let Some((durable, known)) = self.board.durable() else {
-            // It has no position yet, and may have written there.
+            // The sink has no position yet, but it may already have written to the destination.
             return cursors.describe_sink(&consumer, self.board.known(), Some(lease.fence())).await;
         };
         cursors.store_sink(&consumer, durable, known, lease.fence()).await?;

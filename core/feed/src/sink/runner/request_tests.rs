@@ -1,4 +1,4 @@
-//! Claims about keys that are sent once more, and about the record at which a sink is halted.
+//! Tests of resending keys and of skipping the record at which a sink is halted.
 
 use super::{Bench, names, seconds};
 use crate::error::ErrorKind;
@@ -35,7 +35,7 @@ async fn a_key_that_is_refused_again_halts_nothing_and_a_sink_that_cannot_delive
     seconds(3).await;
     bench.faults.reject(|change| change.key == "k3" && change.dot.is_none());
     let error = sink.resend(KeyRange::one("k3")).await.expect_err("refused").to_string();
-    assert!(error.contains("refuses it") && error.contains("injected"), "{error}");
+    assert!(error.contains("refuses a key") && error.contains("injected"), "{error}");
     seconds(1).await;
     bench.put(5, 7);
     seconds(1).await;

@@ -1,4 +1,4 @@
-//! Claims about keys that are to be sent once more to a sink that does not deliver all keys.
+//! Tests of resending keys to a sink that delivers only some keys.
 
 use async_trait::async_trait;
 

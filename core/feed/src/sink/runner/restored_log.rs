@@ -1,7 +1,7 @@
-//! [`RestoredLog`]: where a log ended that was restored from a backup, for a sink that has not run since.
+//! [`RestoredLog`]: the end of a log at the time of a restore, stored for each sink that has not run since.
 //!
-//! A destination that keeps the position of its sink may keep one of the history that was lost. Once the restored log has grown
-//! past it, nothing but this end tells the two histories apart.
+//! A destination may store a position from the history that the restore discarded. Once the restored log has grown past
+//! that position, only this end can distinguish the two histories.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::error::{MetaError, MetaErrorKind};
 use crate::id::{Lsn, SinkName, TreeName};
 use crate::meta::{MetaChange, MetaStore};
 
-/// What is stored of a sink from a restore until its first run.
+/// A marker that is stored for a sink from a restore until its next run.
 pub(crate) struct RestoredLog {
     meta: Arc<dyn MetaStore>,
     key: String,
@@ -28,7 +28,7 @@ fn key_of(tree: &TreeName, sink: &str) -> String {
 
 fn decode(key: &str, value: &[u8]) -> Result<u64, MetaError> {
     let number = std::str::from_utf8(value).ok().and_then(|text| text.parse().ok());
-    number.ok_or_else(|| MetaError::new(MetaErrorKind::Corrupt, format!("{key} holds no number")))
+    number.ok_or_else(|| MetaError::new(MetaErrorKind::Corrupt, format!("{key} is not a number")))
 }
 
 impl RestoredLog {
@@ -44,17 +44,18 @@ impl RestoredLog {
         Ok(Some(Self { meta: meta.clone(), key, end }))
     }
 
-    /// The sink runs. From now on every position that its destination keeps is one of this log.
+    /// Removes the marker. Any later position in the destination belongs to the restored log.
     pub(crate) async fn forget(&self, fence: MetaChange) -> Result<(), MetaError> {
         self.meta.commit(vec![fence, MetaChange::delete(self.key.clone())]).await
     }
 }
 
-/// What is to be stored for the sinks of a tree with the metadata of a backup, when the tree is restored from it: where its log
-/// ends, and that a sink which had everything has it still. `stored` is that metadata.
+/// Returns the metadata changes for the sinks of a tree that is restored from a backup with the metadata `stored`.
+///
+/// The changes record the end of the restored log, and that a sink that had delivered all seeds is still up to date.
 ///
 /// # Errors
-/// `Corrupt` when the metadata has no number where one belongs.
+/// Returns `Corrupt` if a numeric entry of the metadata cannot be parsed.
 #[doc(hidden)]
 pub fn restored_sinks(
     stored: &[(String, Bytes)],
@@ -77,7 +78,7 @@ pub fn restored_sinks(
     Ok(changes)
 }
 
-/// The key of what a restore has stored of a sink, for those who remove the sink.
+/// Returns the metadata key of a sink's restore marker, which must be deleted when the sink is removed.
 #[doc(hidden)]
 pub fn restored_key(tree: &TreeName, sink: &SinkName) -> String {
     key_of(tree, sink.as_str())

@@ -22,7 +22,7 @@ use crate::sink::pump::fill::Fill;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
 use crate::sink::pump::requests::Asked;
 
-/// A destination that has owed an answer for so long is named in the status.
+/// The status names a destination after it has been unresponsive for this long.
 pub(super) const NAMED_AFTER: Duration = Duration::from_secs(5);
 
 /// Where the runner is.
@@ -44,12 +44,12 @@ struct Now {
     pump: Option<PumpHandle>,
     durable: Option<Cursor>,
     stored: Option<Cursor>,
-    /// It has no position before it has delivered what lies below the first one.
+    /// Whether the sink must deliver snapshot rows before it has a position.
     owes: bool,
-    /// The last seed of which it has delivered what came, as the registry knows it, and since it holds its lease.
+    /// The last delivered seed overall (`has`), and under the current lease (`filled`).
     has: SeedNumber,
     filled: Option<SeedNumber>,
-    /// What belongs to the durable position.
+    /// The sink's state at the durable position.
     known: StoredSink,
     delivered: u64,
     behind_since_ms: Option<u64>,
@@ -144,7 +144,7 @@ impl RunnerState {
         now.known.clone_from(known);
     }
 
-    /// What the sink says of its destination now.
+    /// Updates the sink's destination state.
     pub(crate) fn know(&self, known: &StoredSink) {
         let mut now = self.now.lock();
         if now.known != *known {
@@ -152,24 +152,24 @@ impl RunnerState {
         }
     }
 
-    /// What the sink has said of its destination, with or without a position.
+    /// Returns the sink's destination state, even if it has no position.
     pub(super) fn known(&self) -> StoredSink {
         self.now.lock().known.clone()
     }
 
-    /// It has delivered what came with a seed, and what lay below its first position.
+    /// Records that the sink has delivered the rows of `seed` and all rows before its first position.
     pub(super) fn filled(&self, seed: SeedNumber) {
         let mut now = self.now.lock();
         (now.owes, now.has, now.filled) = (false, seed, Some(seed));
         now.known.resnapshot = false;
     }
 
-    /// The last seed of which it has delivered what came, since it holds its lease.
+    /// Returns the last seed delivered under the current lease.
     pub(super) fn last_filled(&self) -> Option<SeedNumber> {
         self.now.lock().filled
     }
 
-    /// The last durable position, if a run can begin there, and what belongs to it.
+    /// Returns the last durable position and its state, if a run can start there.
     pub(super) fn durable(&self) -> Option<(Cursor, StoredSink)> {
         let now = self.now.lock();
         now.durable.filter(|_| !now.owes).map(|durable| (durable, now.known.clone()))
@@ -183,7 +183,7 @@ impl RunnerState {
         self.now.lock().wants_pause
     }
 
-    /// Wishes for a pause or its end, or for a stop; the pump that works now, if it has to end.
+    /// Requests a pause, a resume or a stop. Returns the current pump if it must be stopped.
     pub(super) fn wish(&self, pause: bool, stop: bool) -> Option<PumpHandle> {
         let mut now = self.now.lock();
         now.wants_pause = pause;
@@ -206,16 +206,16 @@ impl RunnerState {
         let (durable, stored, delivered, reason, lacks) = {
             let now = self.now.lock();
             let lacks = if now.known.resnapshot {
-                Some("everything that the tree holds is delivered anew")
+                Some("redelivering all data in the tree")
             } else {
                 let lacks = now.owes || now.has < seeded;
-                lacks.then_some("it lacks what came with a seed, or lies below its log")
+                lacks.then_some("delivering snapshot rows for data that is not in the log")
             };
             (now.durable, now.stored, now.delivered, now.reason.clone(), lacks)
         };
         let end = self.log.end();
         let known = durable.or(self.begins).filter(|known| known.incarnation == end.incarnation);
-        // What lies below the log comes as rows, which are not counted.
+        // Trimmed records are delivered as snapshot rows, which do not count as lag.
         let from = known.map_or(Lsn::ZERO, |known| known.lsn).max(self.log.first().lsn).min(end.lsn);
         let lag_entries = end.lsn.since(from);
         let lag_bytes = if lag_entries == 0 { 0 } else { self.log.bytes_after(from) };
@@ -277,7 +277,7 @@ impl RunnerState {
         self.wall.now_millis().checked_add(u64::try_from(wait).ok()?)
     }
 
-    /// Who owes an answer, and since when.
+    /// Describes which destination is unresponsive, and for how long.
     fn silence(&self, state: PumpState, waited: Duration) -> String {
         let what = if state == PumpState::Resuming { "connection" } else { "acknowledgement" };
         let (seconds, who) = (waited.as_secs(), self.destination.as_deref().unwrap_or("the destination"));

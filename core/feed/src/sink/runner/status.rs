@@ -5,26 +5,26 @@ use crate::feed::Cursor;
 /// The state of a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkState {
-    /// Waits for its lease, or asks the destination where it stands.
+    /// The sink is waiting for its lease or reading the destination's position.
     Starting,
-    /// Delivers.
+    /// The sink is delivering changes.
     Running,
     /// Everything in the log is durable at the destination.
     CaughtUp,
-    /// A run has failed; the next one comes after a wait.
+    /// A run failed, and the sink is waiting to retry.
     BackingOff,
-    /// The destination has not answered for long.
+    /// The destination has not responded within [`stall_after`](crate::sink::SinkSettings::stall_after).
     Stalled,
-    /// Stopped by itself: an operator has to change something.
+    /// The sink stopped on an error that an operator must fix.
     Halted,
-    /// Stopped by the operator; it keeps its hold on the log.
+    /// An operator paused the sink. The log is still retained for it.
     Paused,
-    /// Ended.
+    /// The sink has stopped permanently.
     Stopped,
 }
 
 impl SinkState {
-    /// The name in status.
+    /// Returns the name of the state as it appears in the status.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Starting => "starting",
@@ -39,36 +39,36 @@ impl SinkState {
     }
 }
 
-/// A sink at one moment.
+/// The status of a sink.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SinkStatus {
-    /// Its type, as the sink names it.
+    /// The type of the sink, from [`Sink::kind`](crate::sink::Sink::kind).
     pub kind: &'static str,
-    /// Its state.
+    /// The current state.
     pub state: SinkState,
-    /// Why, where the state alone does not say it.
+    /// The reason for the state, if it needs an explanation.
     pub reason: Option<String>,
-    /// Records of the log that are not durable at the destination.
+    /// The number of log records that are not yet durable at the destination.
     pub lag_entries: u64,
-    /// Their bytes in the log.
+    /// The size of those records in the log, in bytes.
     pub lag_bytes: u64,
-    /// The age of the oldest of them, by this cluster's wall clock: of those that were handed over, or else since they
-    /// were first seen.
+    /// The age of the oldest of those records by this site's wall clock. If its timestamp is unknown, this is the time
+    /// since the lag was first observed.
     pub lag_seconds: f64,
-    /// Up to where everything is durable at the destination; none before it is known.
+    /// The position up to which the destination is durable, or `None` if it is not known yet.
     pub durable: Option<Cursor>,
-    /// Up to where that is stored here.
+    /// The last durable position that this site has stored.
     pub checkpoint: Option<Cursor>,
-    /// Records that became durable since this process began.
+    /// The number of records that became durable since this process started.
     pub delivered: u64,
-    /// Failed runs in a row.
+    /// The number of consecutive failed runs.
     pub failures: u32,
-    /// When a sink that backs off or is halted tries again by itself, in milliseconds since 1970.
+    /// When a sink that is backing off or halted retries automatically, in milliseconds since 1970.
     pub next_try_ms: Option<u64>,
-    /// Records that are parked.
+    /// The number of dead letters.
     pub dead_letters: u64,
-    /// Bytes that are handed over and not durable.
+    /// The number of bytes that are written to the sink but not yet durable.
     pub buffered: u64,
-    /// Bytes that may be.
+    /// The limit for `buffered`.
     pub buffer_budget: u64,
 }

@@ -1,4 +1,4 @@
-//! Claims about sinks under a runner: leases, checkpoints, poison, stalls and supervision, over a feed in memory.
+//! Tests of the runner with an in-memory feed: leases, checkpoints, rejected records, stalls and supervision.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Claims about sinks that deliver exactly once from a log that was restored from an older copy.
+//! Tests of exactly-once sinks whose log was restored from an older copy.
 
 use super::tests::{Bench, names};
 use super::*;

@@ -1,4 +1,4 @@
-//! The claims that every [`Sink`] must hold, to be run by a test of the implementation.
+//! The conformance suite for [`Sink`] implementations. Call it from one of your tests:
 //!
 //! ```ignore
 //! conformance(async || Box::new(MyRig::new()) as Box<dyn SinkRig>).await;
@@ -21,42 +21,45 @@ use crate::record::{Kind, Mutation};
 use crate::sink::contract::{Sink, SinkContext};
 use crate::tasks::{Tasks, Threads};
 
-/// How long any answer may take.
+/// The timeout for each call to the sink.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// How long an idle sink is watched.
 const QUIET: Duration = Duration::from_millis(50);
 
-/// A change as a destination holds it.
+/// A change as read back from a destination.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DeliveredChange {
     /// The key.
     pub key: Bytes,
-    /// What it was set to; None: it was deleted.
+    /// The value, or `None` if the key was deleted.
     pub value: Option<Bytes>,
 }
 
 /// A destination under test.
 #[async_trait]
 pub trait SinkRig: Send + Sync {
-    /// A sink into the destination, as a process makes one when it starts. The one before is gone, closed or not.
+    /// Creates a sink for the destination, as a newly started process would. The previous sink is gone, but may not
+    /// have been closed.
     async fn sink(&self) -> Box<dyn Sink>;
 
-    /// Every change that the destination would still hold after a crash of everything at this moment, in its order for
-    /// each key; those that came twice, twice. Of a destination that [keeps no history](Self::keeps_history), each key that is
-    /// there, with its value.
+    /// Returns every change that would survive a crash at this moment, including duplicates, in delivery order per key.
+    ///
+    /// A destination that [keeps no history](Self::keeps_history) returns each existing key with its current value.
     async fn held(&self) -> Vec<DeliveredChange>;
 
-    /// Whether the destination keeps every change. False for one that has only the present value of each key, as a table does:
-    /// the suite then asks whether each key is as far as it was claimed, and does not see what a key went through.
+    /// Returns whether the destination keeps every change.
+    ///
+    /// Return false if it stores only the current value of each key, as a table does. The suite then checks that each
+    /// key is at least as new as the reported position, and cannot check intermediate values.
     fn keeps_history(&self) -> bool {
         true
     }
 }
 
-/// Runs all claims. `make` answers a new, empty destination at each call.
+/// Runs the conformance suite for sinks. `make` must return a new, empty destination on each call.
 ///
 /// # Panics
-/// When a claim does not hold; the message begins with the claim.
+/// Panics if the sink violates a requirement. The message starts with that requirement.
 pub async fn conformance(make: impl AsyncFn() -> Box<dyn SinkRig>) {
     SinkTrial::new(make().await).an_answer_is_never_ahead_of_the_destination().await;
     SinkTrial::new(make().await).a_sync_makes_everything_durable_that_was_taken_over().await;
@@ -104,7 +107,7 @@ impl SinkTrial {
         Cursor { lsn: Lsn::ZERO, ..self.log.end() }
     }
 
-    /// What is in the log between two positions.
+    /// Returns the records between two positions.
     fn between(&self, from: Cursor, to: Cursor) -> Batch {
         self.log.whole().slice(from.lsn, to.lsn)
     }
@@ -115,7 +118,7 @@ impl SinkTrial {
         self.commit();
         let end = self.log.end();
         let written = timeout(PATIENCE, sink.write(self.between(from, end))).await;
-        written.expect("write: no answer").expect("write: an error without a cause");
+        written.expect("write: timed out").expect("write: unexpected error");
         end
     }
 
@@ -124,7 +127,7 @@ impl SinkTrial {
         let (tasks, random) = (self.tasks.clone(), self.random.fork());
         let context = SinkContext::new("out", log.clone(), log, checkpoint, tasks, random);
         let resumed = timeout(PATIENCE, sink.resume(&context)).await;
-        let own = resumed.expect("resume: no answer").expect("resume: an error without a cause");
+        let own = resumed.expect("resume: timed out").expect("resume: unexpected error");
         if let Some(own) = own {
             self.demand(own, "resume: the destination claims what it does not hold").await;
         }
@@ -133,14 +136,12 @@ impl SinkTrial {
 
     async fn durable(&self, sink: &mut dyn Sink) -> Cursor {
         let answer = timeout(PATIENCE, sink.durable()).await;
-        answer
-            .expect("durable: no answer for what was taken over")
-            .expect("durable: an error without a cause")
+        answer.expect("durable: timed out although a batch was written").expect("durable: unexpected error")
     }
 
     async fn sync(&self, sink: &mut dyn Sink) -> Cursor {
         let answer = timeout(PATIENCE, sink.sync()).await;
-        answer.expect("sync: no answer").expect("sync: an error without a cause")
+        answer.expect("sync: timed out").expect("sync: unexpected error")
     }
 
     /// Every change below a position, in the order of the log.
@@ -173,7 +174,7 @@ impl SinkTrial {
         }
     }
 
-    /// The same of a destination without a history: each key is as it was at the position, or at some time since.
+    /// Like `demand`, for a destination without history: each key has its value at the position, or a later one.
     async fn demand_values(&self, below: Cursor, claim: &str) {
         let held = by_key(self.rig.held().await);
         let all = by_key(self.expected(self.log.end()));
@@ -196,9 +197,15 @@ impl SinkTrial {
             let written = self.write(sink.as_mut()).await;
             while last.lsn < written.lsn {
                 let answer = self.durable(sink.as_mut()).await;
-                assert_eq!(answer.incarnation, written.incarnation, "{CLAIM}: another log");
-                assert!(answer.lsn <= written.lsn, "{CLAIM}: {answer} of {written} that was taken over");
-                assert!(answer.lsn > last.lsn, "{CLAIM}: it goes back from {last} to {answer}");
+                assert_eq!(
+                    answer.incarnation, written.incarnation,
+                    "{CLAIM}: the cursor belongs to another log"
+                );
+                assert!(
+                    answer.lsn <= written.lsn,
+                    "{CLAIM}: returned {answer}, but only {written} was written"
+                );
+                assert!(answer.lsn > last.lsn, "{CLAIM}: the cursor did not advance from {last} to {answer}");
                 self.demand(answer, CLAIM).await;
                 last = answer;
             }
@@ -206,7 +213,7 @@ impl SinkTrial {
     }
 
     async fn a_sync_makes_everything_durable_that_was_taken_over(mut self) {
-        const CLAIM: &str = "a sync makes everything durable that was taken over";
+        const CLAIM: &str = "sync makes all written batches durable";
         let mut sink = self.rig.sink().await;
         self.resume(sink.as_mut(), self.start()).await;
         for round in 0..5 {
@@ -216,16 +223,16 @@ impl SinkTrial {
             }
             assert_eq!(self.sync(sink.as_mut()).await, written, "{CLAIM}");
             self.demand(written, CLAIM).await;
-            assert_eq!(self.sync(sink.as_mut()).await, written, "{CLAIM}: again");
+            assert_eq!(self.sync(sink.as_mut()).await, written, "{CLAIM}: second sync");
         }
     }
 
     async fn what_was_answered_once_is_not_answered_again(mut self) {
-        const CLAIM: &str = "what was answered once is not answered again";
+        const CLAIM: &str = "durable returns each position only once";
         let mut sink = self.rig.sink().await;
         self.resume(sink.as_mut(), self.start()).await;
         let early = timeout(QUIET, sink.durable()).await;
-        assert!(early.is_err(), "{CLAIM}: {early:?} before anything was taken over");
+        assert!(early.is_err(), "{CLAIM}: {early:?} before any batch was written");
         let written = self.write(sink.as_mut()).await;
         while self.durable(sink.as_mut()).await != written {}
         let again = timeout(QUIET, sink.durable()).await;
@@ -233,11 +240,11 @@ impl SinkTrial {
         self.write(sink.as_mut()).await;
         self.sync(sink.as_mut()).await;
         let again = timeout(QUIET, sink.durable()).await;
-        assert!(again.is_err(), "{CLAIM}: {again:?} after a sync had answered");
+        assert!(again.is_err(), "{CLAIM}: {again:?} after sync had returned that position");
     }
 
     async fn a_wait_that_is_dropped_loses_nothing(mut self) {
-        const CLAIM: &str = "a wait that is dropped loses nothing";
+        const CLAIM: &str = "cancelling durable loses nothing";
         let mut sink = self.rig.sink().await;
         self.resume(sink.as_mut(), self.start()).await;
         for round in 0..30_u64 {
@@ -262,22 +269,22 @@ impl SinkTrial {
         if let Some(idle) = self.log.feed(written).idle().await.expect("a log in memory is readable") {
             timeout(PATIENCE, sink.write(idle))
                 .await
-                .expect("write: no answer")
-                .expect("progress is no error");
+                .expect("write: timed out")
+                .expect("write: a batch without records must be accepted");
         }
         // As after a stretch that a filter left out.
         let further = Cursor { lsn: written.lsn.advanced(100), ..written };
         let progress = Batch::progress(written, further);
         timeout(PATIENCE, sink.write(progress))
             .await
-            .expect("write: no answer")
-            .expect("progress is no error");
+            .expect("write: timed out")
+            .expect("write: a batch without records must be accepted");
         assert_eq!(self.sync(sink.as_mut()).await, further, "{CLAIM}");
         self.demand(written, CLAIM).await;
     }
 
     async fn rows_of_the_state_are_durable_after_a_sync(mut self) {
-        const CLAIM: &str = "rows of the state are durable after a sync, though they do not move the cursor";
+        const CLAIM: &str = "snapshot rows are durable after a sync, although they do not move the cursor";
         let mut sink = self.rig.sink().await;
         let mut at = self.resume(sink.as_mut(), self.start()).await;
         for round in 0..3_u64 {
@@ -293,7 +300,7 @@ impl SinkTrial {
                 rows.iter().map(|row| DeliveredChange { key: row.key.clone(), value: row.value.clone() });
             let wanted: Vec<DeliveredChange> = wanted.collect();
             let written = timeout(PATIENCE, sink.write(Batch::of_rows(rows, at))).await;
-            written.expect("write: no answer").expect("write: an error without a cause");
+            written.expect("write: timed out").expect("write: unexpected error");
             assert_eq!(self.sync(sink.as_mut()).await, at, "{CLAIM}");
             let held = self.rig.held().await;
             for row in wanted {
@@ -303,7 +310,7 @@ impl SinkTrial {
                 assert!(is_there, "{CLAIM}: {row:?} is not in the destination");
             }
             at = self.write(sink.as_mut()).await;
-            assert_eq!(self.sync(sink.as_mut()).await, at, "{CLAIM}: and the log goes on");
+            assert_eq!(self.sync(sink.as_mut()).await, at, "{CLAIM}: log records after the rows");
         }
     }
 
@@ -318,8 +325,7 @@ impl SinkTrial {
         self.demand_order(written).await;
     }
 
-    /// For each key: without what came again, the destination holds the changes in the order of the log, and the last
-    /// one is the last one.
+    /// Checks that, ignoring duplicates, each key's changes are in log order and end with the latest one.
     async fn demand_order(&self, below: Cursor) {
         const CLAIM: &str = "the changes of a key keep their order";
         if !self.rig.keeps_history() {
@@ -341,18 +347,18 @@ impl SinkTrial {
     }
 
     async fn a_crash_loses_nothing_behind_the_last_answer(mut self) {
-        const CLAIM: &str = "a crash loses nothing behind the last answer";
+        const CLAIM: &str = "a crash loses nothing that was reported as durable";
         let mut checkpoint = self.start();
         for round in 0..12_u64 {
             let mut sink = self.rig.sink().await;
             let mut from = self.resume(sink.as_mut(), checkpoint).await;
             for step in 0..4 + round {
-                // What lies behind the start comes first, then what is new.
+                // Redeliver the records after the start position before committing new ones.
                 if from.lsn < self.log.end().lsn {
                     let again = self.between(from, self.log.end());
                     from = again.end();
                     let written = timeout(PATIENCE, sink.write(again)).await;
-                    written.expect("write: no answer").expect("write: an error without a cause");
+                    written.expect("write: timed out").expect("write: unexpected error");
                 } else {
                     from = self.write(sink.as_mut()).await;
                 }
@@ -361,38 +367,44 @@ impl SinkTrial {
                     self.demand(checkpoint, CLAIM).await;
                 }
             }
-            // Dropped where it stands.
+            // Simulate a crash by dropping the sink without closing it.
         }
         let mut sink = self.rig.sink().await;
         let from = self.resume(sink.as_mut(), checkpoint).await;
         let end = self.log.end();
         let rest = self.between(from, end);
-        timeout(PATIENCE, sink.write(rest)).await.expect("write: no answer").expect("write: an error");
+        timeout(PATIENCE, sink.write(rest))
+            .await
+            .expect("write: timed out")
+            .expect("write: unexpected error");
         self.sync(sink.as_mut()).await;
         self.demand(end, CLAIM).await;
         self.demand_order(end).await;
     }
 
     async fn a_second_run_claims_nothing_of_the_first(mut self) {
-        const CLAIM: &str = "a second run claims nothing of the first";
+        const CLAIM: &str = "a new run does not report batches of the previous run";
         let mut sink = self.rig.sink().await;
         let start = self.resume(sink.as_mut(), self.start()).await;
         for _ in 0..3 {
             self.write(sink.as_mut()).await;
         }
-        sink.close().await.expect("close: an error without a cause");
+        sink.close().await.expect("close: unexpected error");
         let from = self.resume(sink.as_mut(), start).await;
         let early = timeout(QUIET, sink.durable()).await;
-        assert!(early.is_err(), "{CLAIM}: {early:?} before anything was taken over");
+        assert!(early.is_err(), "{CLAIM}: {early:?} before any batch was written");
         // One group: a transaction does not end within one.
         let first = self.between(from, self.between(from, self.log.end()).cursor_after(1));
         if first.records() > 0 {
-            timeout(PATIENCE, sink.write(first.clone())).await.expect("write: no answer").expect("write");
+            timeout(PATIENCE, sink.write(first.clone())).await.expect("write: timed out").expect("write");
             assert_eq!(self.sync(sink.as_mut()).await, first.end(), "{CLAIM}");
         }
         let end = self.log.end();
         let rest = self.between(first.end(), end);
-        timeout(PATIENCE, sink.write(rest)).await.expect("write: no answer").expect("write: an error");
+        timeout(PATIENCE, sink.write(rest))
+            .await
+            .expect("write: timed out")
+            .expect("write: unexpected error");
         assert_eq!(self.sync(sink.as_mut()).await, end, "{CLAIM}");
         self.demand(end, CLAIM).await;
     }
@@ -406,7 +418,7 @@ impl SinkTrial {
         self.sync(sink.as_mut()).await;
         for _ in 0..2 {
             let closed = timeout(PATIENCE, sink.close()).await;
-            closed.expect("close: no answer").expect("close: an error without a cause");
+            closed.expect("close: timed out").expect("close: unexpected error");
             self.demand(written, CLAIM).await;
         }
     }

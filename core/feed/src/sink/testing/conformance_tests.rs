@@ -1,5 +1,5 @@
-//! The suite on the sink in memory, and on sinks that break the contract on purpose: each fails, by the claim that it
-//! breaks.
+//! Runs the conformance suite on the in-memory sink, and checks that each deliberately broken sink fails with the
+//! requirement that it violates.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -168,11 +168,11 @@ async fn a_destination_of_present_values_passes_and_fails_by_the_same_claims() {
     run_table(None).await;
     for (breach, claim) in [
         (Breach::AnswersEarly, "an answer is never ahead of the destination"),
-        (Breach::SyncsHalf, "a sync makes everything durable"),
-        (Breach::LosesWhenDropped, "a wait that is dropped loses nothing"),
+        (Breach::SyncsHalf, "sync makes all written batches durable"),
+        (Breach::LosesWhenDropped, "cancelling durable loses nothing"),
         (Breach::Reorders, "an answer is never ahead of the destination"),
         (Breach::SkipsDeletes, "in the destination, and was None at"),
-        (Breach::RemembersTheFirstRun, "a second run claims nothing of the first"),
+        (Breach::RemembersTheFirstRun, "a new run does not report batches of the previous run"),
     ] {
         fails_in(run_table(Some(breach)), breach, claim).await;
     }
@@ -201,17 +201,17 @@ async fn a_sink_that_claims_more_than_it_was_given_fails() {
 
 #[tokio::test(start_paused = true)]
 async fn a_sink_that_repeats_its_answers_fails() {
-    fails(Breach::RepeatsItself, "what was answered once is not answered again").await;
+    fails(Breach::RepeatsItself, "durable returns each position only once").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_sink_whose_sync_leaves_something_behind_fails() {
-    fails(Breach::SyncsHalf, "a sync makes everything durable").await;
+    fails(Breach::SyncsHalf, "sync makes all written batches durable").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_sink_that_loses_something_when_a_wait_is_dropped_fails() {
-    fails(Breach::LosesWhenDropped, "a wait that is dropped loses nothing").await;
+    fails(Breach::LosesWhenDropped, "cancelling durable loses nothing").await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -231,5 +231,5 @@ async fn a_sink_that_leaves_deletes_out_fails() {
 
 #[tokio::test(start_paused = true)]
 async fn a_sink_that_goes_on_in_its_own_memory_fails() {
-    fails(Breach::RemembersTheFirstRun, "a second run claims nothing of the first").await;
+    fails(Breach::RemembersTheFirstRun, "a new run does not report batches of the previous run").await;
 }

@@ -1,5 +1,4 @@
-//! The claims that a [`Sink`] must hold that delivers exactly once, beside those of every sink; to be run by a test of the
-//! implementation.
+//! The additional conformance suite for a [`Sink`] that delivers exactly once. Call it from one of your tests:
 //!
 //! ```ignore
 //! exactly_once(async || Box::new(MyRig::new()) as Box<dyn ExactlyOnceRig>).await;
@@ -23,38 +22,42 @@ use crate::record::{Kind, Mutation};
 use crate::sink::contract::{Sink, SinkContext};
 use crate::tasks::{Tasks, Threads};
 
-/// How long any answer may take.
+/// The timeout for each call to the sink.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A destination under test that keeps the position of its sink with the data.
+/// A destination under test that stores the sink's position together with the data.
 #[async_trait]
 pub trait ExactlyOnceRig: Send + Sync {
-    /// A sink into the destination, as a process makes one when it starts. The one before may be alive.
+    /// Creates a sink for the destination, as a newly started process would. The previous sink may still be alive.
     async fn sink(&self) -> Box<dyn Sink>;
 
-    /// Every change that a program finds there which reads committed data only, in the order of each key; those that came
-    /// twice, twice. Of a destination that [keeps no history](Self::keeps_history), each key that is there, with its value.
+    /// Returns every committed change, including duplicates, in delivery order per key.
+    ///
+    /// A destination that [keeps no history](Self::keeps_history) returns each existing key with its current value.
     async fn committed(&self) -> Vec<DeliveredChange>;
 
-    /// Whether the destination keeps every change. False for one that has only the present value of each key, as a table does:
-    /// what came twice cannot be seen there.
+    /// Returns whether the destination keeps every change.
+    ///
+    /// Return false if it stores only the current value of each key, as a table does. The suite then cannot detect
+    /// duplicates.
     fn keeps_history(&self) -> bool {
         true
     }
 
-    /// Another, empty destination takes its place under the same name.
+    /// Replaces the destination with an empty one of the same name.
     async fn replace(&self);
 
-    /// It is restored from a copy that was made when the last sink was. False: that cannot be done here.
+    /// Restores the destination from a copy taken when the last sink was created. Returns false if this is not
+    /// supported.
     async fn fall_back(&self) -> bool {
         false
     }
 }
 
-/// Runs all claims. `make` answers a new, empty destination at each call.
+/// Runs the exactly-once suite. `make` must return a new, empty destination on each call.
 ///
 /// # Panics
-/// When a claim does not hold; the message begins with its name.
+/// Panics if the sink violates a requirement. The message starts with the name of that requirement.
 pub async fn exactly_once(make: impl AsyncFn() -> Box<dyn ExactlyOnceRig>) {
     Trial::new(make().await).the_last_position_is_found().await;
     Trial::new(make().await).a_transaction_ends_between_groups().await;
@@ -66,7 +69,7 @@ pub async fn exactly_once(make: impl AsyncFn() -> Box<dyn ExactlyOnceRig>) {
     Trial::new(make().await).a_resnapshot_removes_stale_keys().await;
 }
 
-/// What outlives a process.
+/// The state that survives a restart.
 #[derive(Clone)]
 struct Stored {
     checkpoint: Cursor,
@@ -104,7 +107,7 @@ impl Trial {
         self.log.push(&writes);
     }
 
-    /// What is in the log from a position on.
+    /// Returns the records from `from` to the end of the log.
     fn rest(&self, from: Cursor) -> Batch {
         self.log.whole().slice(from.lsn, self.log.end().lsn)
     }
@@ -121,10 +124,10 @@ impl Trial {
         // A sink may ask for a new run, when an earlier process has just ended.
         let mut runs = 0;
         loop {
-            match timeout(PATIENCE, sink.resume(&self.context(stored))).await.expect("resume: no answer") {
+            match timeout(PATIENCE, sink.resume(&self.context(stored))).await.expect("resume: timed out") {
                 Err(error) if error.is_new_run() => {
                     runs += 1;
-                    assert!(runs < 5, "resume: it asks for a new run again and again");
+                    assert!(runs < 5, "resume: the sink keeps requesting a new run");
                     drop(sink.close().await);
                 }
                 answer => return answer.map(|own| own.unwrap_or(stored.checkpoint)),
@@ -132,11 +135,11 @@ impl Trial {
         }
     }
 
-    /// A new process begins, which holds the lease. Answers where it goes on.
+    /// Simulates a new process that holds the lease. Returns its sink and the position at which it resumes.
     async fn begin(&mut self) -> (Box<dyn Sink>, Cursor) {
         self.stored.epoch = Epoch::new(self.stored.epoch.get() + 1);
         let mut sink = self.rig.sink().await;
-        let from = self.resume(sink.as_mut(), &self.stored).await.expect("resume: an error without a cause");
+        let from = self.resume(sink.as_mut(), &self.stored).await.expect("resume: unexpected error");
         (sink, from)
     }
 
@@ -146,17 +149,17 @@ impl Trial {
     }
 
     async fn write(sink: &mut dyn Sink, batch: Batch) -> Result<(), SinkError> {
-        timeout(PATIENCE, sink.write(batch)).await.expect("write: no answer")
+        timeout(PATIENCE, sink.write(batch)).await.expect("write: timed out")
     }
 
     async fn sync(sink: &mut dyn Sink) -> Result<Cursor, SinkError> {
-        timeout(PATIENCE, sink.sync()).await.expect("sync: no answer")
+        timeout(PATIENCE, sink.sync()).await.expect("sync: timed out")
     }
 
-    /// Hands over what is left of the log, and has it committed.
+    /// Writes and commits the rest of the log.
     async fn finish(&mut self, sink: &mut dyn Sink, from: Cursor) {
-        Self::write(sink, self.rest(from)).await.expect("write: an error without a cause");
-        let durable = Self::sync(sink).await.expect("sync: an error without a cause");
+        Self::write(sink, self.rest(from)).await.expect("write: unexpected error");
+        let durable = Self::sync(sink).await.expect("sync: unexpected error");
         assert_eq!(durable, self.log.end(), "sync: not everything is durable");
         self.store(sink, durable);
     }
@@ -178,7 +181,7 @@ impl Trial {
             let held = held.get(key).map_or(&[][..], Vec::as_slice);
             assert!(
                 held == expected,
-                "{claim}: the destination has these changes of {key:?}: {held:?}; right is {expected:?}"
+                "{claim}: the destination has these changes of {key:?}: {held:?}; expected {expected:?}"
             );
         }
         let strange: Vec<&Bytes> = held.keys().filter(|key| !expected.contains_key(*key)).collect();
@@ -191,7 +194,7 @@ impl Trial {
             let end = self.log.end();
             assert!(
                 from == end,
-                "the_last_position_is_found: `resume` goes on at {from}, and the destination has everything up to {end}"
+                "the_last_position_is_found: `resume` returned {from}, but the destination is at {end}"
             );
             self.commit();
             let before = self.stored.clone();
@@ -208,11 +211,11 @@ impl Trial {
         let (mut sink, from) = self.begin().await;
         // As a pump does that looks for a record which the destination refuses.
         let piece = self.rest(from).slice(from.lsn, Lsn::new(3));
-        Self::write(sink.as_mut(), piece.clone()).await.expect("write: an error without a cause");
-        let durable = Self::sync(sink.as_mut()).await.expect("sync: an error without a cause");
+        Self::write(sink.as_mut(), piece.clone()).await.expect("write: unexpected error");
+        let durable = Self::sync(sink.as_mut()).await.expect("sync: unexpected error");
         assert!(
             durable == from,
-            "{CLAIM}: `sync` answers {durable}, which lies within a group; right is the end of the last whole one, {from}"
+            "{CLAIM}: `sync` returned {durable}, inside a group; expected the end of the last whole group, {from}"
         );
         let early = self.rig.committed().await;
         assert!(early.is_empty(), "{CLAIM}: a part of a group is committed: {early:?}");
@@ -227,13 +230,16 @@ impl Trial {
         self.finish(old.as_mut(), from).await;
         let (former, from) = (self.stored.clone(), self.log.end());
         self.commit();
-        Self::write(old.as_mut(), self.rest(from)).await.expect("write: an error without a cause");
+        Self::write(old.as_mut(), self.rest(from)).await.expect("write: unexpected error");
         // It stands still, and another process takes the lease.
         let (mut new, from) = self.begin().await;
         self.finish(new.as_mut(), from).await;
-        assert!(Self::sync(old.as_mut()).await.is_err(), "{CLAIM}: it commits");
+        assert!(Self::sync(old.as_mut()).await.is_err(), "{CLAIM}: the fenced sink committed");
         drop(old.close().await);
-        assert!(self.resume(old.as_mut(), &former).await.is_err(), "{CLAIM}: it begins with its old lease");
+        assert!(
+            self.resume(old.as_mut(), &former).await.is_err(),
+            "{CLAIM}: the sink resumed with an old lease"
+        );
         drop(old.close().await);
         self.demand(CLAIM).await;
         let from = self.log.end();
@@ -247,11 +253,11 @@ impl Trial {
             let (mut sink, mut from) = self.begin().await;
             for _ in 0..4 + round {
                 self.commit();
-                Self::write(sink.as_mut(), self.rest(from)).await.expect("write: an error without a cause");
+                Self::write(sink.as_mut(), self.rest(from)).await.expect("write: unexpected error");
                 from = self.log.end();
                 let wait = Duration::from_millis(self.random.below(10));
                 if let Ok(durable) = timeout(wait, sink.durable()).await {
-                    let durable = durable.expect("durable: an error without a cause");
+                    let durable = durable.expect("durable: unexpected error");
                     // The position is stored now and then.
                     if self.random.below(3) == 0 {
                         self.store(sink.as_mut(), durable);
@@ -281,24 +287,19 @@ impl Trial {
             let (mut sink, _) = self.begin().await;
             let known = sink.stateful().and_then(|sink| sink.snapshot_position());
             let before = (at > 0).then(|| self.rows(at - 10, at).snapshot().cloned()).flatten();
-            assert!(
-                known == before,
-                "{CLAIM}: `snapshot_position` says {known:?} of the rows that are there; right is {before:?}"
-            );
-            Self::write(sink.as_mut(), self.rows(at, at + 10))
-                .await
-                .expect("write: an error without a cause");
-            Self::sync(sink.as_mut()).await.expect("sync: an error without a cause");
+            assert!(known == before, "{CLAIM}: `snapshot_position` returned {known:?}; expected {before:?}");
+            Self::write(sink.as_mut(), self.rows(at, at + 10)).await.expect("write: unexpected error");
+            Self::sync(sink.as_mut()).await.expect("sync: unexpected error");
             // These are not committed, and come again.
-            Self::write(sink.as_mut(), self.rows(at + 10, at + 20)).await.expect("write: an error");
+            Self::write(sink.as_mut(), self.rows(at + 10, at + 20)).await.expect("write: unexpected error");
         }
         let (mut sink, _) = self.begin().await;
-        Self::write(sink.as_mut(), self.rows(30, 30)).await.expect("write: an error without a cause");
-        Self::sync(sink.as_mut()).await.expect("sync: an error without a cause");
+        Self::write(sink.as_mut(), self.rows(30, 30)).await.expect("write: unexpected error");
+        Self::sync(sink.as_mut()).await.expect("sync: unexpected error");
         drop(sink);
         let (mut sink, _) = self.begin().await;
         let known = sink.stateful().and_then(|sink| sink.snapshot_position());
-        assert!(known.is_some_and(|known| known.complete), "{CLAIM}: it does not know that all are there");
+        assert!(known.is_some_and(|known| known.complete), "{CLAIM}: `snapshot_position` is not complete");
         let there = self.rig.committed().await.len();
         assert!(there == 30, "{CLAIM}: the destination has {there} rows of 30");
     }
@@ -315,10 +316,11 @@ impl Trial {
         let refused = self.resume(sink.as_mut(), &self.stored).await.err();
         assert!(
             refused.is_some_and(|error| error.is_destination_changed()),
-            "{CLAIM}: `resume` takes another destination; right is SinkError::destination_changed or destination_gone"
+            "{CLAIM}: `resume` accepted a replaced destination; expected SinkError::destination_changed or \
+             destination_gone"
         );
         let sent = self.rig.committed().await;
-        assert!(sent.is_empty(), "{CLAIM}: something is sent to another one: {sent:?}");
+        assert!(sent.is_empty(), "{CLAIM}: changes were sent to the replaced destination: {sent:?}");
     }
 
     async fn a_destination_behind_its_sink_state_has_lost_data(mut self) {
@@ -334,7 +336,8 @@ impl Trial {
             let is_noticed = refused.is_some_and(|error| error.is_destination_changed());
             assert!(
                 is_noticed,
-                "a_destination_behind_its_sink_state_has_lost_data: `resume` takes it; right is SinkError::destination_changed"
+                "a_destination_behind_its_sink_state_has_lost_data: `resume` accepted a restored \
+                 destination; expected SinkError::destination_changed"
             );
         }
     }
@@ -346,14 +349,15 @@ impl Trial {
         self.finish(sink.as_mut(), from).await;
         let (mut listed, mut after) = (BTreeMap::new(), None);
         loop {
-            let destination = sink.stateful().expect("a_resnapshot_removes_stale_keys: it lists no keys");
-            let keys = timeout(PATIENCE, destination.keys(after.take())).await.expect("keys: no answer");
+            let destination =
+                sink.stateful().expect("a_resnapshot_removes_stale_keys: the sink is not stateful");
+            let keys = timeout(PATIENCE, destination.keys(after.take())).await.expect("keys: timed out");
             let keys = match keys {
                 // It cannot list them, and says so: the pump goes on with a warning.
                 Err(error) if error.kind() == SinkErrorKind::Config && !error.is_destination_changed() => {
                     return;
                 }
-                keys => keys.expect("keys: an error without a cause"),
+                keys => keys.expect("keys: unexpected error"),
             };
             let Some((last, _)) = keys.last() else { break };
             after = Some(last.clone());
@@ -364,7 +368,7 @@ impl Trial {
         let live: Vec<Bytes> = live.map(|(key, _)| key).collect();
         assert!(
             live.iter().all(|key| listed.contains_key(key)),
-            "{CLAIM}: {live:?}, and it lists {listed:?}"
+            "{CLAIM}: the destination has {live:?}, but `keys` returned {listed:?}"
         );
     }
 }

@@ -1,4 +1,5 @@
-//! The suite on the transactional sink in memory, and on sinks that break one rule each: the suite names it.
+//! Runs the exactly-once suite on the in-memory transactional sink, and checks that each deliberately broken sink fails
+//! with the requirement that it violates.
 
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! [`FaultySink`]: any sink, with fault injection.
+//! [`FaultySink`]: a wrapper that injects faults into any sink.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::feed::{Batch, Cursor};
 use crate::sink::contract::{Sink, SinkContext};
 use crate::sink::stateful::StatefulSink;
 
-/// A call of a sink.
+/// A method of [`Sink`] into which a fault can be injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkCall {
     /// `resume`.
@@ -30,13 +30,13 @@ pub enum SinkCall {
 /// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SinkFault {
-    /// It answers with an error of this kind, before the call reaches the sink.
+    /// The call returns an error of this kind without reaching the inner sink.
     Fail(SinkErrorKind),
-    /// It never answers.
+    /// The call never returns.
     Hang,
-    /// It panics.
+    /// The call panics.
     Panic,
-    /// It answers this much later than it would.
+    /// The call is delayed by this duration.
     Late(Duration),
 }
 
@@ -55,39 +55,40 @@ struct Script {
 pub struct SinkFaults(Arc<Mutex<Script>>);
 
 impl SinkFaults {
-    /// Nothing goes wrong.
+    /// Creates a script without faults.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A sink with this script.
+    /// Wraps `sink` so that it follows this script.
     pub fn wrap(&self, sink: impl Sink + 'static) -> FaultySink {
         FaultySink { sink: Box::new(sink), faults: self.clone(), context: None, answer: None }
     }
 
-    /// After `good` calls more of this kind that go well, one does not. Orders for the same call are carried out in turn.
+    /// Injects `fault` into `call` after `good` more successful calls. Faults for the same method are injected in
+    /// order.
     pub fn order(&self, call: SinkCall, good: u64, fault: SinkFault) {
         self.0.lock().orders.push((call, good, fault));
     }
 
-    /// The next `count` calls of this kind go wrong.
+    /// Injects `fault` into the next `count` calls of this method.
     pub fn order_next(&self, call: SinkCall, count: u64, fault: SinkFault) {
         (0..count).for_each(|_| self.order(call, 0, fault));
     }
 
-    /// A batch with such a change in it is refused as a fault of a record.
+    /// Makes `write` fail with a `Record` error for any batch with a change that matches `rejects`.
     pub fn reject(&self, rejects: impl Fn(&Change) -> bool + Send + 'static) {
         self.0.lock().rejects = Some(Box::new(rejects));
     }
 
-    /// Takes every change again, and removes all faults.
+    /// Removes all faults and stops rejecting changes.
     pub fn heal(&self) {
         let mut script = self.0.lock();
         script.orders.clear();
         script.rejects = None;
     }
 
-    /// How often a call was made.
+    /// Returns how many times a method was called.
     pub fn calls(&self, call: SinkCall) -> usize {
         self.0.lock().calls.iter().filter(|made| **made == call).count()
     }
@@ -126,7 +127,7 @@ impl SinkFaults {
     }
 }
 
-/// A sink that does what its script says, and otherwise what the sink inside does.
+/// A sink that injects the faults of a [`SinkFaults`] script and otherwise forwards calls to an inner sink.
 pub struct FaultySink {
     sink: Box<dyn Sink>,
     faults: SinkFaults,
@@ -170,7 +171,8 @@ impl Sink for FaultySink {
     }
 
     async fn durable(&mut self) -> Result<Cursor, SinkError> {
-        // Not acted on before there is an answer, and the answer is kept: a wait that is dropped is no call.
+        // Draw the fault only once the inner sink returns, and keep both, so that a cancelled wait does not count as a
+        // call.
         let (durable, fault) = match self.answer {
             Some(answer) => answer,
             None => {

@@ -1,6 +1,6 @@
-//! [`MemFeed`]: a log in memory that can be read by cursor, for tests of feed consumers.
+//! [`MemFeed`]: an in-memory log for testing consumers of the feed.
 //!
-//! Each call commits one group; it keeps no state of keys.
+//! Each write commits one group. The log does not track the current state of keys.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ struct FeedState {
 }
 
 impl FeedState {
-    /// Notes what a block of another origin covers, if that origin is known.
+    /// Advances the progress of a block's origin, if that origin is known.
     fn take_foreign(&mut self, block: &Block, partitions: u16) {
         let origin = block.origin();
         let Some((_, incarnation)) = self.known.iter().find(|(name, _)| name.tag() == origin) else { return };
@@ -66,12 +66,12 @@ struct MemLog {
     committed: watch::Sender<u64>,
 }
 
-/// A log in memory. Cheap to clone; clones are the same log.
+/// An in-memory log. Cheap to clone, and clones share the same log.
 #[derive(Clone, Debug)]
 pub struct MemFeed(Arc<MemLog>);
 
 impl MemFeed {
-    /// An empty log.
+    /// Creates an empty log.
     pub fn new(identity: TreeIdentity) -> Self {
         let state = FeedState {
             groups: Vec::new(),
@@ -86,7 +86,7 @@ impl MemFeed {
         Self(Arc::new(MemLog { identity, state: Mutex::new(state), committed: watch::Sender::new(0) }))
     }
 
-    /// An empty log of tree `orders` in cluster `a`.
+    /// Creates an empty log for the tree `orders` on the site `a`.
     pub fn sample() -> Self {
         Self::new(TreeIdentity {
             cluster: ClusterId::new("a").expect("a name"),
@@ -98,7 +98,7 @@ impl MemFeed {
         })
     }
 
-    /// Everything that is in it, as one batch.
+    /// Returns the whole log as one batch.
     pub fn whole(&self) -> Batch {
         let (start, end) = (self.cursor(Lsn::ZERO), self.end());
         Batch::new(self.0.state.lock().groups.clone(), start, end)
@@ -123,22 +123,22 @@ impl MemFeed {
         self.push_blocks(vec![block]);
     }
 
-    /// Commits one local write of a key, with that many bytes of value.
+    /// Commits one local write of `key` with a value of `bytes` bytes.
     pub fn put(&self, key: &str, bytes: usize) {
         self.push(&[Mutation::set(key.to_owned(), vec![7; bytes])]);
     }
 
-    /// Another origin of which the log may hold blocks.
+    /// Registers another origin whose blocks the log may contain.
     pub fn know(&self, cluster: &ClusterId, incarnation: Incarnation) {
         self.0.state.lock().known.push((cluster.clone(), incarnation));
     }
 
-    /// A promise of another origin has come, without records.
+    /// Advances the closed timestamp of another origin without adding records.
     pub fn promise(&self, origin: OriginTag, closed: Hlc) {
         self.0.state.lock().foreign.frontier.raise(origin, closed);
     }
 
-    /// Commits blocks, of whatever origin, as one group.
+    /// Commits blocks of any origin as one group.
     pub fn push_blocks(&self, blocks: Vec<Block>) {
         let (own, partitions) = (self.0.identity.origin(), self.0.identity.partitions);
         let mut state = self.0.state.lock();
@@ -165,20 +165,20 @@ impl MemFeed {
         self.0.committed.send_modify(|count| *count += 1);
     }
 
-    /// Leaves a hole in a partition, as a flush that was given up on does.
+    /// Leaves a gap in a partition's offsets, as an abandoned flush does.
     pub fn skip_offset(&self, partition: PartitionId) {
         let mut state = self.0.state.lock();
         let next = state.tails.get(partition).next.next();
         state.tails.advance(partition, next, Hlc::ZERO);
     }
 
-    /// Gives up what lies before a position.
+    /// Trims the records before `before`.
     pub fn trim(&self, before: Lsn) {
         let mut state = self.0.state.lock();
         state.lowest = state.lowest.max(before);
     }
 
-    /// While busy, the log gives no closed timestamp, as if a write were in flight.
+    /// Simulates a write in flight. While busy, the log provides no closed timestamp.
     pub fn set_busy(&self, busy: bool) {
         self.0.state.lock().busy = busy;
     }
@@ -328,7 +328,7 @@ impl LogView for MemFeed {
     }
 }
 
-/// Nothing loses here: every record was effective.
+/// This log has no conflicts, so every record takes effect.
 impl ChangeView for MemFeed {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
         let mut changes = Vec::new();
@@ -357,7 +357,7 @@ impl ChangeView for MemFeed {
         removed.map(|(key, _)| key).take(limit).collect()
     }
 
-    /// Of the keys that its log still holds.
+    /// Covers only the keys that the log still contains.
     fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
         let changes = self.decode(&self.whole(), self.first().lsn).into_iter();
         let last: BTreeMap<Bytes, Change> = changes.map(|change| (change.key.clone(), change)).collect();

@@ -49,44 +49,44 @@ impl Default for Destination {
 pub struct MemDestination(Arc<Mutex<Destination>>);
 
 impl MemDestination {
-    /// An empty destination.
+    /// Creates an empty destination.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A sink into it, as a process makes one when it starts.
+    /// Creates a sink for this destination, as a newly started process would.
     pub fn sink(&self) -> MemSink {
         MemSink { destination: self.clone(), run: None, flushing: Vec::new(), seen: None }
     }
 
-    /// The same, of a type that recognises its destination.
+    /// Creates a sink that implements [`StatefulSink`], and so detects a replaced destination.
     pub fn stateful_sink(&self) -> MemSink {
         MemSink { seen: Some(Seen::default()), ..self.sink() }
     }
 
-    /// Another one takes its place under the same name, and is empty.
+    /// Replaces the destination with an empty one of the same name.
     pub fn replace(&self) {
         *self.0.lock() = Destination::default();
     }
 
-    /// It is deleted, as a topic that nobody has created since.
+    /// Deletes the destination, like a topic that has not been recreated.
     pub fn delete(&self) {
         *self.0.lock() = Destination { number: DELETED, ..Destination::default() };
     }
 
-    /// Loses the newest changes, as one that is restored from an older copy.
+    /// Discards the newest `count` changes, as a restore from an older copy would.
     pub fn lose(&self, count: usize) {
         let changes = &mut self.0.lock().changes;
         let left = changes.len().saturating_sub(count);
         changes.truncate(left);
     }
 
-    /// Everything that is durable, in the order in which it came.
+    /// Returns all durable changes in delivery order.
     pub fn changes(&self) -> Vec<Change> {
         self.0.lock().changes.clone()
     }
 
-    /// The same, as the conformance suite reads a destination.
+    /// Returns all durable changes in the form that the conformance suite expects.
     pub fn held(&self) -> Vec<DeliveredChange> {
         let held = |change: &Change| {
             let value = (change.kind == Kind::Set).then(|| change.value.clone());
@@ -95,7 +95,7 @@ impl MemDestination {
         self.0.lock().changes.iter().map(held).collect()
     }
 
-    /// How often a sink into it was closed.
+    /// Returns how many times a sink for this destination was closed.
     pub fn closed(&self) -> u64 {
         self.0.lock().closed
     }
@@ -116,7 +116,7 @@ pub(super) struct SinkRun {
     pub(super) durable: Cursor,
 }
 
-/// What a sink has seen of its destination: which one it was, and how many changes it held.
+/// The identity and change count of the destination when the sink last checked it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Seen {
     number: u64,
@@ -145,7 +145,7 @@ impl Seen {
     }
 }
 
-/// Collects changes and makes them durable a moment later. Everything that is not durable dies with it.
+/// A sink that buffers changes and makes them durable shortly afterward. Dropping it loses the buffered changes.
 pub struct MemSink {
     pub(super) destination: MemDestination,
     pub(super) run: Option<SinkRun>,
@@ -249,7 +249,7 @@ impl StatefulSink for MemSink {
     }
 }
 
-/// What a destination answers that has these changes: the next of its keys behind one.
+/// Returns the page of live keys after `after`, for a destination that has received `changes`.
 pub(super) fn keys_there(changes: Vec<Change>, after: Option<&[u8]>) -> Vec<(Bytes, Version)> {
     let mut keys = BTreeMap::new();
     for change in changes {

@@ -1,5 +1,5 @@
-//! [`TransactionalDestination`]: a destination in memory that takes changes in transactions and keeps the position of its sink
-//! with them, for tests of the code that drives such sinks.
+//! [`TransactionalDestination`]: an in-memory destination that commits changes and the sink's position in one
+//! transaction, for testing the code that drives exactly-once sinks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(super) struct Data {
     number: u64,
     pub(super) changes: Vec<Change>,
     pub(super) kept: Option<Kept>,
-    /// What it kept before the last transaction.
+    /// The stored position before the last transaction.
     pub(super) kept_before: Option<Kept>,
 }
 
@@ -50,42 +50,42 @@ struct State {
 #[derive(Clone, Default)]
 pub struct TransactionalDestination(Arc<Mutex<State>>);
 
-/// A destination as it was at a moment.
+/// A point-in-time copy of a [`TransactionalDestination`].
 pub struct DestinationCopy(Data);
 
 impl TransactionalDestination {
-    /// An empty destination.
+    /// Creates an empty destination.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A sink into it, as a process makes one when it starts.
+    /// Creates a sink for this destination, as a newly started process would.
     pub fn sink(&self) -> TransactionalSink {
         TransactionalSink { destination: self.clone(), run: None }
     }
 
-    /// Another one takes its place under the same name, and is empty.
+    /// Replaces the destination with an empty one of the same name.
     pub fn replace(&self) {
         let data = &mut self.0.lock().data;
         *data = Data { number: data.number + 1, ..Data::default() };
     }
 
-    /// A copy of everything.
+    /// Returns a copy of the destination's current contents.
     pub fn copy(&self) -> DestinationCopy {
         DestinationCopy(self.0.lock().data.clone())
     }
 
-    /// It is restored from a copy.
+    /// Restores the destination from a copy.
     pub fn restore(&self, copy: &DestinationCopy) {
         self.0.lock().data = copy.0.clone();
     }
 
-    /// Everything that is committed, in the order in which it came.
+    /// Returns all committed changes in delivery order.
     pub fn changes(&self) -> Vec<Change> {
         self.0.lock().data.changes.clone()
     }
 
-    /// The same, as the conformance suites read a destination.
+    /// Returns all committed changes in the form that the conformance suites expect.
     pub fn held(&self) -> Vec<DeliveredChange> {
         let held = |change: &Change| {
             let value = (change.kind == Kind::Set).then(|| change.value.clone());
@@ -102,14 +102,14 @@ impl TransactionalDestination {
 pub(super) struct TransactionalRun {
     pub(super) ctx: SinkContext,
     writer: u64,
-    /// What the destination was when the run began.
+    /// The destination's number when the run started.
     number: u64,
     /// Changes of the open transaction.
     open: Vec<Change>,
     reached: Cursor,
     pub(super) within_group: bool,
     snapshot: Option<SnapshotPosition>,
-    /// The open transaction has something to say without changes.
+    /// Whether the open transaction must be committed even if it has no changes.
     is_new: bool,
     durable: Cursor,
     committed: Option<Cursor>,
@@ -129,13 +129,13 @@ impl TransactionalRun {
     }
 }
 
-/// Delivers each change once.
+/// A sink that delivers each change to a [`TransactionalDestination`] exactly once.
 pub struct TransactionalSink {
     pub(super) destination: TransactionalDestination,
     pub(super) run: Option<TransactionalRun>,
 }
 
-/// Reads what a sink said of its destination: which one it was, and the position there.
+/// Decodes the sink's state into the destination's number and position.
 fn read_state(state: &[u8]) -> Option<(u64, Cursor)> {
     let (number, committed) = std::str::from_utf8(state).ok()?.split_once(' ')?;
     Some((number.parse().ok()?, committed.parse().ok()?))
@@ -146,7 +146,7 @@ impl TransactionalSink {
         self.run.as_mut().expect("a run begins with resume")
     }
 
-    /// Begins a run with what the destination is taken to hold.
+    /// Starts a run, assuming that the destination contains `data`.
     pub(super) fn begin(&mut self, ctx: &SinkContext, data: &Data) -> Result<Option<Cursor>, SinkError> {
         let known = ctx.state.as_deref().and_then(read_state);
         if known.is_some_and(|(number, _)| number != data.number) {
@@ -185,7 +185,7 @@ impl TransactionalSink {
         Ok(answer)
     }
 
-    /// Commits what is open, unless a group is not whole yet.
+    /// Commits the open transaction, unless it ends inside a group.
     pub(super) fn commit(&mut self) -> Result<Cursor, SinkError> {
         let destination = self.destination.clone();
         let run = self.run();

@@ -1,4 +1,4 @@
-//! The conformance suites for sinks, and feeds and destinations in memory for tests.
+//! The conformance suites for sinks, and in-memory feeds and destinations for tests.
 
 pub(super) mod conformance;
 pub(super) mod exactly_once;

@@ -1,4 +1,4 @@
-//! What can go wrong on the way from one cluster to another.
+//! The faults of one direction between two sites.
 
 use std::time::Duration;
 

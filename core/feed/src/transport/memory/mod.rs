@@ -1,8 +1,8 @@
-//! A network in memory, for tests and simulation: seeded, in virtual time, with faults on demand.
+//! An in-memory network for tests and simulation, with seeded randomness, virtual time and fault injection.
 //!
-//! No tasks and no threads: delivery is decided when an end looks, by `tokio::time`, so that a run under paused time is
-//! repeatable. Faults are those of a stream: a link breaks as a whole, a cut makes it silent, and only the adversarial
-//! settings (repeat, reorder) do what no stream does.
+//! It uses no tasks or threads. Delivery is decided from `tokio::time` when an endpoint polls, so a run with paused
+//! time is repeatable. Faults behave as on a real stream: a link breaks as a whole, and a cut silences it. Only the
+//! adversarial settings (repeat and reorder) go beyond that.
 
 mod fault;
 mod network;

@@ -1,4 +1,4 @@
-//! The network that the clusters of one simulation share, and its switches.
+//! [`MemNetwork`]: the network that the sites of one simulation share, and its fault controls.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -33,7 +33,7 @@ pub(super) struct NetworkState {
     pub(super) next_number: u64,
 }
 
-/// Named endpoints and the wires between them. Cheap to clone; clones are the same network.
+/// An in-memory network of named endpoints. Cheap to clone, and clones share the same network.
 #[derive(Clone)]
 pub struct MemNetwork {
     pub(super) state: Arc<Mutex<NetworkState>>,
@@ -46,7 +46,7 @@ impl std::fmt::Debug for MemNetwork {
 }
 
 impl MemNetwork {
-    /// A perfect network: no delay, no faults.
+    /// Creates a network with no delays and no faults.
     pub fn new(random: &Random) -> Self {
         let state = NetworkState {
             random: random.fork(),
@@ -60,55 +60,54 @@ impl MemNetwork {
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Bounds the bytes on the way in each direction of links opened from now on.
+    /// Limits the bytes in flight in each direction of links that are opened later.
     #[must_use]
     pub fn with_window(self, bytes: usize) -> Self {
         self.state.lock().window = bytes;
         self
     }
 
-    /// The transport of a cluster on this network. Its address is `mem://` and the name.
+    /// Returns the transport of a site on this network. Its address is `mem://` followed by the site's name.
     pub fn endpoint(&self, cluster: &ClusterId) -> MemTransport {
         MemTransport::new(self.clone(), cluster.clone())
     }
 
-    /// Sets how long frames are on the way between two clusters, each direction drawn between the two bounds. Order is
-    /// kept.
+    /// Delays each frame between two sites by a random time between `shortest` and `longest`. Order is preserved.
     pub fn set_delay(&self, a: &ClusterId, b: &ClusterId, shortest: Duration, longest: Duration) {
         self.both_ways(a, b, |wire| wire.delay = (shortest, longest.max(shortest)));
     }
 
-    /// Sets the chance that a frame between two clusters breaks its link, and is lost with all that is on the way.
+    /// Sets the probability that a frame between two sites breaks its link, which loses all frames in flight.
     pub fn set_break_chance(&self, a: &ClusterId, b: &ClusterId, chance: f64) {
         self.both_ways(a, b, |wire| wire.break_chance = chance);
     }
 
-    /// Sets the chances that a frame between two clusters arrives twice, and that it overtakes the one before it: what no
-    /// stream does, and a session must survive.
+    /// Sets the probabilities that a frame between two sites is duplicated, and that it overtakes the previous frame. A
+    /// real stream does neither, but a session must survive both.
     pub fn set_adversary(&self, a: &ClusterId, b: &ClusterId, repeat: f64, reorder: f64) {
         self.both_ways(a, b, |wire| (wire.repeat_chance, wire.reorder_chance) = (repeat, reorder));
     }
 
-    /// Sets delay and break chance for every pair that has no setting of its own yet.
+    /// Sets the delay and the break probability for every pair of sites that has no settings of its own yet.
     pub fn set_default(&self, shortest: Duration, longest: Duration, break_chance: f64) {
         let mut state = self.state.lock();
         state.default_wire.delay = (shortest, longest.max(shortest));
         state.default_wire.break_chance = break_chance;
     }
 
-    /// Nothing passes between two clusters any more. Frames wait, links live on for 20 s of silence, dials time out.
+    /// Blocks all traffic between two sites. Frames wait, links break after 20 s of silence, and dials time out.
     pub fn cut(&self, a: &ClusterId, b: &ClusterId) {
         self.cut_one_way(a, b);
         self.cut_one_way(b, a);
     }
 
-    /// As [`cut`](Self::cut), for one direction only.
+    /// Like [`cut`](Self::cut), but for one direction only.
     pub fn cut_one_way(&self, from: &ClusterId, to: &ClusterId) {
         let now = Instant::now();
         self.change(from, to, |wire| wire.cut_since = wire.cut_since.or(Some(now)));
     }
 
-    /// Ends every cut between two clusters. Waiting frames arrive.
+    /// Ends every cut between two sites, so that waiting frames arrive.
     pub fn heal(&self, a: &ClusterId, b: &ClusterId) {
         self.both_ways(a, b, |wire| wire.cut_since = None);
     }
@@ -125,19 +124,19 @@ impl MemNetwork {
         self.wake(|_| true);
     }
 
-    /// Breaks the links between two clusters now, both ends learn it. Dialling again works.
+    /// Immediately breaks the links between two sites and notifies both ends. New dials still succeed.
     pub fn break_links(&self, a: &ClusterId, b: &ClusterId) {
         self.break_where(|pipe| pipe.joins(a, b), "the connection was reset");
     }
 
-    /// Simulates the death of a cluster's process: its links break, frames in flight are lost, and it accepts no more
-    /// links. It is back when it listens again.
+    /// Simulates a crash of a site's process. Its links break, frames in flight are lost, and it accepts no links until
+    /// it listens again.
     pub fn kill(&self, cluster: &ClusterId) {
         self.state.lock().listeners.remove(cluster);
         self.break_where(|pipe| pipe.touches(cluster), "the connection was reset by a dead process");
     }
 
-    /// How many directions of links are open: for tests that nothing leaks.
+    /// Returns the number of open link directions, so that tests can check for leaks.
     pub fn open_links(&self) -> usize {
         self.state.lock().pipes.iter().filter_map(Weak::upgrade).filter(|pipe| pipe.is_open()).count()
     }

@@ -1,4 +1,4 @@
-//! One direction of a link in memory: frames in flight, each with the time at which it is due.
+//! One direction of an in-memory link: a queue of frames in flight, each with its delivery time.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use crate::transport::wire::Frame;
 pub(super) enum PipeEnd {
     /// Cleanly: everything that was sent arrives, then the end.
     Closed,
-    /// The sending half was dropped: what was sent arrives, then an error.
+    /// The sending half was dropped. The sent frames arrive, then an error.
     Abandoned,
-    /// At once: what was on the way is lost.
+    /// The link broke, and frames in flight are lost.
     Broken(LinkError),
 }
 

@@ -1,4 +1,4 @@
-//! Claims about the network in memory: delay, cuts, killed endpoints, lost and repeated frames, and the same seed twice.
+//! Tests of the in-memory network: delays, cuts, killed endpoints, lost and repeated frames, and determinism.
 
 use std::sync::Arc;
 use std::time::Duration;

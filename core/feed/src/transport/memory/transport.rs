@@ -1,4 +1,4 @@
-//! One cluster's place on the network in memory.
+//! [`MemTransport`]: one site's endpoint on the in-memory network.
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
@@ -13,7 +13,7 @@ use crate::transport::seam::{DialTarget, Listener, Transport};
 /// How long a dial into a cut takes to fail.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The transport of one cluster on a [`MemNetwork`].
+/// The transport of one site on a [`MemNetwork`].
 #[derive(Clone, Debug)]
 pub struct MemTransport {
     network: MemNetwork,
@@ -33,7 +33,7 @@ impl Transport for MemTransport {
             || {
                 LinkError::new(
                     LinkErrorKind::Config,
-                    format!("{:?} is not mem:// and a cluster's name", target.url),
+                    format!("{:?} is not of the form mem://SITE", target.url),
                 )
             },
         )?;
@@ -47,7 +47,7 @@ impl Transport for MemTransport {
         let random = self.network.state.lock().random.clone();
         sleep(there.draw_delay(&random) + back.draw_delay(&random)).await;
         let listener = self.network.state.lock().listeners.get(&name).map(|(_, backlog)| backlog.clone());
-        let backlog = listener.ok_or_else(|| unreachable("nobody listens there"))?;
+        let backlog = listener.ok_or_else(|| unreachable("no listener at this address"))?;
         let (mine, theirs) = self.network.join(&self.cluster, &name);
         backlog.try_send(theirs).map_err(|_| unreachable("too many links wait to be accepted"))?;
         Ok(mine)
@@ -57,7 +57,10 @@ impl Transport for MemTransport {
         let (backlog, waiting) = mpsc::channel(BACKLOG);
         let mut state = self.network.state.lock();
         if state.listeners.contains_key(&self.cluster) {
-            return Err(LinkError::new(LinkErrorKind::Config, format!("{} listens already", self.cluster)));
+            return Err(LinkError::new(
+                LinkErrorKind::Config,
+                format!("{} is already listening", self.cluster),
+            ));
         }
         state.next_number += 1;
         let number = state.next_number;
