@@ -403,6 +403,9 @@ pub struct SinkStatus {
     /// The sink's type, such as `kafka`.
     #[serde(rename = "type")]
     pub kind: String,
+    /// Where the sink writes, such as a file, a host or a topic. Absent if the sink does not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub destination: Option<String>,
     /// The sink's state: `starting`, `running`, `caught_up`, `backing_off`, `stalled`, `halted`, `paused` or `stopped`.
     pub state: String,
     /// An explanation of the state, if it needs one.

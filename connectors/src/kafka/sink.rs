@@ -97,7 +97,7 @@ impl Sink for KafkaSink {
     }
 
     fn destination(&self) -> Option<String> {
-        Some(self.config.brokers.clone())
+        Some(format!("topic {} at {}", self.config.topic, self.config.brokers))
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {

@@ -62,7 +62,8 @@ impl Position {
 /// Encodes bytes as `x` followed by hexadecimal digits.
 pub fn hex(bytes: &[u8]) -> String {
     // The prefix keeps an empty value from becoming an empty field.
-    bytes.iter().fold("x".to_owned(), |text, byte| format!("{text}{byte:02x}"))
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    std::iter::once('x').chain(digits.filter_map(|digit| char::from_digit(digit.into(), 16))).collect()
 }
 
 /// Decodes the output of [`hex`]. Returns `None` if `word` is not in that format.

@@ -167,17 +167,25 @@ impl PumpWorker {
         let start_over = format!("`tidewire sinks reset {name} --to beginning` redelivers all data");
         match fault {
             fault if is_log_went_back(fault) => {
-                format!("{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes", fault.text())
+                format!(
+                    "{}; {start_over}, or `tidewire sinks accept {name}` keeps those changes",
+                    fault.text()
+                )
             }
             RunFault::Feed(FeedError::FellOff { lowest }) => {
                 format!("the log begins at {lowest} and was trimmed past the sink's position; {start_over}")
             }
             RunFault::Feed(_) => {
-                format!("the sink's position belongs to another log, because the tree was recreated; {start_over}")
+                format!(
+                    "the sink's position belongs to another log, because the tree was recreated; {start_over}"
+                )
             }
             fault if fault.is_destination_gone() => {
                 let seconds = GONE_HALT.as_secs();
-                format!("{}; restore the destination, or {start_over} (automatic after {seconds} s)", fault.text())
+                format!(
+                    "{}; restore the destination, or {start_over} (automatic after {seconds} s)",
+                    fault.text()
+                )
             }
             fault => format!(
                 "{}; restore the destination, or {start_over}; `tidewire sinks accept {name}` continues with the \

@@ -30,6 +30,11 @@ impl SinkHandle {
         self.board.status()
     }
 
+    /// Returns where the sink writes, if it names its destination.
+    pub fn destination(&self) -> Option<&str> {
+        self.board.destination.as_deref()
+    }
+
     /// Returns the records that the destination has rejected.
     pub fn dead_letters(&self) -> &Arc<DeadLetters> {
         &self.board.letters

@@ -60,7 +60,7 @@ struct Now {
 /// Shared by a runner and its handles.
 pub(crate) struct RunnerState {
     pub(super) kind: &'static str,
-    destination: Option<String>,
+    pub(super) destination: Option<String>,
     /// The position that was stored when the runner began.
     begins: Option<Cursor>,
     pub(super) log: Arc<dyn PumpLog>,
