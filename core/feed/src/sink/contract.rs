@@ -158,7 +158,7 @@ pub trait Sink: Send {
         "custom"
     }
 
-    /// Returns the destination, such as `127.0.0.1:9092` or a path. The status shows it while it does not respond.
+    /// Returns the destination, such as `127.0.0.1:9092` or a path, for the status. It must not contain secrets.
     fn destination(&self) -> Option<String> {
         None
     }
