@@ -28,7 +28,7 @@ pub(in crate::cluster) fn culprit(me: &str, links: &[PeerStatus]) -> Option<Stri
             _ => {}
         }
     }
-    let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(*peer)).count();
+    let agree = talk.iter().filter(|peer| !refuse.contains_key(*peer) && !refused.contains(**peer)).count();
     if let Some(reason) = refuse.values().next().filter(|_| refuse.len() > agree) {
         let peers: Vec<&str> = refuse.keys().copied().collect();
         return Some(format!("this site's writes do not reach {}: {reason}", peers.join(", ")));
