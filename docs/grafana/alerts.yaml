@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: name this file under rule_files. What to do is in docs/monitoring.md.
+# Prometheus alert rules for Tidewire. List this file under rule_files. docs/monitoring.md describes the metrics.
 groups:
   - name: tidewire
     rules:
@@ -7,40 +7,40 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
       - alert: TidewireWritesFail
         expr: tidewire_wal_failing > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} takes no writes for {{ $labels.tree }}"
-          description: The disk is full or fails. tidewire status says why.
+          summary: "{{ $labels.instance }} cannot accept writes to tree {{ $labels.tree }}"
+          description: The disk is full or failing. Run `tidewire status` to see the cause.
       - alert: TidewireBehind
         expr: tidewire_lag_seconds > 300
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }}{{ $labels.sink }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }} ({{ $labels.tree }})"
-          description: The log is kept for it meanwhile, and grows.
+          description: The log is retained for this peer or sink, and grows until it catches up.
       - alert: TidewireNothingFromOrigin
         expr: tidewire_frontier_age_seconds > 600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Nothing has come from {{ $labels.origin }} to {{ $labels.instance }} for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
+          summary: "{{ $labels.instance }} has received nothing from {{ $labels.origin }} for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
       - alert: TidewireDeadLetters
         expr: tidewire_dead_letters > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} records of {{ $labels.tree }} were set aside on {{ $labels.instance }}"
-          description: See tidewire dead-letters list.
+          summary: "Tree {{ $labels.tree }} has {{ $value }} dead letters on {{ $labels.instance }}"
+          description: Records could not be applied or delivered. Use `tidewire dead-letters list` to see them.
       - alert: TidewireMemoryNearlyFull
         expr: tidewire_memory_bytes > 0.9 * (tidewire_memory_limit_bytes > 0)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses nine tenths of its memory; at the limit it refuses values"
+          summary: "{{ $labels.instance }} is using over 90% of its memory limit, above which writes of values fail"
       - alert: TidewireCertificateExpires
         expr: tidewire_certificate_expires_seconds < 14 * 86400
         labels: {severity: warning}
@@ -50,19 +50,19 @@ groups:
         expr: increase(tidewire_own_origin_refused_total[10m]) > 0 or increase(tidewire_two_copies_refused_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Two clusters speak as {{ $labels.origin }}: {{ $labels.instance }} refuses one"
-          description: Stop the copy. See docs/recovery.md.
+          summary: "Two sites are using the ID {{ $labels.origin }}, and {{ $labels.instance }} is refusing one of them"
+          description: Stop the node that is a copy of the other. See docs/recovery.md.
       - alert: TidewireLogGrows
         expr: tidewire_wal_retained_bytes > 10 * 2^30 and deriv(tidewire_wal_retained_bytes[1h]) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} holds {{ $value | humanize1024 }}B and grows"
-          description: tidewire status names who holds it.
+          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} has reached {{ $value | humanize1024 }}B and is growing"
+          description: Run `tidewire status` to see which peer, sink or reader is retaining the log.
       - alert: TidewireCollectorFails
         expr: increase(tidewire_gc_passes_total{outcome="failed"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} cannot be collected"
-          description: tidewire gc says why.
+          summary: "The log of {{ $labels.tree }} on {{ $labels.instance }} cannot be trimmed"
+          description: The log collector is failing. Use `tidewire gc` to see the error.
