@@ -1,4 +1,4 @@
-// Faults, each alone: the first screen names the cause.
+// Injects one fault per test and checks that the Overview page names its cause without scrolling.
 
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -39,12 +39,12 @@ test('a link that was cut names the site behind it', async () => {
   const wire = await Wire.to(far.replication);
   await Promise.all([far.start(ORDERS + peer('eu-west', near.replication)), near.start(ORDERS + peer('us-east', wire.port))]);
   const { page } = await openPage(browser, near.url);
-  await page.getByText('All is well').waitFor();
+  await page.getByText('No problems').waitFor();
   wire.cut();
   await near.put('orders', 'order-1', 'paid');
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'us-east cannot be reached' }).waitFor();
-  await card.getByText('1 record,').waitFor();
+  await card.getByRole('heading', { name: 'us-east is unreachable' }).waitFor();
+  await card.getByText('1 record behind (').waitFor();
   await picture(page, 'cut');
 });
 
@@ -55,7 +55,7 @@ test('a broker that is away is named with its sink', async () => {
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'The sink to-kafka does not deliver' }).waitFor();
+  await card.getByRole('heading', { name: 'Sink to-kafka is not delivering' }).waitFor();
   await card.getByText(broker).waitFor();
 });
 
@@ -67,7 +67,7 @@ test('a file that cannot be written names the sink', async () => {
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  assert.match(await card.getByRole('heading').innerText(), /^The sink to-file /);
+  assert.match(await card.getByRole('heading').innerText(), /^Sink to-file /);
   assert.ok((await card.innerText()).includes(file), 'with the reason of the destination');
   await picture(page, 'sink');
 });
@@ -80,13 +80,13 @@ test('a peer that is gone and holds a gigabyte of the log is named with what it 
   for (let number = 0; number < 1_000; number += 1) await near.put('orders', `order-${number % 10}`, value);
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: /^us-east cannot be reached, and holds 95\d MiB of the log$/ }).waitFor();
-  await card.getByRole('button', { name: 'Seal it out' }).click();
+  await card.getByRole('heading', { name: /^us-east is unreachable and is retaining 95\d MiB of log$/ }).waitFor();
+  await card.getByRole('button', { name: 'Seal site' }).click();
   await page.getByText(`tidewire peers seal us-east --url ${near.url}`).waitFor();
-  await page.getByRole('dialog').getByRole('button', { name: 'Seal it out' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Seal site' }).click();
   await page.getByText('Done.').waitFor();
   await page.getByRole('button', { name: 'Close' }).click();
-  await page.getByText('All is well').waitFor();
+  await page.getByText('No problems').waitFor();
   await picture(page, 'sealed');
 });
 
@@ -100,14 +100,14 @@ test('a record that is refused is named by its origin, and can be given up', asy
   await until('it is set aside', async () => (await near.status()).peers.some((link) => link.dead_letters));
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: '1 record of us-east cannot be applied here' }).waitFor();
+  await card.getByRole('heading', { name: '1 record from us-east could not be applied' }).waitFor();
   await card.getByRole('link', { name: /^Details/ }).click();
   const row = page.getByRole('row', { name: /large/ });
-  await row.getByText('raise max_record_bytes here').waitFor();
+  await row.getByText('max_record_bytes').waitFor();
   await picture(page, 'letters');
   await row.getByRole('button', { name: 'Replay' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
-  await page.getByText('Not done:').waitFor();
+  await page.getByText('Failed:').waitFor();
   await page.keyboard.press('Escape');
   await row.getByRole('button', { name: 'Drop' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Drop' }).click();
@@ -119,12 +119,14 @@ test('a record that the destination of a sink refuses names the sink', async (co
   const receiver = createServer((request, answer) => request.resume().on('end', () => answer.writeHead(422).end()));
   context.after(() => receiver.close().closeAllConnections());
   const [near, port] = [await site('eu-west'), await listening(receiver)];
-  await near.start(`${ORDERS}[[sinks]]\nname = "to-shop"\ntree = "orders"\ntype = "http"\nurl = "http://127.0.0.1:${port}/"\n`);
+  await near.start(`${ORDERS}[[sinks]]\nname = "to-shop"\ntree = "orders"\ntype = "http"\nurl = "http://127.0.0.1:${port}/hook?key=s3cret"\n`);
   await near.put('orders', 'order-1', 'paid');
   const { page } = await openPage(browser, near.url);
   const card = await theCause(page);
-  await card.getByRole('heading', { name: 'The sink to-shop has stopped' }).waitFor();
+  await card.getByRole('heading', { name: 'Sink to-shop has halted' }).waitFor();
   assert.match(await card.innerText(), /422/);
+  assert.equal(await page.locator('.map .destination').innerText(), `127.0.0.1:${port}`);
+  assert.doesNotMatch(await page.locator('body').innerText(), /s3cret/);
 });
 
 test('named readers that went away are shown with what they hold', async () => {
@@ -132,10 +134,10 @@ test('named readers that went away are shown with what they hold', async () => {
   await near.start(ORDERS);
   for (const name of ['one', 'two']) await (await fetch(`${near.url}/v1/trees/orders/changes?as=${name}`)).body.cancel();
   await near.put('orders', 'order-1', 'paid');
-  const { page } = await openPage(browser, `${near.url}/#/readers`);
+  const { page } = await openPage(browser, `${near.url}/#/delivery`);
   for (const name of [/^one .*1 record/, /^two .*1 record/]) await page.getByRole('row', { name }).waitFor();
   await picture(page, 'named');
   await page.goto(`${near.url}/#/disk`);
   for (const name of [/^reader one .* ago/, /^reader two .* ago/]) await page.getByRole('row', { name }).waitFor();
-  await page.getByText('too early to say').waitFor();
+  await page.getByText('not enough data yet').waitFor();
 });

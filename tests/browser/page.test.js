@@ -1,4 +1,4 @@
-// The page as people use it: every part of it, whatever users have written, and servers that come and go.
+// Tests the dashboard in a browser: every page, untrusted keys and values, actions, tokens, and a node that restarts.
 
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { after, before, test } from 'node:test';
 import { Site, openBrowser, openPage, picture, until } from './servers.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
-const PARTS = ['', 'trees', 'records/orders', 'records/orders?live=1', 'readers', 'disk'];
+const PARTS = ['', 'trees', 'records/orders', 'records/orders?live=1', 'delivery', 'disk'];
 const MARKUP = '<img src=x onerror="document.title=1">';
 const ESCAPES = 'a\u001b[31m\u202eb';
 
@@ -66,11 +66,62 @@ test('what users have written stays text', async () => {
   await row('order-1').getByText('"id": 117704279814504448').waitFor();
   await page.getByLabel('bytes').check();
   await row('order-1').getByText('000000  7b 22').waitFor();
-  await page.getByLabel('Key, or its beginning').fill(MARKUP);
+  await page.getByLabel('Key or prefix').fill(MARKUP);
   await page.keyboard.press('Enter');
   await page.getByText('1 key', { exact: true }).waitFor();
   assert.ok(page.url().includes('prefix='), 'the address can be passed on');
   assert.deepEqual(complaints, []);
+  await context.close();
+});
+
+test('a chart shows what it plots, its unit, its scale and its time span', async () => {
+  const { page, context } = await openPage(browser, 'about:blank', { timezoneId: 'UTC' });
+  const end = Date.UTC(2024, 0, 2, 12, 3);
+  const lag = { lag_seconds: [0, 49, 0], lag_entries: [0, 1429, 0] };
+  const sizes = { records: [0, 250, 10], conflicts: [0, 0, 0], log_bytes: [1024, 2048, 3 << 20] };
+  await page.route('**/v1/status/history', (route) => route.fulfill({ json: {
+    every_seconds: 10, times_ms: [end - 180_000, end - 90_000, end], free_bytes: null, full_in_seconds: null, sinks: [],
+    links: [{ peer: 'us-east', direction: 'send', ...lag }], trees: [{ name: 'orders', ...sizes }], all_trees: sizes,
+  } }));
+  for (const [hash, name, top, zero] of [
+    ['', 'Lag (time)', '49 s', '0 s'],
+    ['', 'Lag (records)', '1,429', '0'],
+    ['trees', 'Records written per second', '25', '0'],
+    ['trees', 'Conflicts per 10 s', '', '0'],
+    ['trees', 'Log size', '3.0 MiB', '0 B'],
+    ['disk', 'Total log size', '3.0 MiB', '0 B'],
+  ]) {
+    await page.goto(`${site.url}/#/${hash}`);
+    const chart = page.locator('figure').filter({ has: page.getByText(`${name}, last 3 min`, { exact: true }) });
+    await chart.getByRole('img', { name: `${name}, last 3 min: peak ${top || zero}, latest` }).waitFor();
+    assert.deepEqual(await chart.locator('.values span').allTextContents(), [top, zero], name);
+    assert.deepEqual(await chart.locator('.times span').allTextContents(), ['2024-01-02 12:00:00', '2024-01-02 12:03:00'], name);
+  }
+  await context.close();
+});
+
+test('a record shows the time of its write, and its version only as a tooltip', async () => {
+  const version = (await fetch(`${site.url}/v1/trees/orders/keys/short`)).headers.get('Tidewire-Version');
+  const time = new Date(Number(BigInt(version.split('@')[0]) >> 16n)).toISOString().slice(11, 23);
+  const { page, context } = await openPage(browser, `${site.url}/#/records/orders?prefix=short`, { timezoneId: 'UTC' });
+  assert.ok((await page.getByTitle(`Version ${version}`).innerText()).endsWith(time));
+  assert.doesNotMatch(await page.locator('main').innerText(), /\d{18}/);
+  await context.close();
+});
+
+test('a sink shows where it writes', async () => {
+  const { page, context } = await openPage(browser, site.url);
+  const file = `${site.dir}/orders.jsonl`;
+  await page.locator('.node').filter({ hasText: 'to-file' }).getByText(file).waitFor();
+  await page.goto(`${site.url}/#/delivery`);
+  await page.getByRole('row', { name: /^to-file/ }).getByText(file).waitFor();
+  await context.close();
+});
+
+test('#/readers opens the Replication and delivery page', async () => {
+  const { page, context } = await openPage(browser, `${site.url}/#/readers`);
+  await page.getByRole('heading', { name: 'Named readers' }).waitFor();
+  assert.equal(await page.locator('nav [aria-current]').innerText(), 'Replication and delivery');
   await context.close();
 });
 
@@ -119,7 +170,7 @@ test('it says that the server is gone, goes on when it is back, and misses no ch
   await site.put('carts', 'before', '1');
   await page.getByRole('row', { name: /before/ }).waitFor();
   await site.kill();
-  await page.getByRole('alert').getByText('The server does not answer. What is below is from').waitFor();
+  await page.getByRole('alert').getByText('The node is not responding. The data below is from').waitFor();
   await picture(page, 'gone');
   await site.start();
   await site.put('carts', 'after', '1');
@@ -151,15 +202,15 @@ test('everything can be done with the keyboard, and nothing changes before it is
   await shows(page);
   const focused = () => page.evaluate(() => document.activeElement.textContent);
   await page.keyboard.press('Tab');
-  assert.equal(await focused(), 'Skip to the content');
+  assert.equal(await focused(), 'Skip to content');
   for (let at = 0; at < 5; at += 1) await page.keyboard.press('Tab');
-  assert.equal(await focused(), 'Readers');
+  assert.equal(await focused(), 'Replication and delivery');
   await page.keyboard.press('Enter');
   const pause = page.getByRole('row', { name: /^to-file/ }).getByRole('button', { name: 'Pause' });
   await pause.focus();
   await page.keyboard.press('Enter');
   await page.getByText(`tidewire sinks pause to-file --tree orders --url ${site.url}`).waitFor();
-  assert.equal(await focused(), 'Leave it');
+  assert.equal(await focused(), 'Cancel');
   await page.keyboard.press('Escape');
   assert.notEqual((await site.status()).sinks[0].state, 'paused');
   await page.keyboard.press('Enter');
@@ -174,9 +225,9 @@ test('everything can be done with the keyboard, and nothing changes before it is
 
 test('a tree can be compared with that of another site', async () => {
   const { page, context } = await openPage(browser, `${site.url}/#/trees/carts`);
-  await page.getByText('Do other sites hold the same?').click();
+  await page.getByText('Compare with another site').click();
   await page.getByRole('button', { name: 'Compare with us-east' }).click();
-  await page.getByText('us-east holds the same: ').waitFor();
+  await page.getByText('us-east has the same data (').waitFor();
   const { digest } = await (await fetch(`${site.url}/v1/trees/carts/digest`)).json();
   assert.equal(await page.getByText(digest).count(), 2, 'the digest of each site');
   await picture(page, 'compared');
@@ -192,14 +243,14 @@ test('a consumer shows how far it is, and can be paused', async () => {
   };
   await send('PUT', '__ds/subscriptions/mailer', JSON.stringify({ type: 'pull-wake', streams: ['mail/eu'], from: 'beginning' }));
   await send('POST', 'mail/eu', 'one', 'text/plain');
-  const { page, context } = await openPage(browser, `${site.url}/#/readers`);
+  const { page, context } = await openPage(browser, `${site.url}/#/delivery`);
   const row = page.getByRole('row', { name: /^mailer/ });
   await row.getByText('mail/eu: 0 of 1').waitFor();
   await row.getByRole('button', { name: 'Pause' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Pause' }).click();
   await page.getByText('Done.').waitFor();
   await page.getByRole('button', { name: 'Close' }).click();
-  await row.getByRole('button', { name: 'Skip the item' }).waitFor();
+  await row.getByRole('button', { name: 'Skip item' }).waitFor();
   await picture(page, 'consumer');
   await context.close();
 });
@@ -213,24 +264,26 @@ test('where the server asks for a token, so does the page, and keeps it in its t
     await guarded.start(`[[trees]]\nname = "orders"\n[[tokens]]\nname = "reader"\nfile = "${guarded.dir}/reader"\nrole = "read"\n`,
       `token_file = "${guarded.dir}/all"`);
     const { page, context } = await openPage(browser, guarded.url);
+    const refusal = async (token, method, path) =>
+      (await (await fetch(guarded.url + path, { method, headers: { Authorization: `Bearer ${token}` } })).json()).error.message;
     const give = async (token) => {
       await page.getByLabel('Token', { exact: true }).fill(token);
       await page.keyboard.press('Enter');
     };
-    await page.getByText('This server asks for a token').waitFor();
+    await page.getByText('This node requires an access token').waitFor();
     await picture(page, 'token');
     await give('a-wrong-token-for-this');
-    await page.getByText('unknown access token').waitFor();
+    await page.getByText(await refusal('a-wrong-token-for-this', 'GET', '/v1/status')).waitFor();
     await give(reader);
-    await page.getByText('All is well').waitFor();
+    await page.getByText('No problems').waitFor();
     await page.getByRole('link', { name: 'Disk' }).click();
-    await page.getByRole('button', { name: 'Collect now' }).click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Collect now' }).click();
-    await page.getByText('Not done: the token reader may read').waitFor();
+    await page.getByRole('button', { name: 'Trim log' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Trim log' }).click();
+    await page.getByText(`Failed: ${await refusal(reader, 'POST', '/v1/admin/trees/orders/gc')}`).waitFor();
     assert.deepEqual(await page.evaluate(() => [localStorage.length, document.cookie, sessionStorage.length]), [0, '', 1]);
     const tab = await context.newPage();
     await tab.goto(guarded.url);
-    await tab.getByText('This server asks for a token').waitFor();
+    await tab.getByText('This node requires an access token').waitFor();
     await context.close();
   } finally {
     await guarded.kill();

@@ -1,10 +1,10 @@
-// The parts of the page that only work out what to say.
+// Unit tests for the dashboard's formatting and problem detection. They need no browser.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 const from = (name) => import(`${process.env.PAGE_FILES}/${name}`);
-const { bytes, dump, escaped, indented, millisOf, quoted, span, visible } = await from('words.js');
+const { bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
 const { causes } = await from('causes.js');
 const { command, dropSinkLetter } = await from('orders.js');
 
@@ -54,17 +54,17 @@ test('each cause is named once, and the worst comes first', () => {
   const reasons = ['sink to-kafka (orders) is halted: no topic', 'tree orders: the disk is full'];
   const sinks = [sink({ state: 'halted', reason: 'no topic' })];
   assert.deepEqual(titles(status({ peers, sinks, health: { state: 'failing', reasons } })), [
-    'us-east cannot be reached', 'The sink to-kafka has stopped', 'tree orders: the disk is full', 'sa-east is 40 s behind',
-    'The links with ap-south are paused',
+    'us-east is unreachable', 'Sink to-kafka has halted', 'tree orders: the disk is full', 'sa-east is 40 s behind',
+    'Replication with ap-south is paused',
   ]);
   assert.deepEqual(titles(status()), []);
 });
 
 test('a consumer that stands still is a cause', () => {
   const at = (now) => titles(status(), undefined, [{ id: 'mailer', tree: 'orders', now }]);
-  assert.deepEqual(at({ state: 'paused', reason: 'by an operator' }), ['The consumer mailer is paused']);
+  assert.deepEqual(at({ state: 'paused', reason: 'by an operator' }), ['Consumer mailer is paused']);
   assert.deepEqual(at({ state: 'backing_off', stream: 'mail/eu', failures: 2, retry_at_ms: '5', error: 'no' }),
-    ['The consumer mailer fails at an item of mail/eu']);
+    ['Consumer mailer is failing on an item in mail/eu']);
   assert.deepEqual(at({ state: 'leased', holder: 'a' }), []);
 });
 
@@ -72,8 +72,37 @@ test('who holds much of a log is named with it', () => {
   const trees = [tree({ consumer: 'peer us-east', bytes: 98 << 20, since: '1' })];
   const away = link({ state: 'connecting', reason: 'connection refused' });
   const [cause] = causes(status({ trees, peers: [away] }));
-  assert.equal(cause.title, 'us-east cannot be reached, and holds 98 MiB of the log');
+  assert.equal(cause.title, 'us-east is unreachable and is retaining 98 MiB of log');
   assert.deepEqual(cause.orders.map(({ words }) => words[1]), ['restart', 'seal']);
-  assert.deepEqual(titles(status({ trees, peers: [link()] })), ['peer us-east holds 98 MiB of the log of orders']);
-  assert.deepEqual(titles(status(), { full_in_seconds: 7200, free_bytes: 9 }), ['The disk is full in 2 h if it goes on like this']);
+  assert.deepEqual(titles(status({ trees, peers: [link()] })), ['peer us-east is retaining 98 MiB of the orders log']);
+  assert.deepEqual(titles(status(), { full_in_seconds: 7200, free_bytes: 9 }), ['The disk will be full in 2 h at the current rate']);
+});
+
+test('clock values in messages are shown as times, and other numbers are left alone', () => {
+  const ms = Math.floor(Date.now() / 1000) * 1000 + 7;
+  const hlc = (BigInt(ms) << 16n) + 3n;
+  assert.equal(exactMoment(ms), `${moment(ms)}.007`);
+  assert.equal(withTimes(`390 bytes, up to ${hlc}: us2`), `390 bytes, up to ${exactMoment(ms)}: us2`);
+  for (const kept of [`${hlc}@eu-west`, `order-${hlc}`, `${hlc}0`, '999999999999999999']) assert.equal(withTimes(kept), kept);
+  assert.deepEqual(titles(status({ health: { state: 'degraded', reasons: [`up to ${hlc}`] } })), [`up to ${exactMoment(ms)}`]);
+  const [cause] = causes(status({ peers: [link({ state: 'waiting', reason: `up to ${hlc}` })] }));
+  assert.equal(cause.why, `up to ${exactMoment(ms)}`);
+  assert.deepEqual(['no', 'No. Retry.'].map(sentence), ['no.', 'No. Retry.']);
+});
+
+test('a problem is listed once, however the node words its health reason', () => {
+  const sinks = [sink({ state: 'stalled', reason: 'silent for 31 s' })];
+  const peers = [link({ state: 'refused', reason: 'wrong partitions' })];
+  const consumers = [{ id: 'mailer', tree: 'orders', now: { state: 'paused', reason: 'by an operator' } }];
+  const reasons = ['orders/to-kafka: silent for 32 s', 'wrong partitions (us-east, orders)', 'mailer in orders: by an operator',
+    'orders waits for us-east'];
+  assert.deepEqual(titles(status({ sinks, peers, health: { state: 'degraded', reasons } }), undefined, consumers),
+    ['The link with us-east was refused', 'Sink to-kafka is not delivering', 'Consumer mailer is paused', 'orders waits for us-east']);
+});
+
+test('a running sink that reports a reason is listed after a few seconds of lag', () => {
+  const at = (seconds, reason) => titles(status({ sinks: [sink({ state: 'running', reason, lag: { entries: 1, bytes: 9, seconds } })] }));
+  assert.deepEqual([at(12, 'any reason'), at(1, 'any reason'), at(12, null)], [['Sink to-kafka is 12 s behind'], [], []]);
+  const silent = sink({ state: 'running', reason: 'nothing from kafka:9092', destination: 'kafka:9092' });
+  assert.deepEqual(titles(status({ sinks: [silent] })), ['Sink to-kafka is not delivering']);
 });

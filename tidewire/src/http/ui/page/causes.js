@@ -1,30 +1,31 @@
-// What is wrong, by name: from the status and the last hour to a list that begins with the worst. Pure.
+// Derives the list of current problems, most severe first, from the node's status and history. Does no I/O, and does not
+// depend on the wording of the node's messages.
 
 import {
   collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, sealPeer, skipItem,
 } from './orders.js';
-import { bytes, many, moment, span } from './words.js';
+import { bytes, many, moment, span, withTimes } from './words.js';
 
-/** From here on it matters that somebody holds a log, and is worth a word. */
+/** Retaining `MUCH` bytes of a log is a problem in itself. `SOME` bytes are mentioned as part of another problem. */
 const MUCH = 16 * 1024 * 1024;
 const SOME = 1024 * 1024;
-/** A reader that works and is this far behind does not keep up. */
+/** A working peer or sink with this much lag is reported as falling behind. */
 const SLOW_SECONDS = 30;
-/** The reason of a sink whose destination has owed an answer for some seconds: no attempt has failed yet. */
-const SILENT = /^no acknowledgement for /;
+/** The same threshold for a running sink that reports a reason for its lag. */
+const SLOW_WITH_REASON_SECONDS = 5;
 const DAY = 86_400;
 
 const GRAVE = { refused: 5, fell_off: 4, connecting: 3, waiting: 2, paused: 1 };
 const list = (things) => [...new Set(things)].join(', ');
 
-/** The links of each peer, or of one direction. */
+/** Groups links by peer. */
 export function byPeer(links) {
   const peers = new Map();
   for (const link of links) peers.set(link.id, [...(peers.get(link.id) ?? []), link]);
   return peers;
 }
 
-/** Several links as one: the worst state, the longest time, all records. */
+/** Combines links into one, with the worst state, the longest lag and the total of records and bytes. */
 export function together(links) {
   const worst = [...links].sort((a, b) => (GRAVE[b.state] ?? (b.state === 'streaming' ? 0.5 : 0)) - (GRAVE[a.state] ?? (a.state === 'streaming' ? 0.5 : 0)))[0];
   const sum = (of) => links.reduce((all, link) => all + link.lag[of], 0);
@@ -35,7 +36,7 @@ export function together(links) {
 export const namedReaders = (tree) => (tree.readers ?? []).map((reader) =>
   ({ ...reader, kind: 'reader', lag: { entries: reader.held_entries, bytes: reader.held_bytes, seconds: reader.held_seconds } }));
 
-/** Who holds a log, from the one who holds most: each with what it lacks, since when, and why. */
+/** Returns the peers, sinks and readers that retain a tree's log, sorted by retained bytes, largest first. */
 export function holders(status, tree) {
   const held = status.peers.filter((link) => link.tree === tree.name && link.direction === 'send')
     .map((link) => ({ kind: 'peer', name: link.id, lag: link.lag, state: link.state, reason: link.reason }));
@@ -51,26 +52,28 @@ export function holders(status, tree) {
   return all.filter((holder) => holder.bytes > 0).sort((a, b) => b.bytes - a.bytes);
 }
 
-const waiting = ({ entries, seconds }) =>
-  (entries ? `It has yet to get ${many(entries, 'record')}, the oldest for ${span(seconds)}.` : '');
+/** Describes a lag: "2,506 records behind (48 s)". */
+export const behind = ({ entries, seconds }) => `${many(entries, 'record')} behind (${span(seconds)})`;
 
-/** By how much the logs here have grown in the last hour. */
+const waiting = (lag) => (lag.entries ? `${behind(lag)}.` : '');
+
+/** Returns the number of bytes by which this site's logs grew in the last hour. */
 export function growth(history) {
   const known = (history?.all_trees?.log_bytes ?? []).filter((point) => point !== null);
   return known.length ? Math.max(0, known.at(-1) - known[0]) : 0;
 }
 
-/** The logs that a consumer holds, and how much of each: "14 MiB of the log of orders (98 %)". */
+/** Describes how much of each log a peer or sink retains: "14 MiB of the orders log (98%)". */
 function heldBy(status, consumer) {
   const held = status.trees.filter((tree) => tree.log.pinned_by?.consumer === consumer && tree.log.pinned_by.bytes >= SOME);
   if (!held.length) return { words: '', isMuch: false };
   const parts = held.slice(0, 3).map((tree) => {
     const share = Math.min(100, Math.round((100 * tree.log.pinned_by.bytes) / Math.max(tree.log.retained_bytes, 1)));
-    return `${bytes(tree.log.pinned_by.bytes)} of the log of ${tree.name} (${share} %)`;
+    return `${bytes(tree.log.pinned_by.bytes)} of the ${tree.name} log (${share}%)`;
   });
-  const more = held.length > 3 ? ` and of ${many(held.length - 3, 'other log')}` : '';
+  const more = held.length > 3 ? ` and parts of ${many(held.length - 3, 'other log')}` : '';
   const all = held.reduce((sum, tree) => sum + tree.log.pinned_by.bytes, 0);
-  return { words: `It holds ${parts.join(', ')}${more}: nothing of that can be removed before.`, isMuch: all >= MUCH, all };
+  return { words: `Until it catches up, ${parts.join(', ')}${more} cannot be trimmed.`, isMuch: all >= MUCH, all };
 }
 
 function ofPeer(status, id, links) {
@@ -82,52 +85,55 @@ function ofPeer(status, id, links) {
       about: `peer ${id}`,
       level: 'warn',
       title: direction === 'send' ? `${id} is ${span(lag.seconds)} behind` : `This site is ${span(lag.seconds)} behind ${id}`,
-      why: `${many(lag.entries, 'record')} of ${list(slow.map((link) => link.tree))} are on their way.`,
+      why: `${many(lag.entries, 'record')} still to be replicated in ${list(slow.map((link) => link.tree))}.`,
       facts: [heldBy(status, `peer ${id}`).words].filter(Boolean),
       orders: [],
-      page: '#/readers',
+      page: '#/delivery',
     };
   }
   if (!troubled.length) return undefined;
   const { state } = together(troubled);
   const held = heldBy(status, `peer ${id}`);
   const title = {
-    refused: `The link with ${id} is refused`,
-    fell_off: `${id} needs more than the log holds`,
-    connecting: `${id} ${troubled.some((link) => link.direction === 'send') ? 'cannot be reached' : 'does not connect'}${held.isMuch ? `, and holds ${bytes(held.all)} of the log` : ''}`,
-    waiting: `The link with ${id} waits`,
-    paused: `The links with ${id} are paused`,
+    refused: `The link with ${id} was refused`,
+    fell_off: `${id} needs records that were trimmed from the log`,
+    connecting: `${id} ${troubled.some((link) => link.direction === 'send') ? 'is unreachable' : 'is not connected'}${held.isMuch ? ` and is retaining ${bytes(held.all)} of log` : ''}`,
+    waiting: `Replication with ${id} is waiting`,
+    paused: `Replication with ${id} is paused`,
   }[state];
-  // That the other side has no link here follows from the rest.
+  // Prefer the reasons of outgoing links. A missing incoming link is usually a consequence of the same problem.
   const own = troubled.filter((link) => link.direction === 'send');
   const reasons = list((own.length ? own : troubled).map((link) => link.reason).filter(Boolean));
   const sends = links.filter((link) => link.direction === 'send');
-  const behind = sends.length ? together(sends).lag : { entries: 0, seconds: 0 };
-  const waits = waiting(behind);
+  const lag = sends.length ? together(sends).lag : { entries: 0, seconds: 0 };
+  const waits = waiting(lag);
   return {
     about: `peer ${id}`,
     level: state === 'paused' ? 'quiet' : state === 'waiting' || state === 'fell_off' ? 'warn' : 'bad',
     title,
-    why: reasons,
+    why: withTimes(reasons),
     facts: [`Trees: ${list(troubled.map((link) => link.tree))}.`, waits, held.words].filter(Boolean),
     orders: state === 'paused' ? [resumePeer(id)] : held.isMuch && state === 'connecting' ? [restartPeer(id), sealPeer(id)] : [restartPeer(id)],
-    page: '#/readers',
+    page: '#/delivery',
   };
 }
 
 function ofSink(status, sink) {
   const { entries, seconds } = sink.lag;
+  // A running sink names its destination in the reason only if the destination has failed or is not responding.
+  const isUnanswered = Boolean(sink.destination && sink.reason?.includes(sink.destination));
   const fails = ['backing_off', 'stalled', 'halted'].includes(sink.state)
-    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || SILENT.test(sink.reason ?? '')));
-  const isSlow = !fails && sink.state !== 'paused' && entries > 0 && seconds >= SLOW_SECONDS;
+    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || isUnanswered));
+  const isSlow = !fails && sink.state !== 'paused' && entries > 0
+    && seconds >= (sink.reason ? SLOW_WITH_REASON_SECONDS : SLOW_SECONDS);
   if (!fails && !isSlow && sink.state !== 'paused') return undefined;
   const title = {
-    halted: `The sink ${sink.name} has stopped`,
-    paused: `The sink ${sink.name} is paused`,
-  }[sink.state] ?? (isSlow ? `The sink ${sink.name} is ${span(seconds)} behind` : `The sink ${sink.name} does not deliver`);
+    halted: `Sink ${sink.name} has halted`,
+    paused: `Sink ${sink.name} is paused`,
+  }[sink.state] ?? (isSlow ? `Sink ${sink.name} is ${span(seconds)} behind` : `Sink ${sink.name} is not delivering`);
   const waits = waiting(sink.lag);
-  const next = sink.next_try_ms ? ` The next one begins at ${moment(sink.next_try_ms)}.` : '';
-  const failures = sink.failures ? `${many(sink.failures, 'attempt')} failed.${next}` : '';
+  const next = sink.next_try_ms ? ` Next retry at ${moment(sink.next_try_ms)}.` : '';
+  const failures = sink.failures ? `${many(sink.failures, 'failed attempt')}.${next}` : '';
   return {
     about: `sink ${sink.name}`,
     level: fails ? 'bad' : isSlow ? 'warn' : 'quiet',
@@ -135,7 +141,7 @@ function ofSink(status, sink) {
     why: sink.reason ?? '',
     facts: [waits, failures, heldBy(status, `sink ${sink.name}`).words].filter(Boolean),
     orders: [sink.state === 'paused' ? resumeSink(sink) : restartSink(sink)],
-    page: '#/readers',
+    page: '#/delivery',
   };
 }
 
@@ -145,11 +151,11 @@ function ofConsumer(consumer) {
   return {
     about: `consumer ${consumer.tree} ${consumer.id}`,
     level: 'warn',
-    title: state === 'paused' ? `The consumer ${consumer.id} is paused` : `The consumer ${consumer.id} fails at an item of ${stream}`,
+    title: state === 'paused' ? `Consumer ${consumer.id} is paused` : `Consumer ${consumer.id} is failing on an item in ${stream}`,
     why: reason || error || '',
-    facts: failures ? [`${many(failures, 'attempt')} failed. The next one begins at ${moment(Number(next))}.`] : [],
+    facts: failures ? [`${many(failures, 'failed attempt')}. Next retry at ${moment(Number(next))}.`] : [],
     orders: state === 'paused' ? [resumeConsumer(consumer), skipItem(consumer)] : [],
-    page: '#/readers',
+    page: '#/delivery',
   };
 }
 
@@ -160,22 +166,22 @@ function letters(status) {
     found.push({
       about: `letters of ${id}`,
       level: 'warn',
-      title: `${many(number, 'record')} of ${id} cannot be applied here`,
-      why: `Set aside in ${list(links.map((link) => link.tree))}. Until they are settled the log is kept from there on.`,
+      title: `${many(number, 'record')} from ${id} could not be applied`,
+      why: `Dead letters in ${list(links.map((link) => link.tree))}. The log cannot be trimmed past them until you replay or drop them.`,
       facts: [],
       orders: [],
-      page: '#/readers',
+      page: '#/delivery',
     });
   }
   for (const sink of status.sinks.filter((sink) => sink.dead_letters)) {
     found.push({
       about: `letters for ${sink.name}`,
       level: 'warn',
-      title: `The destination of ${sink.name} refused ${many(sink.dead_letters, 'record')} of ${sink.tree}`,
-      why: 'They are set aside, and everything behind them is delivered.',
+      title: `The destination of ${sink.name} rejected ${many(sink.dead_letters, 'record')} from ${sink.tree}`,
+      why: 'Rejected records are stored as dead letters. The sink continues with later records.',
       facts: [],
       orders: [],
-      page: '#/readers',
+      page: '#/delivery',
     });
   }
   return found;
@@ -189,8 +195,8 @@ function ofDisk(status, history, named) {
     found.push({
       about: `log of ${tree.name}`,
       level: 'warn',
-      title: `${pinned.consumer} holds ${bytes(pinned.bytes)} of the log of ${tree.name}`,
-      why: 'The log cannot become shorter before it has read them.',
+      title: `${pinned.consumer} is retaining ${bytes(pinned.bytes)} of the ${tree.name} log`,
+      why: 'This part of the log cannot be trimmed until it has been read.',
       facts: [],
       orders: [collect(tree.name)],
       page: '#/disk',
@@ -203,9 +209,9 @@ function ofDisk(status, history, named) {
     found.push({
       about: 'disk',
       level: left < DAY ? 'bad' : 'warn',
-      title: `The disk is full in ${span(left)} if it goes on like this`,
-      why: `${bytes(history.free_bytes)} are left. The logs here have grown by ${bytes(growth(history))} in the last hour.`,
-      facts: largest ? [`The largest log is that of ${largest.name}: ${bytes(largest.log.physical_bytes)}${holder ? `, held by ${holder}` : ''}.`] : [],
+      title: `The disk will be full in ${span(left)} at the current rate`,
+      why: `${bytes(history.free_bytes)} free. The logs grew by ${bytes(growth(history))} in the last hour.`,
+      facts: largest ? [`Tree ${largest.name} has the largest log: ${bytes(largest.log.physical_bytes)}${holder ? `, retained by ${holder}` : ''}.`] : [],
       orders: [],
       page: '#/disk',
     });
@@ -213,20 +219,28 @@ function ofDisk(status, history, named) {
   return found;
 }
 
-/** Everything that needs attention, the worst first. */
+/** Removes digits, because a duration in a message can advance between two parts of one status. */
+const withoutDigits = (text) => text.replace(/\d+/g, '');
+
+/** Whether a health reason repeats a problem: it names the subject and its tree, and quotes the subject's own reason. */
+const repeats = (healthReason, { name, tree, reason }) => healthReason.includes(name) && healthReason.includes(tree)
+  && withoutDigits(healthReason).includes(withoutDigits(reason ?? ''));
+
+/** Returns everything that needs attention, most severe first. */
 export function causes(status, history, consumers = []) {
   const found = [...byPeer(status.peers)].map(([id, links]) => ofPeer(status, id, links));
   found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer));
   const known = found.filter(Boolean);
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
-  // The server's own reasons, without those that stand above with more.
+  // Add the node's health reasons, except those that already have a more detailed entry.
   const above = [
-    ...status.sinks.map((sink) => `sink ${sink.name} (${sink.tree}) is `),
-    ...status.peers.filter((link) => link.state === 'refused').map((link) => `peer ${link.id} (${link.tree}): `),
+    ...status.sinks.filter((sink) => ofSink(status, sink)?.level === 'bad'),
+    ...status.peers.filter((link) => link.state === 'refused').map((link) => ({ ...link, name: link.id })),
+    ...consumers.filter(({ now }) => now.state === 'paused').map(({ id, tree, now }) => ({ name: id, tree, reason: now.reason })),
   ];
-  for (const reason of status.health.reasons.filter((reason) => !above.some((start) => reason.startsWith(start)))) {
+  for (const reason of status.health.reasons.filter((reason) => !above.some((problem) => repeats(reason, problem)))) {
     const level = status.health.state === 'failing' ? 'bad' : 'warn';
-    known.push({ about: reason, level, title: reason, why: '', facts: [], orders: [], page: undefined });
+    known.push({ about: reason, level, title: withTimes(reason), why: '', facts: [], orders: [], page: undefined });
   }
   const order = ['bad', 'warn', 'quiet'];
   return known.sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));

@@ -1,22 +1,24 @@
-// The last hour of one figure as a small picture.
+// Draws up to an hour of one time series as a small chart with labeled axes.
 
 import { el, svg } from './dom.js';
-import { span } from './words.js';
+import { moment, span } from './words.js';
 
 const WIDTH = 360;
 const HEIGHT = 48;
 
 /**
- * `points` belong to the last of `times`, one each. `say` turns a figure into words, which stand beside the picture and
- * are all that a screen reader gets.
+ * `name` says what is plotted, including the unit if `format` does not add one. `points` correspond to the last entries
+ * of `times`. The vertical axis runs from zero to the highest point. Screen readers get a summary in place of the axes.
  */
-export function chart(name, times, points, say, level = '') {
+export function chart(name, times, points, format, level = '') {
   const known = (points ?? []).filter((point) => point !== null);
-  if (known.length < 2) return el('p', { class: 'chart none' }, 'The chart begins in a moment.');
+  if (known.length < 2) return el('p', { class: 'chart none' }, `${name}: collecting data\u2026`);
   const shown = times.slice(-points.length);
   const begin = shown[0];
   const length = Math.max(shown.at(-1) - begin, 1);
-  const top = Math.max(...known);
+  const peak = Math.max(...known);
+  // A peak that is displayed as zero is drawn as zero.
+  const top = format(peak) === format(0) ? 0 : peak;
   const x = (at) => (((shown[at] - begin) / length) * WIDTH).toFixed(1);
   const y = (point) => (HEIGHT - 2 - (top ? (point / top) * (HEIGHT - 5) : 0)).toFixed(1);
   let line = '';
@@ -30,10 +32,14 @@ export function chart(name, times, points, say, level = '') {
     area += begins ? `M${x(at)} ${HEIGHT}L${x(at)} ${y(point)}` : `L${x(at)} ${y(point)}`;
     if (at + 1 === points.length || points[at + 1] === null) area += `L${x(at)} ${HEIGHT}L${from} ${HEIGHT}Z`;
   });
-  const since = span(length / 1000);
-  const words = `${name} in the last ${since}: at most ${say(top)}, now ${say(known.at(-1))}`;
+  const caption = `${name}, last ${span(length / 1000)}`;
+  const summary = `${caption}: peak ${format(top)}, latest ${format(known.at(-1))}`;
+  const axis = (kind, ...labels) =>
+    el('div', { class: `axis ${kind}`, 'aria-hidden': 'true' }, labels.map((label) => el('span', null, label)));
   return el('figure', { class: `chart ${level}` },
-    svg('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': words },
+    el('figcaption', { 'aria-hidden': 'true' }, caption),
+    axis('values', top ? format(top) : '', format(0)),
+    svg('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': summary },
       svg('path', { class: 'area', d: area }), svg('path', { class: 'line', d: line })),
-    el('figcaption', { 'aria-hidden': 'true' }, el('span', null, `${since} ago`), el('span', null, `at most ${say(top)}`)));
+    axis('times', moment(begin), moment(shown.at(-1))));
 }

@@ -1,4 +1,4 @@
-// Questions that wait for an answer: whether to do what changes something, and for a token.
+// Modal dialogs: confirming an action, and entering an access token.
 
 import { el, show } from './dom.js';
 import { command } from './orders.js';
@@ -32,24 +32,24 @@ export function copied(line) {
   return el('div', { class: 'command' }, el('code', null, line), el('button', { type: 'button', onclick: copy }, 'Copy'));
 }
 
-/** A button that asks once, and then does it. */
+/** A button that runs an action after the user confirms it. */
 export const orderButton = (order, done) =>
   el('button', { type: 'button', onclick: () => confirm(order, done) }, order.button);
 
 function confirm(order, done) {
   const outcome = el('p', { role: 'status', class: 'outcome' });
   const yes = el('button', { type: 'button', class: 'yes' }, order.button);
-  const no = el('button', { type: 'button', onclick: () => dialog.close() }, 'Leave it');
+  const no = el('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel');
   const dialog = open('order',
     el('h2', { id: 'order-title' }, order.title),
     el('p', null, order.effect),
-    el('p', { class: 'quiet' }, 'The same as a command:'),
+    el('p', { class: 'quiet' }, 'Equivalent command:'),
     copied(command(order.words)),
     outcome,
     el('div', { class: 'buttons' }, no, yes));
   yes.onclick = async () => {
     yes.disabled = true;
-    outcome.textContent = 'At work\u2026';
+    outcome.textContent = 'Working\u2026';
     try {
       await ask(order.path, { method: order.method });
       outcome.textContent = 'Done.';
@@ -59,13 +59,13 @@ function confirm(order, done) {
       done?.();
     } catch (error) {
       yes.disabled = false;
-      outcome.textContent = `Not done: ${error.message}`;
+      outcome.textContent = `Failed: ${error.message}`;
     }
   };
   no.focus();
 }
 
-/** Asks for the token of the server, and keeps it for this tab. */
+/** Asks for an access token and stores it for this tab. */
 export function askForToken(why, done) {
   if (document.getElementById('token')?.open) return;
   const field = el('input', { type: 'password', id: 'token-field', autocomplete: 'off', required: true, 'aria-describedby': 'token-why' });
@@ -73,7 +73,7 @@ export function askForToken(why, done) {
     event.preventDefault();
     const token = field.value.trim();
     if (!/^[\x21-\x7e]+$/.test(token)) {
-      show(document.getElementById('token-why'), 'A token has visible ASCII characters only, and no blank.');
+      show(document.getElementById('token-why'), 'A token can contain only printable ASCII characters, without spaces.');
       return;
     }
     keepToken(token);
@@ -82,11 +82,11 @@ export function askForToken(why, done) {
   };
   const dialog = open('token',
     el('form', { onsubmit: enter },
-      el('h2', { id: 'token-title' }, 'This server asks for a token'),
+      el('h2', { id: 'token-title' }, 'This node requires an access token'),
       el('p', { id: 'token-why', role: 'status' }, why),
       el('label', { for: 'token-field' }, 'Token'), field,
-      el('p', { class: 'quiet' }, 'It is kept in this tab, and forgotten with it.'),
-      el('div', { class: 'buttons' }, el('button', { class: 'yes' }, 'Go on'))));
+      el('p', { class: 'quiet' }, 'The token is stored until you close this tab.'),
+      el('div', { class: 'buttons' }, el('button', { class: 'yes' }, 'Sign in'))));
   // Without a token there is nothing to show.
   dialog.oncancel = (event) => event.preventDefault();
   field.focus();

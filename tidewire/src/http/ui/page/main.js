@@ -1,4 +1,4 @@
-// The frame of the page: which part is shown, and the figures that all parts show.
+// The dashboard's entry point: routes between pages, polls the node's status, and draws the header and footer.
 
 import { causes } from './causes.js';
 import { askForToken } from './dialog.js';
@@ -9,15 +9,17 @@ import * as readers from './readers.js';
 import * as records from './records.js';
 import { askConsumers, askJson, forgetToken, hasToken } from './server.js';
 import * as trees from './trees.js';
-import { moment, span } from './words.js';
+import { moment, sentence, span } from './words.js';
 
-/** How often the status is asked for while the page is looked at, and after how long without an answer the server is gone. */
+/** The polling interval while the tab is visible, and the timeout of a poll, in milliseconds. */
 const EVERY = 2_000;
 const PATIENCE = 5_000;
-/** The rate of writes is that of so many answers. */
+/** The number of status samples over which the write rate is averaged. */
 const RATED = 4;
 
-const PAGES = { '': overview, trees, records, readers, disk };
+const PAGES = { '': overview, trees, records, delivery: readers, disk };
+/** Other URL fragments that lead to a page, so that bookmarks keep working. */
+const ALIASES = new Map([['readers', 'delivery']]);
 
 const place = (id) => document.getElementById(id);
 const data = { status: undefined, history: undefined, consumers: [], rates: new Map(), at: 0, trouble: '' };
@@ -39,7 +41,7 @@ function route() {
       return text;
     }
   });
-  const known = Object.hasOwn(PAGES, name) ? name : '';
+  const known = Object.hasOwn(PAGES, name) ? name : ALIASES.get(name) ?? '';
   const isOther = page.name !== known;
   if (isOther) PAGES[page.name]?.leave?.();
   page = { name: known, args, query: new URLSearchParams(query) };
@@ -61,19 +63,19 @@ function drawFrame() {
     el('a', { href: `#/${name}`, 'aria-current': name === page.name ? 'page' : undefined }, title)));
   place('stale').hidden = !trouble;
   if (trouble) {
-    const since = status ? ` What is below is from ${moment(data.at)}, ${span((Date.now() - data.at) / 1000)} ago.` : '';
-    show(place('stale'), `${trouble}${since} Trying again every ${span(EVERY / 1000)}.`);
+    const since = status ? ` The data below is from ${moment(data.at)}, ${span((Date.now() - data.at) / 1000)} ago.` : '';
+    show(place('stale'), `${trouble}${since} Retrying every ${span(EVERY / 1000)}.`);
   }
   if (!status) return;
   const found = causes(status, history, consumers).filter(({ level }) => level !== 'quiet');
   document.title = `${found.length ? `(${found.length}) ` : ''}${status.cluster} \u00b7 Tidewire`;
   place('site').textContent = status.cluster;
   const bad = status.health.state === 'failing' || found.some(({ level }) => level === 'bad');
-  show(place('state'), trouble ? badge('bad', 'No answer')
-    : found.length ? badge(bad ? 'bad' : 'warn', status.health.state === 'failing' ? 'Takes no writes' : `Needs attention: ${found.length}`)
+  show(place('state'), trouble ? badge('bad', 'Not responding')
+    : found.length ? badge(bad ? 'bad' : 'warn', status.health.state === 'failing' ? 'Not accepting writes' : `Needs attention: ${found.length}`)
       : badge('good', 'Healthy'));
   show(place('foot'), `Tidewire ${status.version}, up for ${span(status.uptime_seconds)}. `,
-    hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Forget the token'));
+    hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Sign out'));
 }
 
 function rate(status) {
@@ -104,10 +106,10 @@ async function poll() {
   } catch (error) {
     asking = false;
     if (error.status === 401) {
-      askForToken(hasToken() ? error.message : 'Its owner has it, in the file that listen.token_file or [[tokens]] names.', poll);
+      askForToken(hasToken() ? error.message : 'Tokens are stored in the files named by listen.token_file and [[tokens]] in the node\u2019s configuration.', poll);
       return;
     }
-    data.trouble = error.status ? `The server refuses: ${error.message}.` : 'The server does not answer.';
+    data.trouble = error.status ? `The node returned an error: ${sentence(error.message)}` : 'The node is not responding.';
   }
   asking = false;
   draw();

@@ -1,17 +1,17 @@
-// What an operator can order: the call, and the command that does the same.
+// The actions that an operator can run. Each has its dialog text, its HTTP request and the equivalent command.
 
 import { quoted } from './words.js';
 
 const part = encodeURIComponent;
 
-/** A command line for this server; its address is named unless it is the one that commands use anyway. */
+/** Builds a command line for this node. Adds `--url` unless the node has the default address. */
 export function command(words, origin = globalThis.location?.origin) {
   const isDefault = !origin || origin === 'http://127.0.0.1:7401';
   return ['tidewire', ...words, ...(isDefault ? [] : ['--url', origin])].map(quoted).join(' ');
 }
 
 const sinkOrder = (verb, title, effect) => ({ name, tree }) => ({
-  title: `${title} the sink ${name}`,
+  title: `${title} sink ${name}`,
   button: title,
   effect,
   words: ['sinks', verb, name, '--tree', tree],
@@ -19,9 +19,9 @@ const sinkOrder = (verb, title, effect) => ({ name, tree }) => ({
   path: `/v1/admin/sinks/${part(name)}/${verb}?tree=${part(tree)}`,
 });
 
-export const pauseSink = sinkOrder('pause', 'Pause', 'It stops after what is in flight, also over restarts. The log is kept for it meanwhile.');
-export const resumeSink = sinkOrder('resume', 'Resume', 'It goes on where it stopped.');
-export const restartSink = sinkOrder('restart', 'Try again', 'It tries again at once.');
+export const pauseSink = sinkOrder('pause', 'Pause', 'The sink finishes the deliveries in flight and stays paused, even across restarts. The log is retained for it in the meantime.');
+export const resumeSink = sinkOrder('resume', 'Resume', 'The sink resumes delivery from its stored position.');
+export const restartSink = sinkOrder('restart', 'Restart', 'The sink retries immediately, even if it is halted.');
 
 const peerOrder = (verb, title, effect) => (id) => ({
   title: `${title}: ${id}`,
@@ -32,15 +32,15 @@ const peerOrder = (verb, title, effect) => (id) => ({
   path: `/v1/admin/peers/${part(id)}/${verb}`,
 });
 
-export const pausePeer = peerOrder('pause', 'Pause the links', 'Nothing is exchanged until they are resumed, also over restarts. The logs are kept for it meanwhile.');
-export const resumePeer = peerOrder('resume', 'Resume the links', 'They go on where they stopped. A cluster that was sealed out takes part again.');
-export const restartPeer = peerOrder('restart', 'Dial again', 'The links are dropped and dialled anew, and what was noted against it is forgotten.');
-export const sealPeer = peerOrder('seal', 'Seal it out', 'For a cluster that will not come back: nothing is held for it and nothing waits for it. Writes that only it had are lost.');
+export const pausePeer = peerOrder('pause', 'Pause replication', 'Replication stops in both directions until you resume it, even across restarts. The logs are retained for the peer in the meantime.');
+export const resumePeer = peerOrder('resume', 'Resume replication', 'Replication continues where it stopped. If the site was sealed, its writes are accepted again.');
+export const restartPeer = peerOrder('restart', 'Reconnect', 'The node closes its links to the peer and reconnects. This clears any recorded refusal.');
+export const sealPeer = peerOrder('seal', 'Seal site', 'Seal a site only if it is permanently gone. This site then retains no log for it, does not wait for it, and accepts none of its writes. Writes that exist only on the sealed site are lost.');
 
 export const collect = (tree) => ({
-  title: `Let the log of ${tree} forget what nobody needs`,
-  button: 'Collect now',
-  effect: 'It also takes the snapshots that are missing. What a peer or a sink still needs is kept.',
+  title: `Trim the log of ${tree}`,
+  button: 'Trim log',
+  effect: 'The node writes any snapshots that are needed and removes old records from the log. Records that a peer, sink or named reader still needs are retained.',
   words: ['gc', tree],
   method: 'POST',
   path: `/v1/admin/trees/${part(tree)}/gc`,
@@ -55,43 +55,43 @@ const consumerOrder = (verb, title, effect) => ({ id, tree }) => ({
   path: `/v1/trees/${part(tree)}/streams/__ds/subscriptions/${part(id)}/${verb}`,
 });
 
-export const pauseConsumer = consumerOrder('pause', 'Pause', 'It goes no further than the item that it has.');
-export const resumeConsumer = consumerOrder('resume', 'Resume', 'It goes on with the item at which it stopped.');
-export const skipItem = consumerOrder('skip', 'Skip the item', 'It goes on behind the item at which it stopped. The item stays in its stream.');
+export const pauseConsumer = consumerOrder('pause', 'Pause', 'The consumer stops at its current item until you resume it.');
+export const resumeConsumer = consumerOrder('resume', 'Resume', 'The consumer continues with the item at which it stopped.');
+export const skipItem = consumerOrder('skip', 'Skip item', 'The consumer skips the item at which it stopped and continues with the next one. The item stays in its stream.');
 
 const dotPath = (dot) => dot.split('/').map(part).join('/');
 
 export const replayLetter = (tree, dot) => ({
-  title: `Apply the record ${dot} after all`,
+  title: `Replay dead letter ${dot}`,
   button: 'Replay',
-  effect: 'The same checks are made again, so mend first what was wrong with it.',
+  effect: 'The node tries to apply the record again. It runs the same checks, so fix the cause first.',
   words: ['dead-letters', 'replay', tree, dot],
   method: 'POST',
   path: `/v1/admin/trees/${part(tree)}/dead-letters/${dotPath(dot)}/replay`,
 });
 
 export const dropLetter = (tree, dot) => ({
-  title: `Give up the record ${dot}`,
+  title: `Drop dead letter ${dot}`,
   button: 'Drop',
-  effect: 'It is never applied on this cluster. There is no way back.',
+  effect: 'The record will never be applied on this site. You cannot undo this.',
   words: ['dead-letters', 'drop', tree, dot],
   method: 'DELETE',
   path: `/v1/admin/trees/${part(tree)}/dead-letters/${dotPath(dot)}`,
 });
 
 export const replaySinkLetter = ({ name, tree }, dot) => ({
-  title: `Send the key of the record ${dot} to the sink ${name}`,
+  title: `Replay dead letter ${dot} of sink ${name}`,
   button: 'Replay',
-  effect: 'The destination gets what the key holds now. If it refuses that too, the record stays here.',
+  effect: 'The sink sends the current value of the key. If the destination rejects that too, the dead letter is kept.',
   words: ['dead-letters', 'replay', tree, dot, '--sink', name],
   method: 'POST',
   path: `/v1/admin/dead-letters/${part(name)}/${dotPath(dot)}/replay?tree=${part(tree)}`,
 });
 
 export const dropSinkLetter = ({ name, tree }, dot) => ({
-  title: `Give up the record ${dot} for the sink ${name}`,
+  title: `Drop dead letter ${dot} of sink ${name}`,
   button: 'Drop',
-  effect: 'It is never delivered. There is no way back.',
+  effect: 'The record will never be delivered. You cannot undo this.',
   words: ['dead-letters', 'drop', tree, dot, '--sink', name],
   method: 'DELETE',
   path: `/v1/admin/dead-letters/${part(name)}/${dotPath(dot)}?tree=${part(tree)}`,

@@ -1,15 +1,15 @@
-// The first page: what is wrong, and how writes travel.
+// The Overview page: current problems, the lag of each peer and sink, and the trees.
 
-import { byPeer, causes, together } from './causes.js';
+import { behind, byPeer, causes, together } from './causes.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
 import { badge, el, part, svg } from './dom.js';
 import { count, many, moment, millisOf, span, visible } from './words.js';
 import { largest, treeTable } from './trees.js';
 
-/** Sinks that the map shows; the others are on the page of readers. */
+/** The maximum number of sinks in the diagram. The Replication and delivery page lists all of them. */
 const SINKS = 8;
-/** Trees on this page: those with the largest logs. */
+/** The maximum number of trees on this page. Those with the largest logs are shown. */
 const TREES = 20;
 const LEVELS = {
   caught_up: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
@@ -18,8 +18,12 @@ const LEVELS = {
 
 export const levelOf = (state) => LEVELS[state] ?? 'quiet';
 export const wordOf = (state) => String(state).replaceAll('_', ' ');
+export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
 export const stateOf = ({ state, reason }) =>
   [badge(levelOf(state), wordOf(state)), reason ? el('p', { class: 'why' }, visible(reason)) : null];
+
+/** Where a sink writes. The node reports this without credentials, and not every sink has it. */
+export const destinationOf = ({ destination }) => (destination ? el('code', { class: 'destination' }, visible(destination)) : null);
 
 export const title = 'Overview';
 
@@ -33,8 +37,8 @@ export function draw({ status, history, consumers, rates, again }) {
 
 function causesPart(found, status, again) {
   if (!found.length) {
-    return part('causes', 'Health', el('p', { class: 'fine' }, badge('good', 'All is well'),
-      ` ${status.cluster} takes writes, and everything that reads them keeps up.`));
+    return part('causes', 'Health', el('p', { class: 'fine' }, badge('good', 'No problems'),
+      ` ${status.cluster} is accepting writes, and its peers and sinks are keeping up.`));
   }
   return part('causes', `Needs attention: ${found.length}`, el('ul', { class: 'cards' }, found.map((cause) =>
     el('li', { class: `card ${cause.level}`, 'data-key': cause.about },
@@ -58,48 +62,47 @@ function map(status, history) {
     }
   }
   const places = [
-    ...peers.map(([id, links]) => place(id, 'site', ['send', 'receive'].map((way) => {
+    ...peers.map(([id, links]) => place(id, 'peer', ['send', 'receive'].map((way) => {
       const own = links.filter((link) => link.direction === way);
       if (!own.length) return undefined;
       const lines = history?.links.find((line) => line.peer === id && line.direction === way);
-      return lane(way === 'send' ? 'to it' : 'from it', way, together(own), lines, history);
+      return lane(way, together(own), lines, history);
     }))),
     ...sinks.map((sink) => {
       const lines = history?.sinks.find((line) => line.tree === sink.tree && line.name === sink.name);
-      return place(sink.name, `${sink.type} sink of ${sink.tree}`, [lane('to it', 'send', sink, lines, history)], sink.tree);
+      return place(sink.name, `${sink.type} sink for ${sink.tree}`, [lane('send', sink, lines, history)], sink.tree, destinationOf(sink));
     }),
-    ...[...relayed].map(([id, ms]) => el('li', { class: 'place', 'data-key': `relayed ${id}` }, node(id, 'site, over others'),
-      el('p', { class: 'lane quiet' }, ms ? `Its writes come over other sites, and are complete up to ${moment(ms)}.` : 'Nothing has come of it yet.'))),
+    ...[...relayed].map(([id, ms]) => el('li', { class: 'place', 'data-key': `relayed ${id}` }, node(id, 'site, via a relay'),
+      el('p', { class: 'lane quiet' }, ms ? `Other sites relay its writes. All writes up to ${moment(ms)} have arrived.` : 'No writes have arrived from this site yet.'))),
   ];
   const rest = status.sinks.length - sinks.length;
-  return part('map', 'Where writes go',
+  return part('map', 'Peers and sinks',
     el('div', { class: 'sites' },
       el('div', { class: 'here' }, node(status.cluster, 'this site'),
         el('p', { class: 'quiet' }, `${many(status.trees.length, 'tree')}, ${many(status.trees.reduce((all, tree) => all + tree.entries, 0), 'key')}`)),
       places.length
         ? el('ul', { class: 'places' }, places)
-        : el('p', { class: 'quiet' }, 'No other site and no sink is configured.')),
-    rest > 0 && el('p', null, el('a', { href: '#/readers' }, `${many(rest, 'more sink')}`)));
+        : el('p', { class: 'quiet' }, 'No peers or sinks are configured.')),
+    rest > 0 && el('p', null, el('a', { href: '#/delivery' }, `${many(rest, 'more sink')}`)));
 }
 
-const node = (name, kind) => el('div', { class: 'node' }, el('strong', null, name), el('span', null, kind));
+const node = (name, kind, detail) => el('div', { class: 'node' }, el('strong', null, name), el('span', null, kind), detail);
 
-const place = (name, kind, lanes, tree = '') =>
-  el('li', { class: 'place', 'data-key': `${kind} ${tree} ${name}` }, node(name, kind), el('div', { class: 'lanes' }, lanes));
+const place = (name, kind, lanes, tree = '', detail = null) =>
+  el('li', { class: 'place', 'data-key': `${kind} ${tree} ${name}` }, node(name, kind, detail), el('div', { class: 'lanes' }, lanes));
 
-function lane(words, way, { state, lag }, lines, history) {
+function lane(way, { state, lag }, lines, history) {
   const level = levelOf(state);
   const isQuiet = lines && [...lines.lag_seconds, ...lines.lag_entries].every((point) => !point || point < 0.5);
   const arrow = way === 'send' ? 'M0 5H52M47 1l6 4-6 4' : 'M54 5H2M7 1L1 5l6 4';
-  const records = (number) => many(number, 'record');
   return el('div', { class: `lane ${level}`, 'data-key': way },
     el('p', { class: 'now' },
       svg('svg', { viewBox: '0 0 54 10', class: 'arrow', 'aria-hidden': 'true' }, svg('path', { d: arrow })),
-      el('span', { class: 'way' }, words), ' ', badge(level, wordOf(state)), ' ',
-      el('span', { class: 'lag' }, lag.entries ? `${span(lag.seconds)}, ${records(lag.entries)} behind`
-        : lag.seconds >= 1 ? `unheard for ${span(lag.seconds)}`
-          : `nothing behind${isQuiet ? `, nor in the last ${span(history.every_seconds * lines.lag_seconds.length)}` : ''}`)),
+      el('span', { class: 'way' }, directionOf(way)), ' ', badge(level, wordOf(state)), ' ',
+      el('span', { class: 'lag' }, lag.entries ? behind(lag)
+        : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago`
+          : `no lag${isQuiet ? ` in the last ${span(history.every_seconds * lines.lag_seconds.length)}` : ''}`)),
     lines && !isQuiet && el('div', { class: 'charts' },
-      chart('Lag in time', history.times_ms, lines.lag_seconds, span, level),
-      chart('Lag in records', history.times_ms, lines.lag_entries, records, level)));
+      chart('Lag (time)', history.times_ms, lines.lag_seconds, span, level),
+      chart('Lag (records)', history.times_ms, lines.lag_entries, count, level)));
 }

@@ -1,4 +1,4 @@
-// Who reads how far: links, sinks, named readers, consumers and streams, and the records that were set aside.
+// The Replication and delivery page: links, sinks, named readers, consumers, streams and dead letters.
 
 import { namedReaders } from './causes.js';
 import { orderButton } from './dialog.js';
@@ -7,20 +7,20 @@ import {
   dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   replaySinkLetter, resumePeer, resumeSink, skipItem,
 } from './orders.js';
-import { stateOf } from './overview.js';
+import { destinationOf, directionOf, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
-import { bytes, count, many, moment, span, visible } from './words.js';
+import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 
-export const title = 'Readers';
+export const title = 'Replication and delivery';
 
 const STREAMS = 100;
 const NONE = '\u2014';
 
-/** How often consumers are asked for while this page is shown, and of how many it is asked how far they are. */
+/** How often this page polls the consumers, in milliseconds, and for how many of them it fetches the progress. */
 const CONSUMERS_EVERY = 6_000;
 const DETAILED = 20;
 
-/** What was asked for beside the status: streams and consumers by tree, dead letters by place. */
+/** Data fetched in addition to the status: streams by tree, dead letters by tree or sink, and consumers. */
 const streams = new Map();
 const letters = new Map();
 let consumers = [];
@@ -33,7 +33,7 @@ export function enter({ redraw, status }) {
   for (const tree of (status?.trees ?? []).slice(0, TREES)) readStreams(tree.name, '', redraw);
 }
 
-/** How far they are is asked for here alone. */
+/** Fetches the consumers with their progress, which only this page shows. */
 async function readConsumers({ trees }, redraw) {
   askedConsumers = Date.now();
   const all = await askConsumers(trees);
@@ -59,11 +59,11 @@ async function readStreams(tree, after, redraw) {
 export function draw({ status, again, redraw }) {
   if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(status, redraw);
   const isAside = [...status.peers, ...status.sinks].some((reader) => reader.dead_letters);
-  const aside = part('letters', 'Records that were set aside', letterLists(status, redraw, again));
+  const aside = part('letters', 'Dead letters', letterLists(status, redraw, again));
   return [
     isAside && aside,
-    part('links', 'Sites', status.peers.length ? linkTable(status, again) : el('p', null, 'No other site is configured.')),
-    part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sink is configured.')),
+    part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
+    part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
     part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
     part('consumers', 'Consumers', consumerTable(() => { readConsumers(status, redraw); again(); })),
     part('streams', 'Streams', streamTable(redraw), otherTrees(status, redraw)),
@@ -71,23 +71,24 @@ export function draw({ status, again, redraw }) {
   ];
 }
 
-const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(lag.bytes)}, ${span(lag.seconds)}` : 'nothing');
+const behind = (lag) => (lag.entries ? `${many(lag.entries, 'record')}, ${bytes(lag.bytes)}, ${span(lag.seconds)}`
+  : lag.seconds >= 1 ? `last caught up ${span(lag.seconds)} ago` : 'none');
 
 function linkTable(status, again) {
   const rows = status.peers.map((link) => [
     link.id,
     link.tree,
-    link.direction === 'send' ? 'to it' : 'from it',
-    stateOf(link),
+    directionOf(link.direction),
+    stateOf({ state: link.state, reason: link.reason && withTimes(link.reason) }),
     behind(link.lag),
     link.last_ack ? moment(link.last_ack) : NONE,
   ]);
   const members = status.members ?? [];
   return [
-    table('Links to other sites', ['Site', 'Tree', 'Way', 'State', 'Behind', 'Last heard'], rows,
+    table('Replication links, one for each peer, tree and direction', ['Peer', 'Tree', 'Direction', 'State', 'Lag', 'Last acknowledged'], rows,
       status.peers.map((link) => `${link.id} ${link.tree} ${link.direction}`)),
     el('ul', { class: 'orders' }, members.map((member) => el('li', { 'data-key': member.id },
-      el('span', null, member.id, member.sealed ? ', sealed out' : member.paused ? ', paused' : ''),
+      el('span', null, member.id, member.sealed ? ' (sealed)' : member.paused ? ' (paused)' : ''),
       member.sealed || member.paused
         ? orderButton(resumePeer(member.id), again)
         : [orderButton(pausePeer(member.id), again), orderButton(restartPeer(member.id), again)]))),
@@ -98,24 +99,25 @@ function sinkTable(status, again) {
   const rows = status.sinks.map((sink) => [
     sink.name,
     sink.tree,
+    [el('p', null, sink.type), destinationOf(sink)],
     stateOf(sink),
     behind(sink.lag),
-    [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} since the start`)],
-    sink.failures ? `${many(sink.failures, 'failure')} in a row${sink.next_try_ms ? `, next try ${moment(sink.next_try_ms)}` : ''}` : NONE,
+    [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
+    sink.failures ? `${count(sink.failures)} in a row${sink.next_try_ms ? `, next retry at ${moment(sink.next_try_ms)}` : ''}` : NONE,
     el('div', { class: 'buttons' }, sink.state === 'paused'
       ? orderButton(resumeSink(sink), again)
       : [orderButton(restartSink(sink), again), orderButton(pauseSink(sink), again)]),
   ]);
-  return table('Destinations that the trees feed', ['Sink', 'Tree', 'State', 'Behind', 'Position', 'Attempts', 'Orders'], rows,
+  return table('Sinks deliver the changes of a tree to another system', ['Sink', 'Tree', 'Destination', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));
 }
 
 function namedTable(readers) {
-  if (!readers.length) return el('p', null, 'No program reads changes under a name.');
+  if (!readers.length) return el('p', null, 'There are no named readers.');
   const kept = ({ state, ttl_seconds: ttl, silent_seconds: silent }) =>
-    ({ reading: 'while it reads', silent: `for another ${span(Math.max(0, ttl - silent))}` }[state] ?? 'no longer');
+    ({ reading: 'while it is connected', silent: `for another ${span(Math.max(0, ttl - silent))}` }[state] ?? 'not retained');
   const rows = readers.map((reader) => [reader.name, reader.tree, stateOf(reader), reader.state === 'fell_off' ? NONE : behind(reader.lag), kept(reader)]);
-  return table('Programs that read changes by name', ['Reader', 'Tree', 'State', 'Behind', 'The log is kept'], rows,
+  return table('Clients that follow changes from a position stored on this site', ['Reader', 'Tree', 'State', 'Lag', 'Log retained'], rows,
     readers.map((reader) => `${reader.tree} ${reader.name}`));
 }
 
@@ -123,14 +125,14 @@ function namedTable(readers) {
 const numberOf = (offset) => count(Number(offset.split('_')[1] ?? 0));
 
 function consumerTable(again) {
-  if (!consumers.length) return el('p', null, 'No program reads a stream under a name.');
+  if (!consumers.length) return el('p', null, 'There are no consumers.');
   const rows = consumers.map((consumer) => {
     const { state, reason, error, holder, stream, failures, retry_at_ms: next } = consumer.now;
-    const tried = failures ? `${many(failures, 'failure')} in a row at an item of ${stream}, next try ${moment(Number(next))}` : NONE;
+    const tried = failures ? `${count(failures)} in a row on an item in ${stream}, next retry at ${moment(Number(next))}` : NONE;
     return [
       visible(consumer.id),
       consumer.tree,
-      stateOf({ state, reason: reason || error || (holder && `held by ${holder}`) }),
+      stateOf({ state, reason: reason || error || (holder && `worker: ${holder}`) }),
       consumer.streams.length ? el('ul', null, consumer.streams.slice(0, 5).map((of) =>
         el('li', null, `${visible(of.path)}: ${numberOf(of.acked_offset)} of ${numberOf(of.tail_offset)}`))) : NONE,
       visible(tried),
@@ -139,7 +141,7 @@ function consumerTable(again) {
         : orderButton(pauseConsumer(consumer), again)),
     ];
   });
-  return table('Programs that read streams by name, each with its last item', ['Consumer', 'Tree', 'State', 'Has done', 'Attempts', 'Orders'], rows,
+  return table('Consumers process the items of streams in order', ['Consumer', 'Tree', 'State', 'Items processed', 'Failures', 'Actions'], rows,
     consumers.map((consumer) => `${consumer.tree} ${consumer.id}`));
 }
 
@@ -147,7 +149,7 @@ function streamTable(redraw) {
   const said = [...streams].filter(([, { said }]) => said).map(([tree, { said }]) => el('p', { role: 'status' }, `${tree}: ${said}`));
   const all = [...streams].flatMap(([tree, { found }]) => found.map((stream) => ({ tree, ...stream })));
   const more = [...streams].filter(([, { next }]) => next).map(([tree, { next }]) =>
-    el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `More of ${tree}`));
+    el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `Load more from ${tree}`));
   if (!all.length) return [said, el('p', null, 'There are no streams.')];
   const rows = all.map((stream) => [
     visible(stream.path),
@@ -156,15 +158,15 @@ function streamTable(redraw) {
     stream.last ? `${count(stream.first)} to ${count(stream.last)}${stream.closed ? ', closed' : ''}` : stream.closed ? 'none, closed' : 'none',
     visible(stream.content_type ?? ''),
   ]);
-  return [said, table('Ordered items, each stream with its home', ['Stream', 'Tree', 'Home', 'Items', 'Type'], rows,
+  return [said, table('Append-only sequences of numbered items', ['Stream', 'Tree', 'Home site', 'Item numbers', 'Content type'], rows,
     all.map((stream) => `${stream.tree} ${stream.path}`)), el('div', { class: 'buttons' }, more)];
 }
 
 function otherTrees(status, redraw) {
   const others = status.trees.filter((tree) => !streams.has(tree.name));
-  return others.length > 0 && el('p', null, el('label', { for: 'other-trees' }, 'Streams of another tree'), ' ',
+  return others.length > 0 && el('p', null, el('label', { for: 'other-trees' }, 'Show the streams of another tree'), ' ',
     el('select', { id: 'other-trees', onchange: (event) => readStreams(event.target.value, '', redraw) },
-      el('option', { value: '' }, 'choose'), others.map((tree) => el('option', { value: tree.name }, tree.name))));
+      el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { value: tree.name }, tree.name))));
 }
 
 function letterLists(status, redraw, again) {
@@ -174,7 +176,7 @@ function letterLists(status, redraw, again) {
     ...[...trees].filter(([, number]) => number).map(([tree, number]) => ({ tree, number })),
     ...status.sinks.filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
   ];
-  if (!places.length) return el('p', null, 'None: every record was taken.');
+  if (!places.length) return el('p', null, 'There are no dead letters.');
   return places.map(({ tree, sink, number }) => {
     const key = sink ? `${tree}/${sink.name}` : tree;
     const known = letters.get(key);
@@ -193,7 +195,7 @@ function letterLists(status, redraw, again) {
     if (known?.number !== number) read();
     const done = () => { read(); again(); };
     return el('div', { 'data-key': key },
-      el('h3', null, sink ? `Refused by the destination of ${sink.name} (${tree})` : `Cannot be applied to ${tree}`),
+      el('h3', null, sink ? `Rejected by the destination of ${sink.name} (${tree})` : `Could not be applied to ${tree}`),
       known?.said && el('p', { role: 'status' }, known.said),
       known?.found && letterTable(known.found, sink, tree, done));
   });
@@ -203,12 +205,12 @@ function letterTable(found, sink, tree, done) {
   const rows = found.map((letter) => [
     visible(letter.key ?? letter.key_base64 ?? NONE),
     `${letter.op ?? 'unknown'}, ${bytes(letter.value_bytes ?? letter.bytes ?? 0)}`,
-    visible(letter.reason ?? letter.error ?? ''),
+    visible(withTimes(letter.reason ?? letter.error ?? '')),
     moment(letter.first_seen_ms ?? letter.parked_ms),
     el('code', null, letter.dot),
     el('div', { class: 'buttons' }, sink
       ? [orderButton(replaySinkLetter(sink, letter.dot), done), orderButton(dropSinkLetter(sink, letter.dot), done)]
       : [orderButton(replayLetter(tree, letter.dot), done), orderButton(dropLetter(tree, letter.dot), done)]),
   ]);
-  return table('Each with its reason', ['Key', 'Write', 'Reason', 'Since', 'Identity', 'Orders'], rows, found.map((letter) => letter.dot));
+  return table('These records are kept until you replay or drop them', ['Key', 'Operation', 'Reason', 'First seen', 'Record ID', 'Actions'], rows, found.map((letter) => letter.dot));
 }

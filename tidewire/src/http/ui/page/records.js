@@ -1,10 +1,10 @@
-// The records of a tree: by key, by prefix, or as they change.
+// The Records page: scans the keys of a tree by prefix, or follows its changes live.
 
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
 import { command } from './orders.js';
 import { ask, askJson, ofTree } from './server.js';
-import { bytes, count, dump, escaped, fromBase64, indented, many, millisOf, moment, visible } from './words.js';
+import { bytes, count, dump, escaped, exactMoment, fromBase64, indented, many, millisOf, moment, sentence, visible } from './words.js';
 
 export const title = 'Records';
 
@@ -17,7 +17,7 @@ const SHOWN = 640;
 
 const FORMS = ['text', 'JSON', 'bytes'];
 
-/** What the reader looks at. */
+/** The state of the page. */
 const view = { tree: '', prefix: '', form: 'text', live: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, whole: new Set() };
 let following;
 let redraw = () => {};
@@ -34,7 +34,7 @@ export function leave() {
   following = undefined;
 }
 
-/** Nothing is read while nobody looks; changes that came meanwhile follow. */
+/** Stops following changes while the tab is hidden, and resumes from the cursor when it is visible again. */
 export function hidden(isHidden) {
   if (!view.live) return;
   leave();
@@ -54,7 +54,7 @@ async function more() {
   const query = new URLSearchParams({ limit: PAGE, prefix });
   if (next?.text !== undefined) query.set('after', next.text);
   if (next?.base64 !== undefined) query.set('after_base64', next.base64);
-  view.said = 'Reading\u2026';
+  view.said = 'Loading\u2026';
   redraw();
   try {
     const page = await askJson(`${ofTree(tree, 'keys')}?${query}`);
@@ -89,12 +89,12 @@ async function follow() {
         take(lines.filter(Boolean));
         drawSoon();
       }
-      view.said = 'The server has ended the stream. Trying again\u2026';
+      view.said = 'The node closed the change stream. Reconnecting\u2026';
     } catch (error) {
       if (signal.aborted) return;
-      // Its log was created anew: the place in it is gone.
+      // The log was recreated, so the cursor is invalid.
       if (error.status === 409) view.cursor = undefined;
-      view.said = `${error.status ? error.message : 'The server does not answer'}. Trying again\u2026`;
+      view.said = `${sentence(error.status ? error.message : 'The node is not responding')} Reconnecting\u2026`;
     }
     drawSoon();
     await new Promise((done) => setTimeout(done, 1000));
@@ -102,7 +102,7 @@ async function follow() {
 }
 
 function take(lines) {
-  // Of a flood only the end is read.
+  // Without a prefix filter, only the last lines of a burst can be shown, so the others are not parsed.
   const last = view.prefix ? lines : lines.slice(-KEPT);
   view.seen += lines.length - last.length;
   const changes = [];
@@ -119,7 +119,7 @@ function take(lines) {
 
 const startsWith = (change, prefix) => !prefix || change.op === 'delete_range' || (change.key ?? '').startsWith(prefix);
 
-/** The address of what is looked at, so that it can be passed on. */
+/** Puts the selection in the URL, so that it can be shared. */
 function open(tree, prefix, live) {
   const query = new URLSearchParams({ ...(prefix && { prefix }), ...(live && { live: 1 }) }).toString();
   const hash = `#/records/${encodeURIComponent(tree)}${query && `?${query}`}`;
@@ -128,31 +128,31 @@ function open(tree, prefix, live) {
 }
 
 export function draw({ status }) {
-  if (!status.trees.length) return part('records', 'Records', el('p', null, 'There is no tree yet.'));
+  if (!status.trees.length) return part('records', 'Records', el('p', null, 'There are no trees yet.'));
   const field = (name) => document.getElementById(name);
   const go = (live) => open(field('tree').value, field('prefix').value, live);
   const form = el('form', { class: 'search', role: 'search', onsubmit: (event) => { event.preventDefault(); go(false); } },
     el('p', null, el('label', { for: 'tree' }, 'Tree'),
       el('select', { id: 'tree', onchange: () => go(view.live) }, status.trees.map(({ name }) => el('option', { value: name, selected: name === view.tree }, name)))),
-    el('p', { class: 'wide' }, el('label', { for: 'prefix' }, 'Key, or its beginning'),
+    el('p', { class: 'wide' }, el('label', { for: 'prefix' }, 'Key or prefix'),
       el('input', { id: 'prefix', value: view.prefix, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' })),
-    el('p', { class: 'buttons' }, el('button', { class: 'yes' }, 'Find'),
+    el('p', { class: 'buttons' }, el('button', { class: 'yes' }, 'Search'),
       el('button', { type: 'button', 'aria-pressed': String(view.live), onclick: () => go(!view.live) }, 'Live tail')),
-    el('fieldset', null, el('legend', null, 'Values as'), FORMS.map((name) => el('label', null,
+    el('fieldset', null, el('legend', null, 'Show values as'), FORMS.map((name) => el('label', null,
       el('input', { type: 'radio', name: 'form', value: name, checked: view.form === name, onchange: () => { view.form = name; redraw(); } }), name))));
   const words = view.live ? ['watch', view.tree] : ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])];
   const heads = view.live ? ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
-  return part('records', view.live ? `Changes of ${view.tree}` : `Records of ${view.tree}`, form,
+  return part('records', view.live ? `Changes to ${view.tree}` : `Records in ${view.tree}`, form,
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
-    view.rows.length > 0 && table(view.live ? 'The newest first' : 'In the order of keys', heads, view.rows.map(row), view.rows.map(keyOf)),
-    !view.live && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'More')),
+    view.rows.length > 0 && table(view.live ? 'Newest first' : 'Sorted by key', heads, view.rows.map(row), view.rows.map(keyOf)),
+    !view.live && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),
     copied(command(words)));
 }
 
 function summary() {
-  if (view.live) return view.seen ? `${many(view.seen, 'change')} since this began` : 'Waiting for the next change\u2026';
-  if (!view.rows.length) return view.prefix ? `No key begins with ${visible(view.prefix)}.` : 'The tree is empty.';
-  return `${count(view.rows.length)}${view.next ? ' of more' : ''} ${view.rows.length === 1 ? 'key' : 'keys'}`;
+  if (view.live) return view.seen ? `${many(view.seen, 'change')} since the live tail started` : 'Waiting for the next change\u2026';
+  if (!view.rows.length) return view.prefix ? `No key starts with ${visible(view.prefix)}.` : 'The tree is empty.';
+  return `${view.next ? 'First ' : ''}${many(view.rows.length, 'key')}`;
 }
 
 const keyOf = (entry) => [entry.key ?? entry.key_base64, entry.cursor ?? '', entry.dot ?? ''].join(' ');
@@ -163,7 +163,7 @@ function nameOf(text, base64) {
 }
 
 function row(entry) {
-  const [hlc, origin] = (entry.version ?? '').split('@');
+  const [, origin] = (entry.version ?? '').split('@');
   const ms = entry.hlc_ms ?? millisOf(entry.version);
   const key = entry.op === 'delete_range'
     ? [nameOf(entry.key, entry.key_base64), ' up to ', nameOf(entry.end_key, entry.end_key_base64)]
@@ -173,7 +173,7 @@ function row(entry) {
     key,
     ...(view.live ? [change ? badge(...change) : String(entry.op)] : []),
     entry.op && entry.op !== 'set' ? '\u2014' : value(entry),
-    [moment(Number(ms)), el('p', { class: 'quiet' }, el('code', { class: 'name' }, hlc))],
+    el('span', { class: 'name', title: `Version ${entry.version}` }, exactMoment(Number(ms))),
     el('span', { class: 'name' }, origin ?? ''),
     entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
   ];
@@ -184,15 +184,15 @@ function value(entry) {
   const isText = entry.value !== undefined && entry.value !== null;
   if (view.form !== 'bytes' && isText) {
     const pretty = view.form === 'JSON' ? indented(entry.value) : undefined;
-    const note = view.form === 'JSON' && pretty === undefined && 'no JSON';
+    const note = view.form === 'JSON' && pretty === undefined && 'not JSON';
     return long(key, visible(pretty ?? entry.value, true), `${count(entry.value.length)} characters`, note);
   }
   const data = isText ? new TextEncoder().encode(entry.value) : fromBase64(entry.value_base64 ?? '');
   const shown = view.whole.has(key) ? data : data.subarray(0, SHOWN / 4);
-  return long(key, dump(shown), bytes(data.length), view.form !== 'bytes' && 'no text', data.length > shown.length);
+  return long(key, dump(shown), bytes(data.length), view.form !== 'bytes' && 'binary', data.length > shown.length);
 }
 
-/** A text of which the beginning is shown, and the rest when it is asked for. */
+/** Shows the start of a long text, with a button that reveals the rest. */
 function long(key, text, size, note, hasMore = false) {
   const isWhole = view.whole.has(key);
   const isLong = hasMore || (!isWhole && view.form !== 'bytes' && text.length > SHOWN);

@@ -1,4 +1,4 @@
-// Figures, times and texts of users as people read them.
+// Formats numbers, times and user data for display.
 
 const NUMBERS = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 
@@ -17,7 +17,7 @@ export function bytes(number) {
   return `${at && number < 10 ? number.toFixed(1) : Math.round(number)} ${units[at]}`;
 }
 
-/** A length of time, in one unit. */
+/** Formats a duration in a single unit. */
 export function span(seconds) {
   if (seconds < 0.05) return '0 s';
   if (seconds < 10) return `${seconds.toFixed(1)} s`;
@@ -29,7 +29,7 @@ export function span(seconds) {
 
 const two = (number) => String(number).padStart(2, '0');
 
-/** A moment by the reader's clock: with its day if that is not today. */
+/** Formats a time in the browser's time zone. Includes the date unless it is today. */
 export function moment(ms) {
   const at = new Date(ms);
   const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
@@ -37,13 +37,28 @@ export function moment(ms) {
   return at.toDateString() === new Date().toDateString() ? time : `${day} ${time}`;
 }
 
-/** The clock reading of a version or an HLC, in milliseconds since 1970. */
+/** Like `moment`, with milliseconds, which tell writes of the same second apart. */
+export const exactMoment = (ms) => `${moment(ms)}.${String(ms % 1000).padStart(3, '0')}`;
+
+/** Returns the time of a version or a hybrid logical clock value, in milliseconds since 1970. */
 export function millisOf(version) {
   const hlc = /^\d+/.exec(version ?? '');
   return hlc ? Number(BigInt(hlc[0]) >> 16n) : undefined;
 }
 
-/** A text with its control characters, and those that change how others are shown, as visible marks. */
+const TEN_YEARS_MS = 10 * 365 * 86_400_000;
+
+/**
+ * Replaces the hybrid logical clock values in a message from the node with times. A number counts as one if it has 18
+ * digits, stands alone, and falls within ten years of today. Versions (`CLOCK@SITE`) are identifiers and stay unchanged.
+ */
+export const withTimes = (message) => message.replace(/(?<![\w/-])\d{18}(?![\w@/-])/g, (hlc) =>
+  (Math.abs(millisOf(hlc) - Date.now()) < TEN_YEARS_MS ? exactMoment(millisOf(hlc)) : hlc));
+
+/** Ends a message with a period, unless it already has one. */
+export const sentence = (message) => (message.endsWith('.') ? message : `${message}.`);
+
+/** Replaces control characters, and characters that affect how other text is displayed, with visible markers. */
 export function visible(text, lines = false) {
   return text.replace(/[\p{Cc}\p{Cf}\p{Co}\p{Zl}\p{Zp}\u2800\u3164]/gu, (mark) => {
     const code = mark.codePointAt(0);
@@ -55,13 +70,13 @@ export function fromBase64(text) {
   return Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0));
 }
 
-/** Bytes in a line: text as it is, others as \xff. */
+/** Formats bytes on one line: printable ASCII unchanged, everything else as \xff. */
 export function escaped(data) {
   return Array.from(data, (byte) => byte >= 32 && byte < 127 && byte !== 92
     ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`).join('');
 }
 
-/** Bytes in rows of 16, with their place and their text. */
+/** Formats bytes as a hex dump with 16 bytes per row. */
 export function dump(data) {
   const rows = [];
   for (let at = 0; at < data.length; at += 16) {
@@ -73,7 +88,7 @@ export function dump(data) {
   return rows.join('\n');
 }
 
-/** JSON with a line for each member, every digit and escape as it was written; undefined if it is no JSON. */
+/** Indents JSON and preserves every digit and escape. Returns undefined if the text is not valid JSON. */
 export function indented(text) {
   try {
     JSON.parse(text);
@@ -101,7 +116,7 @@ export function indented(text) {
   return shown;
 }
 
-/** A word as a shell takes it. */
+/** Quotes a word for a shell. */
 export function quoted(word) {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
   if (!/[\p{Cc}\p{Cf}]/u.test(word)) return `'${word.replaceAll("'", `'\\''`)}'`;
