@@ -35,7 +35,7 @@ impl<T: Quantity> Bounds<T> {
         Self { allows_zero: true, ..self }
     }
 
-    /// Applies the bounds of a count only to files and environment variables, not to a struct built in code.
+    /// Applies the maximum of a count only to files and environment variables, not to a struct built in code.
     pub(super) fn file_only(self) -> Self {
         Self { is_file_only: true, ..self }
     }
@@ -47,9 +47,9 @@ impl<T: Quantity> Bounds<T> {
 
     /// Checks the value of the setting `key`. An optional setting that is not set passes.
     pub(super) fn check(&self, key: &'static str, value: impl Into<Option<T>>) -> Option<Violation> {
-        let value: T = value.into().filter(|_| !self.is_file_only)?;
+        let value: T = value.into()?;
         let is_off = self.allows_zero && value == T::default();
-        let is_inside = self.min <= value && self.max.is_none_or(|max| value <= max);
+        let is_inside = self.min <= value && (self.is_file_only || self.max.is_none_or(|max| value <= max));
         (!is_off && !is_inside).then(|| Violation {
             key,
             message: (self.message)(value, self),

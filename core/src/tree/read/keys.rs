@@ -127,10 +127,13 @@ impl Tree {
     /// Returns a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts
     /// after that key.
     ///
-    /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. All rows are read at the
-    /// same point in time, so a page never shows part of an atomic batch's effect. Writes wait while the page is
-    /// copied, so request a few MiB at most. See [`fetch_page`](Self::fetch_page) for an example.
+    /// The page ends after `limit` rows, or once its keys and values total at least `bytes`. A limit of 0 counts as 1,
+    /// so a page with [`more`](Page::more) always has a last row to continue from.
+    ///
+    /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect. Writes wait
+    /// while the page is copied, so request a few MiB at most. See [`fetch_page`](Self::fetch_page) for an example.
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
+        let (limit, bytes) = (limit.max(1), bytes.max(1));
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
         let (mut rows, mut more, position) = {

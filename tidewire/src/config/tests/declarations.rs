@@ -87,6 +87,14 @@ fn a_count_that_is_set_in_code_is_checked_unless_its_bounds_are_for_files_only()
 }
 
 #[test]
+fn a_range_delete_limit_of_zero_is_refused_in_code_too() {
+    let mut config = ClusterConfig::new("a", "./data");
+    config.limits.range_delete_keys = 0;
+    let error = config.validate().expect_err("no range delete would work");
+    assert_eq!(error.to_string(), "limits.range_delete_keys: 0 is outside 1 to 10000000");
+}
+
+#[test]
 fn an_absent_key_takes_its_default_unless_it_is_required() {
     assert_eq!(from_str::<LimitSettings>("{}").expect("valid"), LimitSettings::default());
     assert_eq!(from_str::<TreeConfig>(r#"{"name": "t"}"#).expect("valid"), TreeConfig::new("t"));
