@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use super::Session;
 use super::origins::WantedBlocks;
 use super::page_batch::PageBatch;
+use super::partial_blocks::uncovered_part;
 use crate::error::ShipError;
 
 impl Session {
@@ -61,7 +62,7 @@ impl Session {
                 place += part.len();
                 let lacking = all.filter(|(block, _)| self.ledger.lacks(block));
                 let blocks: Vec<(Block, Kept)> =
-                    lacking.map(|(block, place)| (block.clone(), wanted.of(place))).collect();
+                    lacking.map(|(block, place)| self.sendable(block, wanted.of(place))).collect();
                 self.take(part[0].block.origin(), part[0].frame.closed, blocks, now);
             }
         }
@@ -69,6 +70,16 @@ impl Session {
         self.pass();
         self.reach();
         Ok(())
+    }
+
+    /// Returns a block in a form that the peer can apply, and how much of it the peer wants.
+    fn sendable(&self, block: &Block, kept: Kept) -> (Block, Kept) {
+        let held = self.held_at_start.get(&block.origin());
+        let Some(part) = held.and_then(|held| uncovered_part(block, held, self.me.partitions)) else {
+            return (block.clone(), kept);
+        };
+        let kept = self.lines.keeps(&part);
+        (part, kept)
     }
 
     /// Adds the blocks of one origin's group that the peer lacks, filtered by its interest.

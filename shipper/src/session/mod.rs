@@ -12,6 +12,7 @@ pub(super) mod ledger;
 mod origin_progress;
 mod origins;
 mod page_batch;
+mod partial_blocks;
 mod timeouts;
 mod window;
 
@@ -30,7 +31,7 @@ use tokio::time::Instant;
 
 use self::closed_timestamps::{ClosedTimestamp, ClosedTimestamps};
 use self::flow::FlowState;
-use self::ledger::{Ledger, SentPage};
+use self::ledger::{Ledger, PeerMarks, SentPage};
 use self::origins::{Origins, WantedBlocks};
 use self::page_batch::{OpenPage, PageBatch};
 use self::window::Window;
@@ -59,6 +60,8 @@ pub(crate) struct Session {
     window: Window,
     flow: FlowState,
     ledger: Ledger,
+    /// The peer's watermarks when the session began, which were checked against the log.
+    held_at_start: PeerMarks,
     lines: Origins,
     /// The parts that the peer wants of the next group.
     wanted: Option<WantedBlocks>,
@@ -107,6 +110,7 @@ impl Session {
             omitted: route.omitted,
             forwards: route.forwards,
             asked: route.asked,
+            held_at_start: route.carried.clone(),
             ledger: Ledger::new(route.carried, route.from),
             at: route.from,
             peer,

@@ -77,6 +77,11 @@ impl Origins {
         WantedBlocks { of: group.first_lsn(), kept }
     }
 
+    /// Matches one block against the peer's interest.
+    pub(crate) fn keeps(&self, block: &Block) -> Kept {
+        self.interest.keeps(block)
+    }
+
     /// Returns the groups to send for one origin's blocks, which follow `before` in the log.
     pub(crate) fn take(
         &mut self,

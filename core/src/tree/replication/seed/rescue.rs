@@ -2,21 +2,26 @@
 //!
 //! Peers already know different writes at the same offsets. The local writes are therefore written again, at new
 //! offsets, before a seed brings back the earlier ones.
+//!
+//! A repeated write has a new version, so it must not win against anything that was newer than the original.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::future::try_join_all;
 
 use super::join::{Join, JoinedKey};
 use super::rules::MergeRules;
 use crate::causal::Watermark;
-use crate::error::Error;
+use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId};
+use crate::limits::MAX_KEY_BYTES;
 use crate::record::Mutation;
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotFile;
-use crate::tree::store::RangeTombstones;
+use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
+use crate::wal::Conditional;
 
 /// The number of writes that are repeated concurrently.
 const AT_ONCE: usize = 32;
@@ -32,31 +37,55 @@ impl Tree {
         line: Hlc,
     ) -> Result<u64, Error> {
         let mut join = Join::new(file, &self.interest());
-        let mut rewritten = 0;
-        let mut mutations = self.lost_ranges(rules, theirs, line);
+        let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
         loop {
-            let mut last = false;
-            while mutations.len() < AT_ONCE && !last {
+            let (mut keys, mut deletes, mut last) = (Vec::new(), Vec::new(), false);
+            while keys.len() + deletes.len() < AT_ONCE && !last {
                 match join.next(&self.0.applied).map_err(|fault| self.unusable(&fault))? {
-                    Some(pair) => mutations.extend(lost(&pair, rules, theirs, line)),
+                    Some(pair) => {
+                        deletes.extend(ranges.pass(&pair));
+                        keys.extend(lost(&pair, rules, theirs, line).cloned());
+                    }
                     None => last = true,
                 }
             }
-            rewritten += mutations.len() as u64;
-            let written = mutations.iter().map(|mutation| {
-                let one = std::slice::from_ref(mutation);
-                self.0.writer.append(one)
-            });
-            try_join_all(written).await?;
-            mutations.clear();
+            if last {
+                deletes.extend(ranges.0.drain(..).map(|range| Mutation::delete_range(range.from, range.to)));
+            }
+            let deleted = deletes.iter().map(|delete| self.0.writer.append(std::slice::from_ref(delete)));
+            rewritten += try_join_all(deleted).await?.len() as u64;
+            let written = try_join_all(keys.into_iter().map(|entry| self.write_again(entry))).await?;
+            rewritten += written.into_iter().map(u64::from).sum::<u64>();
             if last {
                 return Ok(rewritten);
             }
         }
     }
 
+    /// Repeats the write of an entry, unless a client has set the key in the meantime. Returns whether it did.
+    async fn write_again(&self, entry: EntryImage) -> Result<bool, Error> {
+        let EntryImage { key, value, version, deadline_ms, .. } = entry;
+        let set = Mutation { deadline_ms, ..Mutation::set(key.clone(), value.unwrap_or_default()) };
+        let bytes = set.record_bytes();
+        let write = Conditional {
+            keys: [key.clone()].into(),
+            bytes,
+            held: bytes,
+            records: 1,
+            decide: Arc::new(move |look| match look(&key) {
+                None => Ok(vec![Mutation::delete(key.clone())]),
+                Some(found) if found.version == Some(version) => Ok(vec![set.clone()]),
+                Some(_) => Err(Error::condition_failed("the key has a newer value")),
+            }),
+        };
+        match self.0.writer.append_if(&write).await {
+            Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => Ok(false),
+            written => written.map(|_| true),
+        }
+    }
+
     /// Returns the local range deletes that are newer than every write that the sender has from this site.
-    fn lost_ranges(&self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> Vec<Mutation> {
+    fn lost_ranges(&self, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> LostRanges {
         let known = rules.theirs.watermarks.origin(rules.own);
         let newest = known.and_then(|marks| marks.iter().map(|(_, mark): (_, Watermark)| mark.hlc).max());
         let newest = newest.unwrap_or_default();
@@ -69,11 +98,51 @@ impl Tree {
                 && version.hlc <= line
                 && !had.contains(&version)
         });
-        lost.map(|range| Mutation::delete_range(range.from, range.to)).collect()
+        LostRanges(lost.collect())
     }
 }
 
-fn lost(pair: &JoinedKey, rules: &MergeRules, theirs: &RangeTombstones, line: Hlc) -> Option<Mutation> {
+/// The parts of the range deletes that have not been repeated yet, in key order.
+struct LostRanges(VecDeque<RangeImage>);
+
+impl LostRanges {
+    /// Advances past a key, and returns the deletes that end before it. A range is split around a value that is newer
+    /// than the original delete. For example, `a..z` followed by a write of `k` is repeated as `a..k` and `k\0..z`.
+    fn pass(&mut self, pair: &JoinedKey) -> Vec<Mutation> {
+        let ended = self.0.partition_point(|range| range.to <= pair.key);
+        let mut deletes: Vec<Mutation> =
+            self.0.drain(..ended).map(|range| Mutation::delete_range(range.from, range.to)).collect();
+        let Some(range) = self.0.front_mut().filter(|range| range.from <= pair.key) else { return deletes };
+        let mut sides = [&pair.here, &pair.row].into_iter().flatten();
+        if sides.any(|entry| entry.value.is_some() && entry.version > range.version) {
+            if range.from < pair.key {
+                deletes.push(Mutation::delete_range(range.from.clone(), pair.key.clone()));
+            }
+            match next_key(&pair.key).filter(|next| *next < range.to) {
+                Some(next) => range.from = next,
+                None => _ = self.0.pop_front(),
+            }
+        }
+        deletes
+    }
+}
+
+/// Returns the smallest valid key that is greater than `key`, if there is one.
+fn next_key(key: &[u8]) -> Option<Bytes> {
+    if key.len() < MAX_KEY_BYTES {
+        return Some([key, &[0]].concat().into());
+    }
+    let last = key.iter().rposition(|byte| *byte < u8::MAX)?;
+    Some([&key[..last], &[key[last] + 1]].concat().into())
+}
+
+/// Returns the local entry of a key if its write has to be repeated.
+fn lost<'a>(
+    pair: &'a JoinedKey,
+    rules: &MergeRules,
+    theirs: &RangeTombstones,
+    line: Hlc,
+) -> Option<&'a EntryImage> {
     let here = pair.here.as_ref()?;
     let partition = PartitionId::of(&pair.key, rules.partitions);
     let version = here.version;
@@ -84,10 +153,5 @@ fn lost(pair: &JoinedKey, rules: &MergeRules, theirs: &RangeTombstones, line: Hl
     if version.origin != rules.own || version.hlc > line || had || !rules.gone_back.contains(&partition) {
         return None;
     }
-    let key = pair.key.clone();
-    let mutation = match &here.value {
-        Some(value) => Mutation { deadline_ms: here.deadline_ms, ..Mutation::set(key, value.clone()) },
-        None => Mutation::delete(key),
-    };
-    Some(mutation)
+    Some(here)
 }
