@@ -6,6 +6,7 @@ use std::time::Duration;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, Incarnation};
 use tidewire_core::record::Interest;
+use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PeerIdentity};
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep_until, timeout};
@@ -19,6 +20,8 @@ use crate::sink::{Shipper, ShipperConfig};
 
 /// An attempt to reach a peer takes a few round trips; one that takes longer may hang.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
+/// The time limit for sending a goodbye.
+const FAREWELL: Duration = Duration::from_secs(1);
 
 /// A peer that has answered a Hello, and what that Hello announced.
 pub(crate) struct DialedPeer {
@@ -28,6 +31,19 @@ pub(crate) struct DialedPeer {
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
     /// Which keys are held here.
     pub(crate) held: Interest,
+}
+
+/// Tells the peer why the link is being closed.
+pub(crate) async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
+    let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
+    let said = timeout(FAREWELL, async {
+        link.sender.send(Frame::new(welcomed.session.get(), goodbye)).await?;
+        link.sender.close().await;
+        Ok::<(), LinkError>(())
+    });
+    // The local status reports the reason even if the peer does not receive it.
+    let _unheard = said.await;
+    why
 }
 
 impl Shipper {

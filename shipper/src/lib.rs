@@ -73,6 +73,7 @@ mod metrics;
 mod outbox;
 mod peer_client;
 mod rate;
+mod relief;
 mod route;
 mod seed;
 mod session;

@@ -10,17 +10,17 @@ use tidewire_core::error::{LinkError, SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag};
 use tidewire_core::sink::{RetrySignal, Sink, SinkContext};
-use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
 use tidewire_core::tree::{Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
-use crate::dial::DialedPeer;
+use crate::dial::{DialedPeer, part};
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, PeerWelcome};
 use crate::metrics::{PeerMetrics, ShipperMetrics};
 use crate::outbox::Outbox;
+use crate::relief::MemoryRelief;
 use crate::route::{Route, held_of};
 use crate::session::Session;
 use crate::settings::Settings;
@@ -67,8 +67,6 @@ struct OpenLink {
 const SEEDS_IN_A_ROW: u32 = 3;
 /// How long a link that is being replaced waits for its pages to arrive.
 const RENEWAL: Duration = Duration::from_secs(10);
-/// The time limit for sending a goodbye.
-const FAREWELL: Duration = Duration::from_secs(1);
 
 /// The result of dialling a peer.
 enum Dialed {
@@ -90,6 +88,7 @@ pub struct Shipper {
     stand_at: Instant,
     /// When the session ends to see whether an origin that was left out can be carried by now.
     look_again_at: Option<Instant>,
+    relief: MemoryRelief,
 }
 
 impl Shipper {
@@ -106,6 +105,7 @@ impl Shipper {
             asked: BTreeSet::new(),
             stand_at: Instant::now(),
             look_again_at: None,
+            relief: MemoryRelief::default(),
         }
     }
 
@@ -167,7 +167,9 @@ impl Shipper {
             let unseeded = ShipError::Unseeded { peer: peer.clone(), wanted, here, lowest };
             return Err(part(link, &welcomed, unseeded).await);
         }
-        if fell_off || terms.now && !gone_back && whole {
+        let relieves =
+            self.relief.begin_session(!welcomed.interest.includes(&held)) && terms.cover(me.origin());
+        if fell_off || (terms.now || relieves) && !gone_back && whole {
             return Ok(Dialed::Seed(link, Box::new(welcomed)));
         }
         let from = handshake::start(located, &peer)?;
@@ -323,9 +325,15 @@ impl Shipper {
     /// Waits for the next thing that happens on the link, and acts on it. Cancel-safe.
     async fn step(&mut self) -> Result<(), SinkError> {
         let peer = self.peer().clone();
-        let live = self.live()?;
-        let OpenLink { session, outbox, receiver, .. } = live;
-        let deadline = session.deadline();
+        let Some(OpenLink { session, outbox, receiver, log }) = &mut self.live else {
+            return self.live().map(drop);
+        };
+        let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
+        if self.relief.is_due(full_peer, || log.seed_bytes(), Instant::now()) {
+            self.live = None;
+            return Err(SinkError::new_run("reconnecting to send a snapshot that frees the peer's memory"));
+        }
+        let (deadline, check_at) = (session.deadline(), self.relief.check_at());
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let happened = tokio::select! { biased;
             frame = receiver.receive() => match frame {
@@ -337,6 +345,7 @@ impl Shipper {
             () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
                 session.on_time(Instant::now()).map(|()| false)
             }
+            () = sleep_until(check_at.unwrap_or_else(Instant::now)), if check_at.is_some() => Ok(false),
         };
         match happened {
             Ok(acknowledged) => {
@@ -356,19 +365,6 @@ impl Shipper {
             Err(error) => Err(self.fail(error)),
         }
     }
-}
-
-/// Tells the peer why the link is being closed.
-async fn part(mut link: Link, welcomed: &PeerWelcome, why: ShipError) -> ShipError {
-    let goodbye = Body::Goodbye(wire::Goodbye { reason: why.to_string() });
-    let said = timeout(FAREWELL, async {
-        link.sender.send(Frame::new(welcomed.session.get(), goodbye)).await?;
-        link.sender.close().await;
-        Ok::<(), LinkError>(())
-    });
-    // The local status reports the reason even if the peer does not receive it.
-    let _unheard = said.await;
-    why
 }
 
 #[async_trait]

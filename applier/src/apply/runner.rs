@@ -49,6 +49,9 @@ pub(crate) struct Runner {
     stalled: Option<Arc<Stall>>,
     /// The backoff delay after the next failure.
     pause: Duration,
+    /// The size limit of the next batch. It drops to one group when memory is full, so that deletes do not fail together
+    /// with the values after them, and doubles with each batch that is applied.
+    batch_bytes: u64,
     epoch: u64,
     /// Latency probes that have arrived and are not visible yet.
     latency_probes: LatencyProbes,
@@ -96,6 +99,7 @@ impl Runner {
         Self {
             gate: Gate::new(shared.identity.partitions, shared.identity.consistency),
             demands: Demands::new(relay_after),
+            batch_bytes: shared.settings.apply_bytes,
             shared,
             messages,
             in_flight: InFlight::default(),
@@ -180,7 +184,7 @@ impl Runner {
         self.give_up(&frontier);
         // One batch is written or applied while the next one waits for its turn, however long its groups are.
         let most = self.shared.settings.apply_bytes;
-        let room = (2 * most).saturating_sub(self.in_flight.bytes()).min(most);
+        let room = (2 * most).saturating_sub(self.in_flight.bytes()).min(most).min(self.batch_bytes);
         let batch = self.gate.take(&frontier, room, &self.in_flight);
         for (origin, closed) in &batch.advances {
             self.shared.target.advance(*origin, *closed);
@@ -268,6 +272,10 @@ impl Runner {
             return false;
         }
         self.stall(&error);
+        if error.is_memory_full() {
+            // A retry costs no disk access, and a seed that frees memory waits for this task.
+            (self.batch_bytes, self.pause) = (0, self.pause.min(RECHECK));
+        }
         let stop = self.shared.stop.clone();
         tokio::select! { biased;
             () = stop.cancelled() => return false,
@@ -350,6 +358,7 @@ impl Runner {
 
     fn applied(&mut self, batch: &Batch) {
         self.pause = RETRY.0;
+        self.batch_bytes = self.batch_bytes.saturating_mul(2).max(batch.bytes);
         self.stalled.take_if(|stall| **stall == Stall::Busy);
         if self.stalled.take().is_some() {
             tracing::info!(tree = %self.shared.identity.tree, "the log accepts replicated writes again");
@@ -365,7 +374,12 @@ impl Runner {
             tracing::warn!(tree = %self.shared.identity.tree, %error,
                 "cannot append replicated writes to the log; keeping them and retrying");
         }
-        self.stalled = Some(Arc::new(Stall::Failing { full: error.is_disk_full(), said: error.to_string() }));
+        let said = error.to_string();
+        self.stalled = Some(Arc::new(if error.is_memory_full() {
+            Stall::MemoryFull { live_bytes: self.shared.target.live_bytes(), said }
+        } else {
+            Stall::Failing { full: error.is_disk_full(), said }
+        }));
         self.publish(false);
     }
 

@@ -16,6 +16,8 @@ pub(crate) enum PauseKind {
     LogBusy,
     /// The buffers are full, and the peer's records are waiting for writes from other sites.
     Held,
+    /// The process has reached its memory limit. The tree's live data occupies this many bytes.
+    MemoryFull(u64),
 }
 
 impl PauseKind {
@@ -26,6 +28,7 @@ impl PauseKind {
             Self::LogFailing => "log_failing",
             Self::LogBusy => "log_busy",
             Self::Held => "held",
+            Self::MemoryFull(_) => "memory_full",
         }
     }
 }
@@ -41,7 +44,8 @@ pub(crate) struct Pause {
 
 impl Pause {
     pub(crate) fn to_wire(&self) -> wire::Pause {
-        wire::Pause { kind: self.kind.name().into(), detail: self.detail.clone() }
+        let live_bytes = if let PauseKind::MemoryFull(bytes) = self.kind { bytes } else { 0 };
+        wire::Pause { kind: self.kind.name().into(), detail: self.detail.clone(), live_bytes }
     }
 }
 
@@ -55,6 +59,13 @@ pub(crate) enum Stall {
         /// The error of the log.
         said: String,
     },
+    /// The next records have values, and memory is full. They are kept and retried.
+    MemoryFull {
+        /// The memory that the tree's live data occupies.
+        live_bytes: u64,
+        /// The error of the tree.
+        said: String,
+    },
     /// A call of the log has not been answered for long.
     Busy,
 }
@@ -66,6 +77,9 @@ impl Stall {
             Self::Failing { full: true, said } => Pause { kind: PauseKind::DiskFull, detail: said.clone() },
             Self::Failing { full: false, said } => {
                 Pause { kind: PauseKind::LogFailing, detail: said.clone() }
+            }
+            Self::MemoryFull { live_bytes, said } => {
+                Pause { kind: PauseKind::MemoryFull(*live_bytes), detail: said.clone() }
             }
             Self::Busy => Pause {
                 kind: PauseKind::LogBusy,

@@ -393,12 +393,16 @@ pub struct Ack {
 pub struct Pause {
     /// A machine-readable reason. In version 1: "disk_full", "log_failing" (the log rejects writes), "log_busy" (a group
     /// has waited long for the log), or "held" (the buffers are full of the caller's records, which are waiting for writes
-    /// from other sites).
+    /// from other sites). Also "memory_full" (the next records have values, and the applier is at its memory limit).
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
     /// A human-readable sentence.
     #[prost(string, tag = "2")]
     pub detail: ::prost::alloc::string::String,
+    /// For "memory_full": an estimate of the memory that the tree's live keys and values occupy at the applier. A shipper
+    /// whose own tree is smaller may send a snapshot, which delivers the deletes that are queued behind values.
+    #[prost(uint64, tag = "3")]
+    pub live_bytes: u64,
 }
 /// The reason why a page was refused.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

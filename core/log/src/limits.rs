@@ -240,6 +240,8 @@ pub struct MemoryBound {
     used: AtomicU64,
     /// The number of record bytes since the last measurement.
     taken: AtomicU64,
+    /// The number of bytes that are set aside for seeds, and not in use yet.
+    reserved: AtomicU64,
     is_full: AtomicBool,
 }
 
@@ -263,6 +265,22 @@ impl MemoryBound {
         used
     }
 
+    /// Sets `bytes` aside if they fit below the limit, and returns whether they do. They count as used until they are
+    /// [released](Self::release).
+    #[doc(hidden)]
+    pub fn reserve(&self, bytes: u64) -> bool {
+        let room = if self.most == 0 { u64::MAX } else { self.most.saturating_sub(self.look()) };
+        let add = |reserved: u64| reserved.checked_add(bytes).filter(|all| bytes == 0 || *all <= room);
+        self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
+    }
+
+    /// Releases `bytes` that were [reserved](Self::reserve), because they are now in use or no longer needed.
+    #[doc(hidden)]
+    pub fn release(&self, bytes: u64) {
+        self.look();
+        self.reserved.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
     /// Accounts for `bytes` of new records. Returns a message with the reason and the remedy if memory is full, and
     /// `None` otherwise.
     pub fn refuses(&self, bytes: u64) -> Option<String> {
@@ -272,11 +290,12 @@ impl MemoryBound {
         let taken = self.taken.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let is_due = taken >= MEMORY_LOOK_BYTES || self.is_full.load(Ordering::Relaxed);
         let used = if is_due { self.look() } else { self.used.load(Ordering::Relaxed) };
+        let used = used.saturating_add(self.reserved.load(Ordering::Relaxed));
         let is_full = used >= self.most;
         let said = is_full.then(|| {
             format!(
                 "memory is full: the process uses {} MiB, and limits.max_memory_bytes is {} MiB, so new \
-                 values are rejected; delete keys on this site, or give the process more memory",
+                 values are rejected; delete keys or streams, or give the process more memory",
                 used >> 20,
                 self.most >> 20
             )

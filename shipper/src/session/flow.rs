@@ -146,9 +146,14 @@ impl FlowState {
 
     /// Why the peer takes nothing, if it has asked for a pause.
     pub(crate) fn paused(&self, peer: &ClusterId) -> Option<String> {
-        let wire::Pause { kind, detail } = self.pause.as_ref()?;
+        let wire::Pause { kind, detail, .. } = self.pause.as_ref()?;
         let short = |text: &str, most: usize| text.chars().take(most).collect::<String>();
         Some(format!("{peer} asks for a pause ({}): {}", short(kind, 32), short(detail, 512)))
+    }
+
+    /// Returns the size of the peer's live data if it has asked for a pause because its memory is full.
+    pub(crate) fn full_peer_bytes(&self) -> Option<u64> {
+        self.pause.as_ref().filter(|pause| pause.kind == "memory_full").map(|pause| pause.live_bytes)
     }
 
     /// Returns a status message if the rate limit has recently delayed pages.

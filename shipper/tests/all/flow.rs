@@ -28,7 +28,7 @@ async fn f42_a_pause_of_the_peer_has_a_name_here_at_once_and_ends_with_the_next_
     let mut conn = peer.accept(PLENTY).await;
     rig.put(5);
     conn.until_records(5).await;
-    let pause = wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into() };
+    let pause = wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into(), live_bytes: 0 };
     conn.send(Body::Ack(wire::Ack { pause: Some(pause), ..peer.ack(0) })).await;
     sleep(Duration::from_millis(5)).await;
     let status = shipper.status();
@@ -39,7 +39,8 @@ async fn f42_a_pause_of_the_peer_has_a_name_here_at_once_and_ends_with_the_next_
     // The peer repeats its word as long as the pause lasts, however long that is.
     for _ in 0..30 {
         assert!(conn.listen_for(Duration::from_secs(10)).await, "the link stays");
-        let pause = wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into() };
+        let pause =
+            wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into(), live_bytes: 0 };
         conn.send(Body::Ack(wire::Ack { pause: Some(pause), ..peer.ack(0) })).await;
     }
     assert_eq!(conn.records(), 5, "nothing leaves meanwhile");
@@ -61,7 +62,7 @@ async fn f42_a_link_that_was_ended_on_request_flows_no_more() {
     let mut conn = peer.accept(PLENTY).await;
     (0..1_000).for_each(|_| rig.log.put("k", 1_000));
     take_all(&mut peer, &mut conn, 300).await;
-    let pause = wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into() };
+    let pause = wire::Pause { kind: "disk_full".into(), detail: "no room on /data".into(), live_bytes: 0 };
     conn.send(Body::Ack(wire::Ack { pause: Some(pause), ..peer.ack(PLENTY) })).await;
     sleep(Duration::from_millis(5)).await;
     assert_eq!((gauge(&rig, "link_paused"), gauge(&rig, "rate_limited")), (1, 1));

@@ -110,6 +110,12 @@ pub trait LogView: Send + Sync + 'static {
         Some(self.interest())
     }
 
+    /// Returns an estimate of the memory that a seed of all keys would occupy at its receiver, in bytes, or `None` if
+    /// the log provides no seeds.
+    fn seed_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Starts a seed for a receiver that cannot catch up from the log.
     ///
     /// The seed contains all applied data for the keys in the receiver's interest, as of a position at or after the

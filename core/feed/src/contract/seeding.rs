@@ -93,6 +93,6 @@ pub trait Staging: Send {
     /// - `Conflict` if this site knows one of the logs under another incarnation.
     /// - `Conflict` with `LateRows` if the seed might bring back keys whose tombstones were already removed.
     /// - `Refused` if the sender's clock is too far ahead.
-    /// - `Unavailable` if the result cannot be stored.
+    /// - `Unavailable` if the result cannot be stored, or does not fit in memory.
     async fn import(self: Box<Self>) -> Result<Imported, Error>;
 }

@@ -173,6 +173,11 @@ pub trait ApplyTarget: Send + Sync + 'static {
         None
     }
 
+    /// Returns an estimate of the memory that the live keys and values occupy, in bytes, or 0 if it is unknown.
+    fn live_bytes(&self) -> u64 {
+        0
+    }
+
     /// Returns whether the target can import seeds.
     fn takes_seeds(&self) -> bool {
         false

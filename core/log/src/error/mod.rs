@@ -21,6 +21,7 @@ enum Condition {
     DestinationGone,
     NewRun,
     LogWentBack,
+    MemoryFull,
 }
 
 /// The category of an [`Error`], which tells the caller how to react.
@@ -237,6 +238,16 @@ impl Error {
             cause = error.source();
         }
         false
+    }
+
+    /// Creates the error for data that was rejected because the process has reached its memory limit.
+    pub fn memory_full(context: impl Into<String>) -> Self {
+        Self { condition: Some(Condition::MemoryFull), ..Self::new(ErrorKind::Unavailable, context) }
+    }
+
+    /// Returns `true` if this error is [`Error::memory_full`].
+    pub fn is_memory_full(&self) -> bool {
+        self.condition == Some(Condition::MemoryFull)
     }
 
     /// Creates the error for a request to a site that is shutting down.

@@ -105,6 +105,12 @@ impl Consumers {
         self.slots.lock().remove(name);
     }
 
+    /// Wakes all consumers, after a change to the state that is not in the log.
+    pub(in crate::tree) fn wake_all(&self) {
+        self.slots.lock().values().for_each(|slot| slot.stir());
+        self.stirred.modify(|stirred| *stirred += 1);
+    }
+
     /// Wakes the consumers of the streams that a group changed.
     pub(in crate::tree) fn show(&self, group: &Group) {
         if !self.is_used.load(Ordering::Acquire) {

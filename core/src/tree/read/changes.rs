@@ -4,6 +4,9 @@
 //! set before the start of the log, or that came with a seed. A row that is overwritten in the meantime is skipped,
 //! because the log delivers the newer write. If the log is trimmed past the reader, during or after the rows, the
 //! reader receives more rows instead of an error.
+//!
+//! A replayed dead letter is not in the log either. A reader first finishes the log up to the replay, because those
+//! records may be older, and then receives the replayed values as rows.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,7 +16,6 @@ use futures::Stream;
 
 use super::position::{ReadPosition, RowsLeft, WhichRows};
 use crate::causal::VersionVector;
-use crate::contract::stream_keys::is_stream_key;
 use crate::contract::{Change, ChangeView, Start, decode_block, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
@@ -85,6 +87,8 @@ pub struct Changes {
     waiting: VecDeque<Change>,
     /// Rows that are not in `waiting` yet.
     rows: Option<RowsLeft>,
+    /// Set if dead letters were replayed that the reader has not received: the position that includes them.
+    replayed: Option<ReadPosition>,
     /// Keeps tombstones that the reader may need from being reaped while rows remain.
     reading: Option<ReapGuard>,
     /// The position after the last delivered event.
@@ -113,16 +117,25 @@ impl Tree {
 
     /// Returns a reader that resumes at the position of an earlier reader, which may be within the snapshot rows.
     pub fn changes_from(&self, position: ReadPosition) -> Changes {
-        let reached = self.completed(position);
-        Changes {
-            tree: self.clone(),
-            reader: self.feed_in_steps(reached.cursor, STEP_BYTES),
-            from: reached.cursor.lsn,
-            waiting: VecDeque::new(),
-            rows: reached.rows.clone(),
-            reading: None,
-            reached,
-            marked: false,
+        loop {
+            let epoch = self.0.seeds.epoch();
+            let (reached, latest) = self.completed(position.clone());
+            let reader = self.feed_in_steps(reached.cursor, STEP_BYTES);
+            // Neither the position nor the reader would notice a seed or a replay between the two calls.
+            if self.0.seeds.epoch() != epoch {
+                continue;
+            }
+            return Changes {
+                tree: self.clone(),
+                reader,
+                from: reached.cursor.lsn,
+                waiting: VecDeque::new(),
+                rows: reached.rows.clone(),
+                replayed: latest.filter(|latest| latest.seed > reached.seed),
+                reading: None,
+                reached,
+                marked: false,
+            };
         }
     }
 
@@ -131,41 +144,53 @@ impl Tree {
         ReadPosition { cursor: self.cursor_at(lsn), seed: self.0.seeds.joined(), rows: None }
     }
 
-    /// Adds snapshot rows to a position if the log does not contain everything after it. A position from another log is
-    /// returned without rows, and reading from it fails.
-    fn completed(&self, position: ReadPosition) -> ReadPosition {
+    /// Adds snapshot rows to a position if the log does not contain everything after it, and also returns the latest
+    /// position. A position from another log is returned alone and without rows, and reading from it fails.
+    fn completed(&self, position: ReadPosition) -> (ReadPosition, Option<ReadPosition>) {
         let first = self.0.storage.bounds().first;
         // Seeds are merged under the state lock, so the seed number matches the state.
         let state = self.0.applied.read();
-        let (seed, end) = (self.0.seeds.joined(), state.next_lsn());
+        let (imported, latest) = (self.0.seeds.imported(), self.position_at(state.next_lsn()));
         let ReadPosition { cursor, seed: known, rows } = position;
-        if cursor.incarnation != self.0.identity.incarnation || cursor.lsn > end {
-            return cursor.into();
+        if cursor.incarnation != self.0.identity.incarnation || cursor.lsn > latest.cursor.lsn {
+            return (cursor.into(), None);
         }
-        if known == seed && (rows.is_some() || cursor.lsn >= first) {
-            return ReadPosition { cursor, seed, rows };
+        // The numbers after `imported` belong to replayed values, which a reader receives without skipping the log.
+        let is_current = (imported..=latest.seed).contains(&known);
+        if is_current && (rows.is_some() || cursor.lsn >= first) {
+            return (ReadPosition { cursor, seed: known, rows }, Some(latest));
         }
         let which = if (cursor.lsn, known) == (Lsn::ZERO, SeedNumber::ZERO) && rows.is_none() {
             WhichRows::All
-        } else if known == seed && state.remembers(cursor.lsn) {
+        } else if is_current && state.remembers(cursor.lsn) {
             WhichRows::Since(cursor.lsn)
         } else {
             WhichRows::AllAndNoOther
         };
         // A seed may have superseded older log records, and the tombstones that show this may be gone. Skip them.
-        let seeded = seed > SeedNumber::ZERO && !matches!(which, WhichRows::Since(_));
-        let cursor = self.cursor_at(if seeded { end } else { first });
-        ReadPosition { cursor, seed, rows: Some(RowsLeft { which, after: None }) }
+        let (cursor, seed) = if imported > SeedNumber::ZERO && !matches!(which, WhichRows::Since(_)) {
+            (latest.cursor, latest.seed)
+        } else {
+            (self.cursor_at(first), if is_current { known } else { imported })
+        };
+        (ReadPosition { cursor, seed, rows: Some(RowsLeft { which, after: None }) }, Some(latest))
     }
 
-    /// Returns the next snapshot rows for a reader, and the key after which to continue. `place` is the cursor at which
-    /// the reader resumes in the log.
-    fn rows_left(&self, left: &RowsLeft, place: Cursor) -> (Vec<Change>, Option<Bytes>) {
-        let (since, after) =
-            (if let WhichRows::Since(lsn) = left.which { lsn } else { Lsn::ZERO }, &left.after);
-        // Entries from a seed count as being at the first log position.
-        let within = since..place.lsn.max(Lsn::ZERO.next());
+    /// Returns the next snapshot rows for a reader that has reached `reached`, and the key after which to continue.
+    fn rows_left(&self, left: &RowsLeft, reached: &ReadPosition) -> (Vec<Change>, Option<Bytes>) {
+        let (place, after) = (reached.cursor, &left.after);
+        // Entries that are not in the log count as being at its first position.
+        let logged = Lsn::ZERO.next();
+        let mut within = match left.which {
+            WhichRows::Unlogged => Lsn::ZERO..logged,
+            WhichRows::Since(lsn) => lsn..place.lsn.max(logged),
+            WhichRows::All | WhichRows::AllAndNoOther => Lsn::ZERO..place.lsn.max(logged),
+        };
         let state = self.0.applied.read();
+        if reached.seed < self.0.seeds.joined() {
+            // A replayed value may be newer than records that are still to come, so it follows them.
+            within.start = within.start.max(logged);
+        }
         let found = state.rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES));
         let mut changes = Vec::with_capacity(found.rows.len());
         decode_rows(&Batch::of_rows(found.rows, place), &mut changes);
@@ -212,6 +237,12 @@ impl Changes {
                 }
                 continue;
             }
+            let cursor = self.reader.cursor();
+            if let Some(replayed) = self.replayed.take_if(|replayed| replayed.cursor.lsn <= cursor.lsn) {
+                self.rows = Some(RowsLeft { which: WhichRows::Unlogged, after: None });
+                self.reached = ReadPosition { cursor, rows: self.rows.clone(), ..replayed };
+                continue;
+            }
             if self.reading.is_some() && self.tree.bounds().first <= self.reader.cursor().lsn {
                 self.reading = None;
             }
@@ -253,8 +284,8 @@ impl Changes {
         let tree = self.tree.clone();
         tree.0.applied.settle();
         self.reading.get_or_insert_with(|| tree.0.applied.read().begin_reading());
-        let (changes, after) = tree.rows_left(&left, self.reached.cursor);
-        if tree.0.seeds.joined() != self.reached.seed {
+        let (changes, after) = tree.rows_left(&left, &self.reached);
+        if tree.0.seeds.imported() > self.reached.seed {
             // A seed was just merged, and its rows belong after a later log position. Recompute the position.
             *self = tree.changes_from(self.reached.clone());
             return;
@@ -277,7 +308,8 @@ impl Changes {
     fn mark(&self) -> Option<Event> {
         let shown = self.tree.0.applied.shown();
         let (cursor, frontier) = (self.reader.cursor(), || shown.claimed.frontier.clone());
-        (cursor.lsn >= shown.next_lsn).then(|| Event::Resolved { frontier: frontier(), cursor })
+        let has_all = cursor.lsn >= shown.next_lsn && self.reached.seed == self.tree.0.seeds.joined();
+        has_all.then(|| Event::Resolved { frontier: frontier(), cursor })
     }
 }
 
@@ -322,7 +354,6 @@ impl ChangeView for Tree {
         self.0.applied.settle();
         let state = self.0.applied.read();
         let mut found = state.rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES));
-        found.rows.retain(|row| !is_stream_key(&row.key));
         let forgotten = |key: &&Bytes| state.interest().contains(key) && state.find(key).is_none();
         if let Some(key) = keys.only().filter(forgotten) {
             // No reaped entry is newer than this version.

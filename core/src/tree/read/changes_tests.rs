@@ -106,6 +106,39 @@ async fn from_the_beginning_brings_every_key_though_the_log_was_trimmed() {
     assert_eq!(rest.told, mirror.told, "its position goes on behind it");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_deleted_ranges_among_snapshot_rows_do_not_show_the_keys_of_streams() {
+    let (mut here, mut there) = (site(1), Site::new("b", 2));
+    let tree = here.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let sender = there.open(Arc::new(MemDisk::new())).await.expect("opens");
+    tree.put("k", "v").await.expect("put");
+    for item in 0..20 {
+        tree.stream("mail").append(item.to_string()).await.expect("appended");
+    }
+    tree.put(&b"\xff\xff"[..], "after the streams").await.expect("put");
+    let mut reading = tree.changes(Start::Now);
+    crate::tree::replication::seed::tests::seed(&tree, &sender).await.expect("seeded");
+    let mut starts = Vec::new();
+    while let Some(Event::Change(change)) = next(1, &mut reading).await {
+        starts.push(change.key);
+    }
+    assert_eq!(starts, [&b"\0"[..], b"k", b"k\0", b"\xff\xff", b"\xff\xff\0"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_page_with_a_limit_of_zero_advances() {
+    let mut site = site(1);
+    let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    for key in ["a", "b"] {
+        tree.put(key, "v").await.expect("put");
+    }
+    for limits in [(0, 100), (100, 0), (0, 0)] {
+        let first = tree.fetch_page(b"", None, limits).await.expect("read");
+        let second = tree.page(b"", Some(b"a"), limits);
+        assert_eq!((first.rows.len(), first.more, second.rows.len(), second.more), (1, true, 1, false));
+    }
+}
+
 /// Readers stop, are cut off anywhere and come back by the text of their position, while the tree is written, trimmed, reaped
 /// and opened again. Their copies end as the tree.
 #[tokio::test(start_paused = true)]

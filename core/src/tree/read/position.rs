@@ -18,7 +18,7 @@ use crate::id::{Incarnation, Lsn, SeedNumber};
 pub struct ReadPosition {
     /// The next record of the log.
     pub(super) cursor: Cursor,
-    /// The latest seed that the reader knows about. The data of a seed is not in the log.
+    /// The latest seed or replayed dead letter that the reader knows about. Their data is not in the log.
     pub(super) seed: SeedNumber,
     /// The snapshot rows to deliver before that record.
     pub(super) rows: Option<RowsLeft>,
@@ -41,6 +41,8 @@ pub(super) enum WhichRows {
     AllAndNoOther,
     /// The keys that were set or deleted at or after this log position.
     Since(Lsn),
+    /// The keys whose last write has no position in the log, because a dead letter was replayed.
+    Unlogged,
 }
 
 impl ReadPosition {
@@ -88,6 +90,7 @@ impl fmt::Display for ReadPosition {
         match which {
             WhichRows::All => f.write_str("-all-")?,
             WhichRows::AllAndNoOther => f.write_str("-only-")?,
+            WhichRows::Unlogged => f.write_str("-unlogged-")?,
             WhichRows::Since(lsn) => write!(f, "-{:x}-", lsn.get())?,
         }
         after.iter().flatten().try_for_each(|byte| write!(f, "{byte:02x}"))
@@ -114,6 +117,7 @@ fn parse(text: &str) -> Option<ReadPosition> {
             let which = match *which {
                 "all" => WhichRows::All,
                 "only" => WhichRows::AllAndNoOther,
+                "unlogged" => WhichRows::Unlogged,
                 lsn => WhichRows::Since(Lsn::new(number(lsn)?)),
             };
             let after = bytes_of(after)?;
@@ -151,7 +155,9 @@ mod tests {
         let position = ReadPosition::from(cursor);
         assert_eq!(position.to_string(), cursor.to_string());
         assert_eq!(cursor.to_string().parse::<ReadPosition>().expect("parses"), position);
-        for which in [WhichRows::All, WhichRows::AllAndNoOther, WhichRows::Since(Lsn::new(0xa11))] {
+        for which in
+            [WhichRows::All, WhichRows::AllAndNoOther, WhichRows::Unlogged, WhichRows::Since(Lsn::new(0xa11))]
+        {
             for after in [None, Some(Bytes::from_static(b"order-\xff\0"))] {
                 let position = ReadPosition {
                     cursor,

@@ -1,18 +1,16 @@
-//! The dead letters of a tree: storing records that cannot be applied, and replaying them later.
+//! The dead letters of a tree: storing and checking records that cannot be applied.
 //!
-//! A dead letter is durable before its block is appended, so recovery after a crash skips the same records. The outcome
-//! of a replay is also durable before it is visible. A replayed record stays in its dead letter until snapshots contain
-//! it, and is applied again if the tree is reopened before then.
+//! A dead letter is durable before its block is appended, so recovery after a crash skips the same records.
 
 use std::collections::BTreeMap;
 
 use crate::contract::{Parking, Progress};
-use crate::dead_letters::{Fate, Letter, Stretch, TreeLetters};
+use crate::dead_letters::{Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
-use crate::id::{Dot, Lsn, PartitionId, Version};
+use crate::id::{Dot, Lsn, PartitionId};
 use crate::record::{Kind, RecordView};
 use crate::tree::handle::Tree;
-use crate::tree::store::{GroupOutcome, State};
+use crate::tree::store::State;
 
 impl State {
     /// Returns the progress that other sites may rely on, which ends before the first dead letter.
@@ -23,7 +21,7 @@ impl State {
 
     /// Returns the reason why a dead letter with valid records must not be replayed, if it might restore a key whose
     /// tombstone has been removed.
-    fn too_late(&self, letter: &Letter) -> Option<String> {
+    pub(super) fn too_late(&self, letter: &Letter) -> Option<String> {
         let reaped = self.progress().reaped;
         // If the key is in the state, its version decides.
         let mut stale = letter.parsed().filter(|record| {
@@ -35,18 +33,6 @@ impl State {
                  deleted key. It was not replayed. To keep its value, write the key again, then drop the dead letter."
             )
         })
-    }
-
-    /// Applies the records of a dead letter, which were skipped when their block was applied. Returns their number.
-    pub(crate) fn apply_letter(&mut self, letter: &Letter) -> u64 {
-        let mut records = 0;
-        // The records were validated before the replay was allowed.
-        for record in letter.parsed() {
-            let version = Version { hlc: record.hlc, origin: letter.origin };
-            self.apply_record(&record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default());
-            records += 1;
-        }
-        records
     }
 }
 
@@ -61,52 +47,6 @@ impl Tree {
     #[doc(hidden)]
     pub fn parked_from(&self) -> Option<Lsn> {
         self.0.applied.read().parked().lowest_lsn()
-    }
-
-    /// Applies a dead letter, and returns the number of records that it contained.
-    ///
-    /// The records must pass the same checks as any other, so fix the cause first, for example by upgrading or raising
-    /// a limit. The outcome is durable before the records become visible, and they are merged using their original
-    /// versions. Readers that have already passed the dead letter's position start over.
-    ///
-    /// If the future is dropped, the records may not become visible until the tree is reopened.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if there is no dead letter with this ID, and `Conflict`, with the reason, if it still cannot
-    /// be applied. Also fails if the outcome cannot be stored.
-    pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
-        let letters = self.letters()?;
-        let _one = letters.turn.lock().await;
-        let letter = self.waiting_letter(letters, dot)?;
-        check_letter(&letter, self.0.limits.max_record_bytes, self.0.identity.partitions).map_err(
-            |reason| {
-                let said = format!("the dead letter still cannot be applied and is kept: {reason}");
-                Error::new(ErrorKind::Conflict, said)
-            },
-        )?;
-        // Wait for any snapshot in progress. A snapshot that starts later covers more and contains the record.
-        let _still = self.0.snapshots.writing.lock().await;
-        if let Some(why) = self.0.applied.read().too_late(&letter) {
-            return Err(Error::new(ErrorKind::Conflict, why));
-        }
-        let end = self.0.applied.shown().next_lsn;
-        letters.settle(dot, Fate::Replayed(end)).await?;
-        let records = {
-            let mut state = self.0.applied.decide();
-            state.set_parked(letters.parked());
-            // Advance the epoch under the lock that publishes the new progress, so that both change together.
-            self.0.seeds.next_epoch();
-            state.apply_letter(&letter)
-        };
-        self.0.applied.moved.modify(|(_, count)| *count += 1);
-        tracing::info!(
-            tree = %self.0.identity.tree,
-            origin = %letter.origin,
-            partition = %dot.partition,
-            offset = %dot.offset,
-            "a dead letter was replayed"
-        );
-        Ok(records)
     }
 
     pub(super) async fn park_letters(&self, letters: Vec<Letter>) -> Result<(), Error> {

@@ -3,6 +3,7 @@
 mod dead_letters;
 mod dropped_letters;
 mod interest;
+mod letter_replay;
 #[cfg(any(test, feature = "test-util"))]
 pub(super) mod mem_target;
 pub(super) mod members;
@@ -12,5 +13,7 @@ pub(super) mod verify;
 
 #[cfg(test)]
 mod interest_tests;
+#[cfg(test)]
+mod letter_replay_tests;
 #[cfg(test)]
 mod relay_tests;

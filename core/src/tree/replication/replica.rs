@@ -117,7 +117,9 @@ impl ApplyTarget for Tree {
         }
         let bytes = blocks_of(&groups).map(|(block, _)| block.bytes().len() as u64).sum();
         if let Err(full) = self.check_memory(bytes)
-            && blocks_of(&groups).any(|block| has(block, Kind::Set))
+            && blocks_of(&groups)
+                .flat_map(|(block, _)| block.records().flatten())
+                .any(|record| self.needs_memory(&record))
         {
             return Err(full);
         }
@@ -132,6 +134,10 @@ impl ApplyTarget for Tree {
         if moved {
             self.0.applied.moved.modify(|(_, count)| *count += 1);
         }
+    }
+
+    fn live_bytes(&self) -> u64 {
+        self.0.applied.shown().live_bytes
     }
 
     fn takes_seeds(&self) -> bool {
@@ -240,6 +246,10 @@ impl LogView for Tree {
 
     fn whole(&self) -> Option<Interest> {
         self.0.seeds.whole()
+    }
+
+    fn seed_bytes(&self) -> Option<u64> {
+        Some(self.0.applied.shown().live_bytes)
     }
 
     async fn seed(&self, interest: &Interest) -> Result<Box<dyn SeedReader>, Error> {

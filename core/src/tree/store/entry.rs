@@ -10,6 +10,8 @@ pub(super) const EXPIRES: u8 = 2;
 pub(super) const GONE: u8 = 4;
 pub(super) const PACKED: u8 = 8;
 const DEADLINE_BYTES: usize = 8;
+/// The memory that an entry occupies in addition to its key and value, in bytes.
+pub(super) const ENTRY_OVERHEAD: u64 = 60;
 
 /// A borrowed view of the winning write of one key.
 #[derive(Clone, Copy, Debug)]

@@ -232,6 +232,22 @@ impl State {
         });
     }
 
+    /// Like [`walk`](Self::walk), but jumps over the internal keys of streams and consumers.
+    fn walk_outside_streams<'s>(
+        &'s self,
+        before: impl Fn(&[u8]) -> bool,
+        mut visit: impl FnMut(Entry<'s>) -> bool,
+    ) {
+        let mut has_met_streams = false;
+        self.walk(&before, |entry| {
+            has_met_streams = is_stream_key(entry.key());
+            !has_met_streams && visit(entry)
+        });
+        if has_met_streams {
+            self.walk(|key| before(key) || key < &BEHIND_STREAMS[..], visit);
+        }
+    }
+
     /// The value of a key; `now` is asked only if it can expire.
     pub(crate) fn get(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<Value> {
         let entry = self.find(key)?;
@@ -325,6 +341,11 @@ impl State {
     /// Bytes of keys and values that streams keep.
     pub(crate) fn stream_bytes(&self) -> u64 {
         self.totals.stream_bytes()
+    }
+
+    /// Returns an estimate of the memory that the live entries occupy, in bytes.
+    pub(crate) fn live_bytes(&self) -> u64 {
+        self.totals.live_bytes()
     }
 
     /// Returns the total size of keys and values, including deleted and expired entries.

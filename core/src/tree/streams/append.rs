@@ -313,6 +313,10 @@ impl Stream {
         let key = keys::of_item(self.path(), StreamEpoch { begun: Hlc::ZERO, site: 0 }, 0);
         let set = |value: &Bytes| Mutation::set(key.clone(), value.clone());
         self.tree.check_mutations(append.items.iter().map(set))?;
+        if matches!(creates, Creates::Only(_)) {
+            // A stream without items occupies memory too.
+            self.tree.check_memory(2 * key.len() as u64)?;
+        }
         Ok(append)
     }
 }

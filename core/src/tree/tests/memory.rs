@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 use crate::limits::MemoryBound;
+use crate::tree::replication::seed::tests::seed;
 
 static USED: AtomicU64 = AtomicU64::new(0);
 
@@ -28,7 +29,12 @@ async fn at_the_bound_on_memory_values_are_refused_and_reads_and_deletes_go_on()
     let batch = vec![Operation::Delete("k".into()), Operation::Set("k3".into(), "v".into())];
     tree.batch(batch).await.expect_err("a batch is refused whole");
     assert!(tree.get("k").is_some() && tree.get("k2").is_none() && tree.get("k3").is_none());
-    assert!(tree.stage_seed().await.is_err(), "a seed would need it, too");
+    let refused = tree
+        .stream("s")
+        .create(StreamOptions::default(), Append::default())
+        .await
+        .expect_err("an empty stream would need it, too");
+    assert!(refused.is_memory_full(), "{refused}");
     tree.delete("k").await.expect("a delete is taken");
 
     there.delete("k0").await.expect("delete");
@@ -36,6 +42,10 @@ async fn at_the_bound_on_memory_values_are_refused_and_reads_and_deletes_go_on()
     there.put("from a", "v").await.expect("put");
     let late = ready_groups(&there).await.split_off(1);
     tree.apply(late.clone()).await.expect_err("a peer's value waits");
+    assert!(
+        seed(&tree, &there).await.is_err_and(|error| error.is_memory_full()),
+        "a seed would need it, too"
+    );
     use_memory(999, &memory);
     tree.apply(late).await.expect("and comes when there is room");
     assert!(tree.get("from a").is_some());

@@ -34,6 +34,8 @@ pub(crate) struct PublishedProgress {
     pub(crate) frontier: VersionVector,
     /// Whether the next walk through the keys has many to sort first.
     pub(crate) unsettled: bool,
+    /// An estimate of the memory that the live entries occupy.
+    pub(crate) live_bytes: u64,
 }
 
 pub(crate) struct AppliedState {
@@ -44,6 +46,8 @@ pub(crate) struct AppliedState {
     /// The end of the applied log, and the number of times that the frontier moved. Wakes feeds and waiting reads.
     pub(crate) moved: Latest<(Lsn, u64)>,
     pub(crate) observers: Arc<Observers>,
+    /// A change to the state that is not in the log, and that waits for the next round of conditional writes.
+    pub(crate) before_round: Mutex<Option<Box<dyn FnOnce() + Send>>>,
     /// One digest at a time.
     pub(crate) digesting: Mutex<()>,
     /// One comparison at a time.
@@ -88,6 +92,7 @@ impl State {
             claimed: self.claimed(),
             frontier: self.progress().frontier.clone(),
             unsettled: self.is_unsettled(),
+            live_bytes: self.live_bytes(),
         }
     }
 }
@@ -102,6 +107,7 @@ impl AppliedState {
             log,
             write_times: WriteTimes::default(),
             observers: Arc::default(),
+            before_round: Mutex::default(),
             digesting: Mutex::default(),
             comparing: ComparisonPace::default(),
             replicas: Mutex::default(),
@@ -127,6 +133,15 @@ impl AppliedState {
     pub(crate) fn decide(&self) -> StateWriteGuard<'_> {
         let state = self.state.write();
         StateWriteGuard { state, shown: &self.shown, unseen: Some(self.shown.lock()) }
+    }
+
+    /// Makes the change that waits for a round, if there is one. It is complete when this returns, even if another
+    /// thread had started it.
+    pub(crate) fn run_before_round(&self) {
+        let mut waiting = self.before_round.lock();
+        if let Some(change) = waiting.take() {
+            change();
+        }
     }
 
     /// Sorts new keys in small steps, and releases the state between them. A walk through the keys afterwards has

@@ -6,7 +6,7 @@ use crate::contract::TreeIdentity;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_KEY_BYTES;
-use crate::record::{Kind, Mutation};
+use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::handle::Tree;
 
 impl Tree {
@@ -52,11 +52,16 @@ impl Tree {
 
     /// Rejects a write that would grow the tree while memory is full.
     pub(crate) fn check_memory(&self, bytes: u64) -> Result<(), Error> {
-        self.0
-            .limits
-            .memory
-            .refuses(bytes)
-            .map_or(Ok(()), |full| Err(Error::new(ErrorKind::Unavailable, full)))
+        self.0.limits.memory.refuses(bytes).map_or(Ok(()), |full| Err(Error::memory_full(full)))
+    }
+
+    /// Returns whether a record of another site has to wait while memory is full.
+    ///
+    /// Updates of the internal keys of streams and consumers do not. They replace a small value, and every deletion or
+    /// trim of a stream starts with one.
+    pub(crate) fn needs_memory(&self, record: &RecordView<'_>) -> bool {
+        let is_live = || self.0.applied.read().find(record.key).is_some_and(|entry| entry.is_live());
+        record.kind == Kind::Set && !(is_stream_key(record.key) && is_live())
     }
 
     /// Rejects writes to keys outside this site's interest. A peer that is seeded from this site would never get them.

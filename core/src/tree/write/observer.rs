@@ -1,8 +1,8 @@
 //! [`Observer`]: an in-process callback that sees every effective write before the write is acknowledged.
 //!
 //! Use an observer for caches and counters that must be up to date when a write returns. It sees the groups that are
-//! applied while the process runs, but not those replayed at startup. To receive every change, read
-//! [`changes`](crate::tree::Tree::changes) instead.
+//! applied while the process runs, and replayed dead letters. It sees neither the log that is replayed at startup nor
+//! the rows of a seed. To receive every change, read [`changes`](crate::tree::Tree::changes) instead.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -35,7 +35,7 @@ pub struct ObservedWrite<'a> {
     pub record: RecordView<'a>,
     /// The version of the write.
     pub version: Version,
-    /// The position of the record in this site's log.
+    /// The position of the record in this site's log. For a replayed dead letter, the end of the log when it arrived.
     pub lsn: Lsn,
     /// Whether the write was made on this site, as opposed to being replicated to it.
     pub local: bool,
@@ -102,7 +102,7 @@ impl Observers {
     }
 
     /// Passes the effective writes of an applied group to all observers.
-    pub(super) fn show(&self, tree: &TreeName, own: OriginTag, group: &Group, lost: &Superseded) {
+    pub(in crate::tree) fn show(&self, tree: &TreeName, own: OriginTag, group: &Group, lost: &Superseded) {
         let observers = self.list.lock().observers.clone();
         for (number, observer) in observers {
             let shown = catch_unwind(AssertUnwindSafe(|| show(observer.as_ref(), own, group, lost)));

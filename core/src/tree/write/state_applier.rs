@@ -61,6 +61,7 @@ impl DurableGroups for StateApplier {
     }
 
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
+        self.applied.run_before_round();
         let (state, now) = (self.applied.read(), self.clock.shown_millis());
         read(&|key| {
             let Value { value, version, .. } = state.get(key, || now)?;

@@ -46,12 +46,16 @@ impl Cluster {
     pub(in crate::cluster) fn seeding(&self) -> Vec<String> {
         let reasons = self.trees().into_iter().filter_map(|tree| {
             let name = &tree.identity().tree;
-            if let Some((peer, bytes)) = self.0.links.seed_of(name) {
-                return Some(format!(
-                    "tree {name}: reseeding, received {bytes} bytes of a snapshot from {peer}"
-                ));
-            }
-            tree.seed_wish().map(|wish| self.waits_for_seed(&tree, &wish))
+            let state = match self.0.links.seed_of(name) {
+                Some((peer, bytes)) => {
+                    format!("tree {name}: reseeding, received {bytes} bytes of a snapshot from {peer}")
+                }
+                None => self.waits_for_seed(&tree, &tree.seed_wish()?),
+            };
+            Some(match tree.seed_memory_shortage() {
+                Some(shortage) => format!("{state}; {shortage}"),
+                None => state,
+            })
         });
         self.catching_up().into_iter().chain(reasons).collect()
     }

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::{Mutex, RwLock};
 
 use super::floors::Floors;
+use super::memory::MemoryWait;
 use super::record::{SeedRecord, Widening};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::disk::Disk;
@@ -41,8 +42,12 @@ pub(crate) struct SeedBook {
     epoch: AtomicU64,
     /// A seed is being joined with the state in memory.
     joining: AtomicBool,
-    /// The last seed that the state in memory holds.
+    /// The last seed or replayed dead letter that the state in memory holds.
     joined: AtomicU64,
+    /// The last of those that makes change readers start over.
+    imported: AtomicU64,
+    /// Set if the last seed did not fit in memory.
+    pub(super) memory_wait: Mutex<Option<MemoryWait>>,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
     refusing: Mutex<Option<String>>,
     /// Held while a seed is being received, so that only one arrives at a time.
@@ -61,6 +66,8 @@ impl SeedBook {
             dir,
             incarnation,
             joined: AtomicU64::new(record.number().get()),
+            imported: AtomicU64::new(record.imported().get()),
+            memory_wait: Mutex::default(),
             record: RwLock::new(record),
             owed: Mutex::default(),
             lacks: Mutex::default(),
@@ -198,14 +205,31 @@ impl SeedBook {
         self.epoch.fetch_add(1, Ordering::SeqCst);
     }
 
-    /// The last seed that the state in memory holds.
+    /// The last seed or replayed dead letter that the state in memory holds.
     pub(in crate::tree) fn joined(&self) -> SeedNumber {
         SeedNumber::new(self.joined.load(Ordering::SeqCst))
     }
 
-    /// Records that the in-memory state contains the latest seed. Call this before advancing the epoch.
-    pub(super) fn has_joined(&self) {
-        self.joined.store(self.record.read().number().get(), Ordering::SeqCst);
+    /// The last of those that makes change readers start over. Later numbers belong to replayed values.
+    pub(in crate::tree) fn imported(&self) -> SeedNumber {
+        SeedNumber::new(self.imported.load(Ordering::SeqCst))
+    }
+
+    /// Durably gives the next number to a dead letter that is about to be replayed. Blocks.
+    pub(in crate::tree) fn count_replay(&self, readers_start_over: bool) -> Result<(), StorageError> {
+        self.change(|record| {
+            record.replays += 1;
+            if readers_start_over {
+                record.imported_replays = record.replays;
+            }
+        })
+    }
+
+    /// Records that the in-memory state contains the latest seed or replay. Call this before advancing the epoch.
+    pub(in crate::tree) fn has_joined(&self) {
+        let record = self.record.read();
+        self.joined.store(record.number().get(), Ordering::SeqCst);
+        self.imported.store(record.imported().get(), Ordering::SeqCst);
     }
 
     pub(super) fn set_joining(&self, joining: bool) {

@@ -2,7 +2,7 @@
 //!
 //! A crash at any step leaves the tree in its state either before or after the import. The steps are:
 //!
-//! - Check every row of the seed, and advance the clock past it.
+//! - Check every row of the seed, reserve memory for it, and advance the clock past it.
 //! - Write a snapshot of the merged state next to the existing snapshots.
 //! - Name that snapshot in the seed record. From then on, the tree opens from it.
 //! - Merge the rows in memory, where readers see them.
@@ -13,8 +13,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
+use super::memory::{MemoryChange, SeedReservation};
 use super::record::SeedRecord;
 use super::rules::{KeyStatus, MergeChoice, MergeRules, joined};
 use super::survey::SeedSummary;
@@ -37,20 +40,20 @@ const LOOK: Duration = Duration::from_millis(5);
 /// The delay before retrying a step that must not be left incomplete.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The progress of the in-memory merge.
-struct Joining {
-    join: Join,
-    changed: u64,
-}
-
 impl Tree {
-    /// Imports the staged seed, whose size is `bytes`.
-    pub(super) async fn import_seed(&self, bytes: u64, dropped: DroppedWrites) -> Result<Imported, Error> {
+    /// Imports the staged seed, whose size is `bytes` and whose transfer began at `began`.
+    pub(super) async fn import_seed(
+        &self,
+        bytes: u64,
+        dropped: DroppedWrites,
+        began: Instant,
+    ) -> Result<Imported, Error> {
         let (file, theirs) = self.survey().await?;
         let theirs = Arc::new(theirs);
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
         let rules = Arc::new(self.rules(&theirs, dropped).await?);
+        let reservation = self.reserve_for_seed(&file, &rules, began).await?;
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {
             0
@@ -60,7 +63,7 @@ impl Tree {
         };
         self.take_dropped(&rules).await?;
         self.keep_joined(&file, &theirs, &rules).await?;
-        let changed = self.join_in_memory(&file, &theirs, &rules).await?;
+        let changed = self.join_in_memory(&file, &theirs, &rules, reservation).await?;
         self.settle_dropped(&rules).await;
         drop(one);
         self.take_another_snapshot();
@@ -294,39 +297,54 @@ impl Tree {
         file: &Arc<SnapshotFile>,
         theirs: &Arc<SeedSummary>,
         rules: &Arc<MergeRules>,
+        mut reservation: SeedReservation,
     ) -> Result<u64, Error> {
         self.0.seeds.set_joining(true);
-        let mut joining = Joining { join: Join::new(file, &self.interest()), changed: 0 };
+        let mut changed = 0;
+        if reservation.frees_first {
+            changed += self.merge_keys(file, rules, |change| change.freed > 0, &mut reservation).await?;
+        }
+        changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
+        self.finish_joining(theirs, rules.partitions);
+        self.0.consumers.wake_all();
+        Ok(changed)
+    }
+
+    /// Merges the keys whose effect on memory is `wanted` into the state. Returns how many of them changed.
+    async fn merge_keys(
+        &self,
+        file: &Arc<SnapshotFile>,
+        rules: &Arc<MergeRules>,
+        wanted: fn(MemoryChange) -> bool,
+        reservation: &mut SeedReservation,
+    ) -> Result<u64, Error> {
+        let (mut join, mut changed) = (Join::new(file, &self.interest()), 0);
         loop {
             let (applied, rules) = (self.0.applied.clone(), rules.clone());
             let most = self.0.limits.snapshot_chunk_bytes;
             let step = self.0.tasks.blocking(move || {
-                let (pairs, bytes) = joining.join.some(&applied, most)?;
+                let (mut pairs, bytes) = join.some(&applied, most)?;
+                pairs.retain(|pair| wanted(MemoryChange::of(&rules, std::slice::from_ref(pair))));
+                let added = MemoryChange::of(&rules, &pairs).added;
                 let mut state = applied.write();
-                for pair in &pairs {
-                    joining.changed += u64::from(state.take_pair(&rules, pair));
-                }
-                Ok::<_, SnapshotFault>((joining, bytes))
+                let taken: u64 = pairs.iter().map(|pair| u64::from(state.take_pair(&rules, pair))).sum();
+                Ok::<_, SnapshotFault>((join, bytes, added, taken))
             });
             match step.await? {
-                Ok((back, 0)) => {
-                    joining = back;
-                    break;
-                }
-                Ok((back, bytes)) => {
-                    joining = back;
+                Ok((_, 0, ..)) => return Ok(changed),
+                Ok((back, bytes, added, taken)) => {
+                    (join, changed) = (back, changed + taken);
+                    reservation.consume(added);
                     self.rest(bytes).await;
                 }
                 // The import cannot be undone, and merging a row twice is harmless, so start over.
                 Err(fault) => {
                     tracing::warn!(tree = %self.0.identity.tree, %fault, "cannot read a seed; retrying");
                     tokio::time::sleep(PAUSE).await;
-                    joining = Joining { join: Join::new(file, &self.interest()), changed: 0 };
+                    join = Join::new(file, &self.interest());
                 }
             }
         }
-        self.finish_joining(theirs, rules.partitions);
-        Ok(joining.changed)
     }
 
     fn finish_joining(&self, theirs: &SeedSummary, partitions: u16) {

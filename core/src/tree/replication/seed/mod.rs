@@ -18,6 +18,7 @@ mod import;
 mod join;
 mod lacking;
 mod late;
+mod memory;
 mod record;
 mod rescue;
 mod rules;
@@ -27,7 +28,11 @@ mod survey;
 #[cfg(test)]
 mod dropped_tests;
 #[cfg(test)]
-mod tests;
+mod memory_tests;
+#[cfg(test)]
+mod rescue_tests;
+#[cfg(test)]
+pub(in crate::tree) mod tests;
 
 pub(crate) use book::SeedBook;
 #[cfg(any(test, feature = "test-util"))]

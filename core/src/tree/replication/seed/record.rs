@@ -22,6 +22,8 @@ const MAGIC_WITH_INTEREST: &[u8; 4] = b"TWR2";
 const MAGIC_WITH_FORGONE: &[u8; 4] = b"TWR3";
 /// Precedes the restore time and one of the three formats above. Used if the tree was restored.
 const MAGIC_OF_RESTORED: &[u8; 4] = b"TWR4";
+/// Precedes the counts of replayed dead letters and one of the four formats above. Used if there was a replay.
+const MAGIC_OF_REPLAYED: &[u8; 4] = b"TWR5";
 const WHAT: &str = "the seed record";
 const NAME: &str = "SEED";
 
@@ -62,6 +64,11 @@ pub(crate) struct SeedRecord {
     pub(in crate::tree) forgone: Option<Forgone>,
     /// The time of the last restore from a backup, in milliseconds since the Unix epoch, or 0 if there was none.
     pub(in crate::tree) restored_ms: u64,
+    /// The number of dead letters that were ever replayed.
+    pub(in crate::tree) replays: u64,
+    /// The value of `replays` at the last event that makes change readers start over: a seed, or a replay that may
+    /// leave a tombstone.
+    pub(in crate::tree) imported_replays: u64,
 }
 
 /// Returns the keys that are complete according to both arguments.
@@ -74,6 +81,7 @@ impl SeedRecord {
     pub(in crate::tree) fn settle(&mut self) {
         if let Some((number, floors)) = self.pending.take() {
             self.base = Some(number);
+            self.imported_replays = self.replays;
             self.floors.join(&floors);
             self.wish = None;
             self.widening = None;
@@ -81,10 +89,19 @@ impl SeedRecord {
         }
     }
 
-    /// Returns the number of the latest imported seed. A restore counts as a seed, and its time makes the number differ
-    /// from those of any other copy of the tree.
+    /// Returns the number of the latest change to the state that is not in the log: a seed or a replayed dead letter. A
+    /// restore counts as a seed, and its time makes the number differ from those of any other copy of the tree.
     pub(in crate::tree) fn number(&self) -> SeedNumber {
-        SeedNumber::new(self.restored_ms + self.base.map_or(0, |snapshot| snapshot + 1))
+        self.number_with(self.replays)
+    }
+
+    /// Returns the number of the latest such change that makes change readers start over.
+    pub(in crate::tree) fn imported(&self) -> SeedNumber {
+        self.number_with(self.imported_replays)
+    }
+
+    fn number_with(&self, replays: u64) -> SeedNumber {
+        SeedNumber::new(self.restored_ms + self.base.map_or(0, |snapshot| snapshot + 1) + replays)
     }
 
     /// Sets the interest, and requests a seed if it was widened and the tree is not new. Returns whether anything
@@ -221,6 +238,10 @@ impl SeedRecord {
         if self.restored_ms > 0 {
             bytes = [&MAGIC_OF_RESTORED[..], &self.restored_ms.to_le_bytes(), magic].concat();
         }
+        if self.replays > 0 {
+            let (all, imported) = (self.replays.to_le_bytes(), self.imported_replays.to_le_bytes());
+            bytes = [&MAGIC_OF_REPLAYED[..], &all, &imported, &bytes].concat();
+        }
         bytes.extend_from_slice(&incarnation.get().to_le_bytes());
         match &self.wish {
             None => bytes.push(0),
@@ -262,11 +283,8 @@ impl SeedRecord {
 
     pub(super) fn decode(bytes: &[u8], incarnation: Incarnation) -> Result<Self, FormatError> {
         let (whole, crc) = bytes.split_last_chunk::<4>().ok_or(FormatError::Short(WHAT))?;
-        let (restored_ms, body) = match whole.strip_prefix(MAGIC_OF_RESTORED).map(<[u8]>::split_first_chunk) {
-            None => (0, whole),
-            Some(Some((time, body))) => (u64::from_le_bytes(*time), body),
-            Some(None) => return Err(FormatError::Short(WHAT)),
-        };
+        let ([replays, imported_replays], body) = read_prefix(whole, MAGIC_OF_REPLAYED)?;
+        let ([restored_ms], body) = read_prefix(body, MAGIC_OF_RESTORED)?;
         let has_forgone = body.starts_with(MAGIC_WITH_FORGONE);
         let has_interest = has_forgone || body.starts_with(MAGIC_WITH_INTEREST);
         if !has_interest && !body.starts_with(MAGIC) {
@@ -306,8 +324,34 @@ impl SeedRecord {
             forgone = Some(Forgone { origins, whole: read_part(&mut fields)?.ok_or_else(odd)? });
         }
         fields.finish()?;
-        Ok(Self { wish, base, floors, holes, pending, held, widening, forgone, restored_ms })
+        Ok(Self {
+            wish,
+            base,
+            floors,
+            holes,
+            pending,
+            held,
+            widening,
+            forgone,
+            restored_ms,
+            replays,
+            imported_replays,
+        })
     }
+}
+
+/// Decodes the numbers that follow an optional magic, and returns the remaining bytes. Without the magic they are zero.
+fn read_prefix<'a, const N: usize>(
+    bytes: &'a [u8],
+    magic: &[u8; 4],
+) -> Result<([u64; N], &'a [u8]), FormatError> {
+    let mut numbers = [0; N];
+    let Some(mut rest) = bytes.strip_prefix(magic) else { return Ok((numbers, bytes)) };
+    for number in &mut numbers {
+        let (field, tail) = rest.split_first_chunk().ok_or(FormatError::Short(WHAT))?;
+        (*number, rest) = (u64::from_le_bytes(*field), tail);
+    }
+    Ok((numbers, rest))
 }
 
 /// Encodes the set of complete keys, which may be empty.

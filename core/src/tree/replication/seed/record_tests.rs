@@ -81,7 +81,8 @@ fn a_record_of_seeds_reads_back_and_every_flipped_bit_is_noticed() {
     let some = Forgone { origins: [OriginTag::new(4)].into(), whole: Interest::new(["eu/"]).ok() };
     let some = SeedRecord { forgone: Some(some), ..interested() };
     let restored = SeedRecord { restored_ms: 1_790_000_000_000, ..some.clone() };
-    for record in [record(), SeedRecord::default(), interested(), nothing, all, some, restored] {
+    let replayed = SeedRecord { replays: 3, imported_replays: 1, ..restored.clone() };
+    for record in [record(), SeedRecord::default(), interested(), nothing, all, some, restored, replayed] {
         let bytes = record.encode(incarnation);
         assert_eq!(SeedRecord::decode(&bytes, incarnation), Ok(record));
         for at in 0..bytes.len() {

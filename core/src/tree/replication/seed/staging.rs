@@ -8,6 +8,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 use crate::dead_letters::DroppedWrites;
 use crate::disk::{DiskFile, OpenMode};
@@ -33,6 +34,10 @@ pub(super) struct TreeStaging {
     looked: bool,
     /// The writes that the sender covers but never had.
     dropped: DroppedWrites,
+    /// When the transfer began.
+    began: Instant,
+    /// Whether the tree was already requesting a seed before this one began.
+    was_requested: bool,
     one: OwnedMutexGuard<()>,
 }
 
@@ -77,13 +82,14 @@ impl Tree {
 
     /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
     pub(in crate::tree) async fn stage_seed(&self) -> Result<Box<dyn Staging>, Error> {
-        self.check_memory(0)?;
+        self.check_memory_wait()?;
         let Ok(one) = self.0.seeds.staging.clone().try_lock_owned() else {
             return Err(Error::new(
                 ErrorKind::Busy,
                 "another site is already seeding this tree; try again when it has finished",
             ));
         };
+        let (began, was_requested) = (Instant::now(), self.seed_wish().is_some());
         let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
         let opened = self.0.tasks.blocking(move || {
             let io = |error: std::io::Error| {
@@ -103,7 +109,35 @@ impl Tree {
         let file = opened.await??;
         let (tree, interest) = (self.clone(), self.interest());
         let (slice, dropped) = (Vec::new(), DroppedWrites::default());
-        Ok(Box::new(TreeStaging { tree, file, at: 0, slice, interest, looked: false, dropped, one }))
+        Ok(Box::new(TreeStaging {
+            tree,
+            file,
+            at: 0,
+            slice,
+            interest,
+            looked: false,
+            dropped,
+            began,
+            was_requested,
+            one,
+        }))
+    }
+
+    /// Removes the file of a seed that was merged or refused. With `withdraws`, also stops requesting a seed from any
+    /// peer.
+    async fn clear_seed(&self, withdraws: bool) {
+        let (seeds, path) = (self.0.seeds.clone(), self.seed_dir().join(SnapshotName::new(0).file()));
+        // Neither failure does harm: the next seed replaces the file, and ends the request.
+        let cleared = self.0.tasks.blocking(move || {
+            let _kept = seeds.disk.remove(&path);
+            if withdraws {
+                let _kept = seeds.change(|record| {
+                    let is_needed = record.widening.is_some() || !record.holes.is_empty();
+                    record.wish.take_if(|wish| wish.from.is_none() && !is_needed);
+                });
+            }
+        });
+        let _stopping = cleared.await;
     }
 }
 
@@ -162,7 +196,7 @@ impl Staging for TreeStaging {
 
     async fn import(mut self: Box<Self>) -> Result<Imported, Error> {
         self.flush().await?;
-        let Self { tree, at, one, interest, dropped, .. } = *self;
+        let Self { tree, at, one, interest, dropped, began, was_requested, .. } = *self;
         if interest != tree.interest() {
             let said = "the tree's interest changed during the seed; it will be requested again";
             return Err(Error::new(ErrorKind::Unavailable, said));
@@ -170,7 +204,11 @@ impl Staging for TreeStaging {
         // The merge must finish even if the caller is dropped, because a partial merge is inconsistent.
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
-            let imported = tree.import_seed(at, dropped).await;
+            let imported = tree.import_seed(at, dropped, began).await;
+            // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
+            let is_unhelpful =
+                imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();
+            tree.clear_seed(is_unhelpful && !was_requested).await;
             drop(one);
             imported
         };

@@ -154,7 +154,7 @@ fn what_nothing_waited_for_comes_too_late() {
     assert!(!comes_too_late(&mine, ME, version(ME, 30)), "own writes are measured by their marks");
 }
 
-pub(super) async fn seed(to: &Tree, from: &Tree) -> Result<Imported, Error> {
+pub(in crate::tree) async fn seed(to: &Tree, from: &Tree) -> Result<Imported, Error> {
     let mut reader = from.give_seed(&to.interest()).expect("given");
     let mut staging = to.stage_seed().await.expect("staged");
     staging.dropped(reader.dropped()).expect("a list");

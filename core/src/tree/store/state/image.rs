@@ -16,6 +16,7 @@ use super::State;
 use crate::feed::{KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, Version};
 use crate::limits::MAX_KEY_BYTES;
+use crate::tree::store::entry::ENTRY_OVERHEAD;
 #[cfg(test)]
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::range_tombstones::{RangeDeletion, RangeTombstones};
@@ -31,6 +32,13 @@ pub(crate) struct EntryImage {
     /// The position of the write or delete in this site's log.
     pub(crate) lsn: Lsn,
     pub(crate) deadline_ms: Option<u64>,
+}
+
+impl EntryImage {
+    /// Returns an estimate of the memory that the entry occupies if it is live, and 0 for a tombstone.
+    pub(crate) fn live_bytes(&self) -> u64 {
+        self.value.as_ref().map_or(0, |value| (self.key.len() + value.len()) as u64 + ENTRY_OVERHEAD)
+    }
 }
 
 /// A deleted range.
@@ -82,12 +90,12 @@ impl State {
 
     /// Returns the entries in `keys` whose log position is in `within`, in key order. Examines at most `most` entries
     /// and returns about `bytes` of keys and values. Entries from a seed are not in the log, and count as being at its
-    /// start.
+    /// start. The internal keys of streams are left out.
     pub(crate) fn rows(&self, within: Range<Lsn>, keys: &KeyRange, (most, bytes): (usize, u64)) -> StateRows {
         let (mut found, mut looked, mut taken) = (StateRows::default(), 0, 0);
         let mut last = None;
         let before = |key: &[u8]| keys.is_above(key);
-        self.walk(before, |entry| {
+        self.walk_outside_streams(before, |entry| {
             if !keys.contains(entry.key()) {
                 return false;
             }
@@ -112,11 +120,11 @@ impl State {
     }
 
     /// Returns the half-open key ranges that contain no entries, between `after` and `until`. If `until` is `None`, the
-    /// last range extends to the end of the key space.
+    /// last range extends to the end of the key space. The internal keys of streams do not interrupt a range.
     pub(crate) fn gaps(&self, after: Option<&[u8]>, until: Option<&[u8]>) -> Vec<(Bytes, Bytes)> {
         let behind = |key: &[u8]| Bytes::from([key, &[0]].concat());
         let (mut gaps, mut from) = (Vec::new(), behind(after.unwrap_or_default()));
-        self.walk(
+        self.walk_outside_streams(
             |key| after.is_some_and(|after| key <= after),
             |entry| {
                 let inside = until.is_none_or(|until| entry.key() <= until);

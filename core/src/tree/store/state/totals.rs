@@ -2,13 +2,15 @@
 
 use crate::contract::stream_keys::is_stream_key;
 use crate::tree::store::deadlines::Deadlines;
-use crate::tree::store::entry::Entry;
+use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
 
 /// Counts of all entries.
 #[derive(Debug, Default)]
 pub(super) struct EntryTotals {
     live: u64,
     bytes: u64,
+    /// The size of the live entries, in bytes.
+    live_bytes: u64,
     /// The size of the live entries of streams, in bytes.
     streams: u64,
     deadlines: Deadlines,
@@ -18,6 +20,7 @@ impl EntryTotals {
     pub(super) fn add(&mut self, entry: Entry<'_>) {
         self.bytes += entry.bytes() as u64;
         self.live += u64::from(entry.is_live());
+        self.live_bytes += if_live(entry);
         self.streams += of_streams(entry);
         if let Some(deadline) = entry.deadline_ms() {
             self.deadlines.add(deadline);
@@ -27,6 +30,7 @@ impl EntryTotals {
     pub(super) fn remove(&mut self, entry: Entry<'_>) {
         self.bytes -= entry.bytes() as u64;
         self.live -= u64::from(entry.is_live());
+        self.live_bytes -= if_live(entry);
         self.streams -= of_streams(entry);
         if let Some(deadline) = entry.deadline_ms() {
             self.deadlines.remove(deadline);
@@ -41,6 +45,11 @@ impl EntryTotals {
     /// Bytes of keys, values and deadlines.
     pub(super) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// An estimate of the memory that the live entries occupy.
+    pub(super) fn live_bytes(&self) -> u64 {
+        self.live_bytes + self.live * ENTRY_OVERHEAD
     }
 
     /// Bytes that streams keep.
@@ -59,7 +68,12 @@ impl EntryTotals {
     }
 }
 
+/// Returns the size of an entry if it is live, and 0 otherwise.
+fn if_live(entry: Entry<'_>) -> u64 {
+    if entry.is_live() { entry.bytes() as u64 } else { 0 }
+}
+
 /// Returns the size of an entry if it is a live stream entry, and 0 otherwise.
 fn of_streams(entry: Entry<'_>) -> u64 {
-    if is_stream_key(entry.key()) && entry.is_live() { entry.bytes() as u64 } else { 0 }
+    if is_stream_key(entry.key()) { if_live(entry) } else { 0 }
 }

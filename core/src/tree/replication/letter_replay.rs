@@ -1,0 +1,154 @@
+//! [`Tree::replay_letter`]: applies a dead letter, and tells everything that follows the tree.
+//!
+//! The outcome of a replay is durable before it is visible. A replayed record stays in its dead letter until snapshots
+//! contain it, and is applied again if the tree is reopened before then.
+//!
+//! The record gets no new position in the log. A replay therefore takes the next seed number, which makes sinks and
+//! change readers fetch the record as a snapshot row.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::dead_letters::check_letter;
+use crate::causal::VersionVector;
+use crate::dead_letters::{Fate, Letter};
+use crate::error::{Error, ErrorKind};
+use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
+use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, Mutation, RecordView};
+use crate::tree::handle::Tree;
+use crate::tree::store::{GroupOutcome, State, Superseded};
+use crate::wal::Conditional;
+
+impl State {
+    /// Applies the records of a dead letter, which were skipped when their block was applied. Returns those that won.
+    pub(crate) fn apply_letter<'a>(&mut self, letter: &'a Letter) -> Vec<RecordView<'a>> {
+        // The records were validated before the replay was allowed.
+        let wins = |record: &RecordView<'_>| {
+            let version = Version { hlc: record.hlc, origin: letter.origin };
+            self.apply_record(record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default())
+        };
+        letter.parsed().filter(wins).collect()
+    }
+}
+
+impl Tree {
+    /// Applies a dead letter, and returns the number of records that it contained.
+    ///
+    /// The records must pass the same checks as any other, so fix the cause first, for example by upgrading or raising
+    /// a limit. The outcome is durable before the records become visible, and they are merged using their original
+    /// versions. Sinks and change readers receive them as snapshot rows.
+    ///
+    /// The replay runs to completion even if the future is dropped.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no dead letter with this ID, `Conflict`, with the reason, if it still cannot be
+    /// applied, and `Unavailable` if it has a value and memory is full. Also fails if the outcome cannot be stored.
+    pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
+        let (tree, name) = (self.clone(), format!("replay of a dead letter of {}", self.0.identity.tree));
+        self.0.tasks.finish(name, async move { tree.replay(dot).await }).await
+    }
+
+    async fn replay(&self, dot: Dot) -> Result<u64, Error> {
+        let letters = self.letters()?;
+        let _one = letters.turn.lock().await;
+        let letter = self.waiting_letter(letters, dot)?;
+        self.check_replay(&letter)?;
+        // Wait for any snapshot or seed in progress. A snapshot that starts later covers more and contains the record.
+        let _still = self.0.snapshots.writing.lock().await;
+        if let Some(why) = self.0.applied.read().too_late(&letter) {
+            return Err(Error::new(ErrorKind::Conflict, why));
+        }
+        // A tombstone or an expired value may be reaped before a closed reader returns. Only starting over tells that
+        // reader about it.
+        let may_be_reaped =
+            letter.parsed().any(|record| record.kind != Kind::Set || record.deadline_ms.is_some());
+        let seeds = self.0.seeds.clone();
+        self.0.tasks.blocking(move || seeds.count_replay(may_be_reaped)).await??;
+        letters.settle(dot, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
+        let (records, origin) = (letter.parsed().count() as u64, letter.origin);
+        let tree = self.clone();
+        self.before_next_round(Box::new(move || tree.show_letter(&letter))).await;
+        tracing::info!(
+            tree = %self.0.identity.tree,
+            %origin,
+            partition = %dot.partition,
+            offset = %dot.offset,
+            "a dead letter was replayed"
+        );
+        Ok(records)
+    }
+
+    fn check_replay(&self, letter: &Letter) -> Result<(), Error> {
+        check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).map_err(
+            |reason| {
+                let said = format!("the dead letter still cannot be applied and is kept: {reason}");
+                Error::new(ErrorKind::Conflict, said)
+            },
+        )?;
+        if letter.parsed().any(|record| self.needs_memory(&record)) {
+            self.check_memory(letter.bytes.len() as u64)?;
+        }
+        Ok(())
+    }
+
+    /// Has the committer run `change` at the start of a round of conditional writes. At that moment all earlier rounds
+    /// are applied, so the change cannot come between a condition and the records that it allowed.
+    async fn before_next_round(&self, change: Box<dyn FnOnce() + Send>) {
+        *self.0.applied.before_round.lock() = Some(change);
+        let starts_a_round = Conditional {
+            keys: Arc::new([]),
+            bytes: 0,
+            held: 0,
+            records: 0,
+            decide: Arc::new(|_| Err(Error::condition_failed("there is nothing to write"))),
+        };
+        let _refused = self.0.writer.append_if(&starts_a_round).await;
+        // A log that has failed or is stopping starts no round, but the outcome is already stored.
+        self.0.applied.run_before_round();
+    }
+
+    /// Makes a replayed dead letter visible, and notifies observers, streams, consumers and readers of the log.
+    fn show_letter(&self, letter: &Letter) {
+        let (won, stream_bytes) = {
+            let mut state = self.0.applied.decide();
+            state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
+            // Advance the epoch under the lock that publishes the new progress, so that both change together.
+            self.0.seeds.has_joined();
+            self.0.seeds.next_epoch();
+            (state.apply_letter(letter), state.stream_bytes())
+        };
+        if !won.is_empty() {
+            let identity = &self.0.identity;
+            let group = Group::new(won.iter().map(|record| self.framed(letter, record)).collect());
+            self.0.applied.observers.show(&identity.tree, identity.origin(), &group, &Superseded::default());
+            self.0.streams.show(&group, stream_bytes);
+            self.0.consumers.wake_all();
+        }
+        self.0.applied.moved.modify(|(_, count)| *count += 1);
+    }
+
+    /// Wraps a replayed record in a block, for the components that expect a group. The block is never stored or sent.
+    fn framed(&self, letter: &Letter, record: &RecordView<'_>) -> FramedBlock {
+        let mutation = Mutation {
+            kind: record.kind,
+            key: Bytes::copy_from_slice(record.key),
+            end_key: record.end_key.map(Bytes::copy_from_slice),
+            value: Bytes::copy_from_slice(record.value),
+            deadline_ms: record.deadline_ms,
+        };
+        let mut builder =
+            BlockBuilder::new(letter.origin, self.0.identity.partitions, 0, mutation.record_bytes());
+        builder.push(&mutation, record.partition, Offset::ZERO, record.hlc, record.in_batch);
+        let frame = Frame {
+            sequence: GroupSequence::default(),
+            index: 0,
+            frames: 1,
+            length: 0,
+            first_lsn: letter.lsn,
+            closed: record.hlc,
+            skip: 0,
+        };
+        FramedBlock { frame, block: builder.seal(&VersionVector::default(), letter.incarnation) }
+    }
+}

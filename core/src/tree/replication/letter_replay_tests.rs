@@ -1,0 +1,124 @@
+//! Tests that a replayed dead letter reaches everything that follows a tree, and obeys the rules of other writes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::timeout;
+
+use crate::disk::MemDisk;
+use crate::id::Dot;
+use crate::limits::MemoryBound;
+use crate::record::Kind;
+use crate::tree::tests::{Site, letter_of, ready_groups};
+use crate::tree::{ApplyTarget, Changes, Condition, Event, ObservedWrite, Observer, Start, Tree};
+
+/// Returns a tree that has an older value of `k` in its log, and the next write of `k` as a dead letter.
+async fn parked(site: &mut Site, disk: &MemDisk, kind: Kind) -> (Tree, Dot) {
+    let mut origin_site = Site::new("a", 1);
+    let origin = origin_site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+    tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+    origin.put("first", "1").await.expect("written");
+    origin.put("k", "older").await.expect("written");
+    let written = if kind == Kind::Set { origin.put("k", "parked").await } else { origin.delete("k").await };
+    written.expect("written");
+    origin.put("last", "1").await.expect("written");
+    let groups = ready_groups(&origin).await;
+    let letter = letter_of(&groups[2..], "k");
+    tree.park(vec![letter.clone()]).await.expect("parked");
+    tree.apply(groups).await.expect("applied");
+    (tree, letter.dot())
+}
+
+/// Returns the changes that arrive without a long wait, as `key=value`, or as `key` alone for a delete.
+async fn drain(changes: &mut Changes) -> Vec<String> {
+    let mut seen = Vec::new();
+    while let Ok(event) = timeout(Duration::from_secs(2), changes.next()).await {
+        if let Event::Change(change) = event.expect("readable") {
+            let [key, value] = [&change.key, &change.value].map(|bytes| String::from_utf8_lossy(bytes));
+            seen.push(if change.kind == Kind::Set { format!("{key}={value}") } else { key.into_owned() });
+        }
+    }
+    seen
+}
+
+#[tokio::test(start_paused = true)]
+async fn open_resumed_and_new_readers_get_a_replayed_value_and_skip_nothing_of_the_log() {
+    let (mut site, disk) = (Site::new("b", 2), MemDisk::new());
+    let (tree, dot) = parked(&mut site, &disk, Kind::Set).await;
+    let mut open = tree.changes(Start::Beginning);
+    assert_eq!(drain(&mut open).await, ["first=1", "k=older", "last=1"]);
+    let before = open.position().to_string();
+    tree.put("own", "1").await.expect("written");
+    tree.put("own", "2").await.expect("written");
+    tree.replay_letter(dot).await.expect("replayed");
+    // The first record of a log has the same position as the entries that are not in the log, so it is repeated.
+    let expected = ["own=1", "own=2", "first=1", "k=parked"];
+    assert_eq!(drain(&mut open).await, expected);
+    let after = open.position().to_string();
+
+    tree.kill().await;
+    let tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
+    assert_eq!(drain(&mut tree.changes_from(before.parse().expect("a position"))).await, expected);
+    assert_eq!(drain(&mut tree.changes_from(after.parse().expect("a position"))).await, [""; 0]);
+    assert_eq!(drain(&mut tree.changes(Start::Now)).await, [""; 0]);
+    let all = drain(&mut tree.changes(Start::Beginning)).await;
+    assert_eq!(all, [&["first=1", "k=older", "last=1"][..], &expected].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_gets_a_replayed_delete() {
+    let mut site = Site::new("b", 2);
+    let (tree, dot) = parked(&mut site, &MemDisk::new(), Kind::Delete).await;
+    let mut open = tree.changes(Start::Now);
+    tree.replay_letter(dot).await.expect("replayed");
+    assert!(drain(&mut open).await.contains(&"k".to_owned()));
+}
+
+#[derive(Default)]
+struct Values(Mutex<Vec<Vec<u8>>>);
+
+impl Observer for Values {
+    fn applied(&self, write: &ObservedWrite<'_>) {
+        self.0.lock().push(write.record.value.to_vec());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_is_observed_and_never_comes_between_a_condition_and_its_write() {
+    let mut outcomes = [0, 0];
+    for delay_ms in 0..12_u64 {
+        let mut site = Site::new("b", delay_ms + 2);
+        let (tree, dot) = parked(&mut site, &MemDisk::new(), Kind::Set).await;
+        let values = Arc::new(Values::default());
+        let _observing = tree.observe(values.clone());
+        let swap = async {
+            tokio::time::sleep(Duration::from_millis(6)).await;
+            tree.put_if("k", "swapped", Condition::Value("older".into())).await
+        };
+        let replay = async {
+            tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+            tree.replay_letter(dot).await.expect("replayed");
+            tree.get("k").expect("there").value
+        };
+        let (swapped, seen) = tokio::join!(swap, replay);
+        let expected = if swapped.is_ok() { "swapped" } else { "parked" };
+        assert_eq!(seen, expected, "replay after {delay_ms} ms");
+        assert_eq!(*values.0.lock(), [expected.as_bytes()], "replay after {delay_ms} ms");
+        outcomes[usize::from(swapped.is_ok())] += 1;
+    }
+    assert!(outcomes.iter().all(|count| *count > 0), "{outcomes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_is_not_replayed_while_memory_is_full() {
+    let (mut site, disk) = (Site::new("b", 2), MemDisk::new());
+    let (tree, dot) = parked(&mut site, &disk, Kind::Set).await;
+    tree.kill().await;
+    site.limits.memory = Arc::new(MemoryBound::new(1, || Some(1)));
+    site.limits.memory.look();
+    let tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
+    assert!(tree.replay_letter(dot).await.is_err_and(|error| error.is_memory_full()));
+    assert_eq!(tree.dead_letters().len(), 1);
+}
