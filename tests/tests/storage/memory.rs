@@ -114,6 +114,8 @@ fn a_seed_that_does_not_fit_waits_and_shows_in_health() {
         assert_eq!(new.size().entries, 0);
         peer.delete_range("k010", "l").await.expect("deleted");
         world.demand_convergence(120 * SECOND).await;
+        // The refusal is reported until the next session has delivered something.
+        sleep(5 * SECOND).await;
         assert_eq!(health(&world), "");
         MEASURED.take();
     });
