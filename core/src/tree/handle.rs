@@ -168,6 +168,7 @@ impl Tree {
         let state = self.0.applied.read();
         let graves = state.graves(now);
         self.0.gauges.show_graves(graves);
+        self.0.streams.set_bytes(state.stream_bytes());
         TreeSize { entries: state.live(now), state_bytes: state.bytes(), graves, log }
     }
 

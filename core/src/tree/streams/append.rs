@@ -8,6 +8,7 @@ use tokio::sync::MutexGuard;
 use super::decision::{Decision, Place, RECORDS, Verdict};
 use super::expiring::can_expire;
 use super::handle::{Stream, StreamOptions};
+use super::json::check_items;
 use super::keys::{self, MAX_PRODUCER_BYTES};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::write_item;
@@ -86,7 +87,7 @@ pub enum Appended {
 
 impl Appended {
     /// Converts a rejected append into an error.
-    pub(in crate::tree) fn refusal(&self, path: &str) -> Error {
+    pub(super) fn refusal(&self, path: &str) -> Error {
         let why = match self {
             Self::Closed(_) => "is closed",
             Self::Missing => "does not exist",
@@ -110,7 +111,7 @@ pub(in crate::tree) struct Wanted {
 }
 
 /// The next step of an append.
-pub(in crate::tree) enum Prepared {
+pub(super) enum Prepared {
     /// No write is needed, and this is the result.
     Said(Appended),
     /// A new epoch must be started, under the stream's `beginning` lock.
@@ -137,6 +138,7 @@ impl Stream {
     /// Fails like [`Tree::put`](crate::tree::Tree::put), and also returns:
     /// - `Conflict` if the stream is closed, or if it would be the tree's first stream and a peer has not confirmed
     ///   that it supports streams.
+    /// - `Invalid` if the stream's content type is `application/json` and the item is not one JSON value.
     /// - `Unavailable` if the stream's home is another site and is unreachable. The message names that site. If the
     ///   home's response was lost, the error has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown).
     pub async fn append(&self, item: impl Into<Bytes>) -> Result<StreamPosition, Error> {
@@ -165,7 +167,7 @@ impl Stream {
     }
 
     /// Like [`write`](Self::write), but fails if another site is the stream's home. This ensures that an append is
-    /// forwarded at most once.
+    /// forwarded at most once. A refusal is not counted, because the site that forwarded the append counts it.
     ///
     /// # Errors
     /// Fails like [`append`](Self::append).
@@ -174,7 +176,7 @@ impl Stream {
         if let Some(now) = self.chain()?.stretches.last() {
             self.check_home(now)?;
         }
-        self.write(append).await
+        self.send(append, Creates::Never).await
     }
 
     /// Creates the stream, with the items of `append` as its first items. Returns [`Appended::Exists`] if the stream
@@ -191,10 +193,15 @@ impl Stream {
     }
 
     async fn run(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
-        let items = append.items.len();
         let done = self.send(append, creates).await;
-        self.tree.0.streams.gauges.note(items, &done);
+        self.count_if_refused(done.as_ref());
         done
+    }
+
+    /// Counts an append in the metrics if it was refused. A server calls this for the appends that it refuses itself.
+    #[doc(hidden)]
+    pub fn count_if_refused(&self, outcome: Result<&Appended, &Error>) {
+        self.tree.0.streams.gauges.count_if_refused(outcome);
     }
 
     async fn send(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
@@ -238,11 +245,7 @@ impl Stream {
     }
 
     /// Inspects the current state of the stream and determines the next step of an append.
-    pub(in crate::tree) async fn prepare(
-        &self,
-        wanted: &Arc<Wanted>,
-        may_begin: bool,
-    ) -> Result<Prepared, Error> {
+    pub(super) async fn prepare(&self, wanted: &Arc<Wanted>, may_begin: bool) -> Result<Prepared, Error> {
         self.check_room(&wanted.append).await?;
         let (tree, streams) = (&self.tree.0, &self.tree.0.streams);
         loop {
@@ -261,6 +264,9 @@ impl Stream {
                 if matches!(wanted.creates, Creates::Only(_)) {
                     return Ok(Prepared::Said(Appended::Exists));
                 }
+                // Check before forwarding too, because the home may run an older version that does not check.
+                let items = wanted.append.items.iter().map(|stored| &stored[1..]);
+                check_items(self.path(), &now.options, items)?;
                 if self.check_home(now).is_err() {
                     return Ok(Prepared::Elsewhere(now.home.clone()));
                 }
@@ -288,15 +294,8 @@ impl Stream {
         }
     }
 
-    /// Validates the items of a batch. They create the stream if it does not exist.
-    pub(in crate::tree) fn wanted(&self, items: Vec<Bytes>) -> Result<Arc<Wanted>, Error> {
-        let creates = Creates::IfMissing;
-        let append = self.checked(Append { items, ..Append::default() }, &creates)?;
-        Ok(Arc::new(Wanted { append, creates }))
-    }
-
     /// Validates an append before it is queued, and encodes its items as stored values.
-    fn checked(&self, mut append: Append, creates: &Creates) -> Result<Append, Error> {
+    pub(super) fn checked(&self, mut append: Append, creates: &Creates) -> Result<Append, Error> {
         let invalid = |said: String| Err(Error::new(ErrorKind::Invalid, said));
         self.check_path()?;
         if append.producer.as_ref().is_some_and(|by| by.id.is_empty() || by.id.len() > MAX_PRODUCER_BYTES) {
@@ -308,6 +307,9 @@ impl Stream {
         let asks = append.closes || matches!(creates, Creates::Only(_)) || !append.items.is_empty();
         if !asks || append.items.len() > MAX_BATCH_OPERATIONS - RECORDS {
             return invalid(format!("an append must have 1 to {} items", MAX_BATCH_OPERATIONS - RECORDS));
+        }
+        if let Creates::Only(options) = creates {
+            check_items(self.path(), options, append.items.iter().map(|item| &item[..]))?;
         }
         append.items.iter_mut().for_each(|item| *item = write_item(item));
         let key = keys::of_item(self.path(), StreamEpoch { begun: Hlc::ZERO, site: 0 }, 0);

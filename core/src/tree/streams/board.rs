@@ -16,7 +16,7 @@ use super::room::Largest;
 use super::rules::rule_for;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
-use crate::id::{ClusterId, Hlc, SeedNumber};
+use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::latest::Latest;
 use crate::limits::StreamRule;
 use crate::record::{Group, Kind};
@@ -25,7 +25,7 @@ use crate::tree::lifecycle::open::TreeConfig;
 use crate::tree::store::State;
 
 /// The number of slots that stay cached while unused, at about 1 KiB each. An HTTP append uses its stream only briefly,
-/// and looking up the stream's epochs takes longer than the append itself.
+/// and looking up the stream's epochs takes longer than the append itself. Paths without a stream are never cached.
 const KEPT: usize = 4_096;
 
 /// Counters of the writes that were applied to a stream.
@@ -48,20 +48,31 @@ pub(super) struct Slot {
     /// Held from the start of a new epoch until the epoch is visible.
     pub(super) beginning: tokio::sync::Mutex<()>,
     pub(super) chain: Mutex<Option<(Seen, Arc<Chain>)>>,
+    /// Whether the slot is in [`Streams::kept`].
+    is_kept: AtomicBool,
+    /// The index that lists this slot.
+    index: Arc<SlotIndex>,
 }
 
-/// The slots of a tree by path.
-#[derive(Debug, Default)]
-struct Slots {
-    by_path: HashMap<Arc<str>, Weak<Slot>, RandomState>,
-    /// The most recently created slots, which stay cached even while unused.
-    kept: VecDeque<Arc<Slot>>,
+impl Drop for Slot {
+    fn drop(&mut self) {
+        let mut index = self.index.lock();
+        // Another slot may already have taken the path, after the last reference to this one was dropped.
+        if index.get(&self.path).is_some_and(|slot| slot.strong_count() == 0) {
+            index.remove(&self.path);
+        }
+    }
 }
+
+/// The slots of a tree by path. A slot removes itself when it is dropped, so never drop one while holding this lock.
+type SlotIndex = Mutex<HashMap<Arc<str>, Weak<Slot>, RandomState>>;
 
 /// The streams of a tree that are in use, and the peers that they are replicated to.
 #[derive(Debug)]
 pub(in crate::tree) struct Streams {
-    slots: Mutex<Slots>,
+    slots: Arc<SlotIndex>,
+    /// The slots of the most recently opened streams, which stay cached even while unused.
+    kept: Mutex<VecDeque<Arc<Slot>>>,
     /// Whether any stream was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
     /// Whether the task that handles [`expiring`](Self::expiring) has been started.
@@ -80,6 +91,7 @@ pub(in crate::tree) struct Streams {
     opened: Hlc,
     /// The ID of this site in epochs.
     own: u32,
+    origin: OriginTag,
     receivers: Mutex<BTreeSet<ClusterId>>,
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
     /// here, and whether each supports streams.
@@ -89,7 +101,8 @@ pub(in crate::tree) struct Streams {
 impl Streams {
     pub(in crate::tree) fn new(config: &TreeConfig, state: &State) -> Self {
         Self {
-            slots: Mutex::default(),
+            slots: Arc::default(),
+            kept: Mutex::default(),
             is_used: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
             expiring: Mutex::default(),
@@ -100,6 +113,7 @@ impl Streams {
             largest: tokio::sync::Mutex::default(),
             opened: config.clock.last(),
             own: StreamEpoch::new(Hlc::ZERO, config.cluster.tag()).site,
+            origin: config.cluster.tag(),
             receivers: Mutex::default(),
             met: Mutex::default(),
         }
@@ -109,25 +123,40 @@ impl Streams {
     pub(super) fn slot(&self, path: String) -> Arc<Slot> {
         let mut slots = self.slots.lock();
         self.is_used.store(true, Ordering::Release);
-        if let Some(slot) = slots.by_path.get(&*path).and_then(Weak::upgrade) {
+        if let Some(slot) = slots.get(&*path).and_then(Weak::upgrade) {
             return slot;
         }
         let path: Arc<str> = path.into();
-        if slots.by_path.len() == slots.by_path.capacity() {
-            slots.by_path.retain(|_, slot| slot.strong_count() > 0);
-        }
-        if slots.kept.len() == KEPT {
-            slots.kept.pop_front();
-        }
         let slot = Arc::new(Slot {
             path: path.clone(),
             moved: Latest::new(Moved::default()),
             beginning: tokio::sync::Mutex::default(),
             chain: Mutex::default(),
+            is_kept: AtomicBool::new(false),
+            index: self.slots.clone(),
         });
-        slots.by_path.insert(path, Arc::downgrade(&slot));
-        slots.kept.push_back(slot.clone());
+        slots.insert(path, Arc::downgrade(&slot));
         slot
+    }
+
+    /// Caches the slot of an existing stream, replacing the oldest one if the cache is full.
+    pub(super) fn keep(&self, slot: &Arc<Slot>) {
+        let mut kept = self.kept.lock();
+        if slot.is_kept.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        if kept.len() == KEPT
+            && let Some(oldest) = kept.pop_front()
+        {
+            oldest.is_kept.store(false, Ordering::Relaxed);
+        }
+        kept.push_back(slot.clone());
+    }
+
+    /// Returns the number of paths that take up memory.
+    #[cfg(test)]
+    pub(super) fn slot_count(&self) -> usize {
+        self.slots.lock().len()
     }
 
     /// Returns true for the first use of any stream in the tree.
@@ -135,13 +164,23 @@ impl Streams {
         !self.is_watched.load(Ordering::Acquire) && !self.is_watched.swap(true, Ordering::AcqRel)
     }
 
-    /// Wakes the users of the streams that a group changed. `bytes` is the new total size of all streams.
-    pub(in crate::tree) fn show(&self, group: &Group, bytes: u64) {
+    /// Records the total size of all streams.
+    pub(in crate::tree) fn set_bytes(&self, bytes: u64) {
         self.gauges.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
+    }
+
+    /// Counts the items that this site appended in a group, and wakes the users of the streams that the group changed.
+    /// `bytes` is the new total size of all streams.
+    pub(in crate::tree) fn show(&self, group: &Group, bytes: u64) {
+        self.set_bytes(bytes);
         if !self.is_used.load(Ordering::Acquire) {
             return;
         }
-        for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
+        let records = group.blocks().iter().flat_map(|framed| {
+            let is_own = framed.block.origin() == self.origin;
+            framed.block.records().flatten().map(move |record| (record, is_own))
+        });
+        for (record, is_own) in records {
             let Some((path, _, rest)) = Some(record.key).filter(|key| is_stream_key(key)).and_then(parse)
             else {
                 continue;
@@ -156,6 +195,11 @@ impl Streams {
                     }
                     true
                 }
+                // Items are counted here, because an append completes even if its caller has gone.
+                Some((part, _)) if *part == Part::Item as u8 && is_own && record.kind == Kind::Set => {
+                    self.gauges.appended.inc();
+                    continue;
+                }
                 _ => continue,
             };
             if rule_for(&self.rules, path).is_some() {
@@ -164,7 +208,7 @@ impl Streams {
                     touched.insert(path.into());
                 }
             }
-            let Some(slot) = self.slots.lock().by_path.get(path).and_then(Weak::upgrade) else { continue };
+            let Some(slot) = self.slots.lock().get(path).and_then(Weak::upgrade) else { continue };
             let ends = || read::<StreamState>(path, record.value).is_ok_and(|state| state.deleted);
             let changes = begins || ends();
             slot.moved.modify(|moved| {

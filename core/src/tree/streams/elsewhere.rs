@@ -5,9 +5,18 @@ use std::time::Duration;
 use super::append::{Append, Appended};
 use super::handle::Stream;
 use crate::error::{Error, ErrorDetail};
+use crate::tree::handle::Tree;
 
 /// How long a forwarded append waits for its items to arrive. They are already durable at the home.
 const PATIENCE: Duration = Duration::from_secs(5);
+
+impl Tree {
+    /// Returns the maximum size of an append in bytes, including the keys of its items.
+    #[doc(hidden)]
+    pub fn max_append_bytes(&self) -> usize {
+        self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes)
+    }
+}
 
 impl Stream {
     /// Forwards an append to the stream's home. `append` must be validated, with its items encoded as stored values.

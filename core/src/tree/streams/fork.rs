@@ -3,6 +3,7 @@
 //! A fork's first epoch lists the epochs whose items it shares. That list alone defines the shared part, and no item is
 //! copied. The same batch writes a key to each listed epoch, which retains the epoch's items until the fork is deleted.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -12,6 +13,7 @@ use super::append::{Append, Appended};
 use super::chain::Chain;
 use super::expiring::can_expire;
 use super::handle::{Stream, StreamOptions};
+use super::json::check_items;
 use super::keys::{self, Part};
 use super::position::{StreamEpoch, StreamPosition};
 use super::reader::StreamStart;
@@ -22,6 +24,10 @@ use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::wal::Conditional;
+
+/// The maximum number of streams whose items one fork can share. A fork writes a key to each of them, so the cost of a
+/// line of forks of forks grows with the square of its length. At this limit, the line takes about 34,000 keys.
+pub(super) const MAX_FORK_ANCESTORS: usize = 256;
 
 /// The options of [`Stream::fork`]. By default, the fork starts after the last item of the source.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,6 +95,8 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append), and also returns:
     /// - `Invalid` if this stream does not contain the fork point.
+    /// - `TooLarge` if the fork would share the items of more than 256 streams, because it is a fork of a fork, and so
+    ///   on.
     /// - `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the fork point was trimmed, or
     ///   if either stream was deleted and still has forks.
     pub async fn fork(&self, path: impl Into<String>, fork: Fork) -> Result<Appended, Error> {
@@ -141,6 +149,8 @@ impl Stream {
         let first = state.first.max(1);
         let leaving = self.leaving(&chain, &state, fork)?;
         let shared = self.shared(&chain, first, leaving.last);
+        self.check_ancestors(&shared)?;
+        check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
         tree.clock.ready_to_write().await?;
         let epoch = StreamEpoch::new(tree.clock.tick()?, tree.identity.origin());
         let can_end = can_expire(&options);
@@ -219,6 +229,20 @@ impl Stream {
             })
         });
         parts.collect()
+    }
+
+    /// Refuses a fork that would share the items of too many streams.
+    fn check_ancestors(&self, shared: &[SharedRecord]) -> Result<(), Error> {
+        let ancestors = shared.iter().map(|part| &part.path).collect::<BTreeSet<_>>().len();
+        if ancestors <= MAX_FORK_ANCESTORS {
+            return Ok(());
+        }
+        let message = format!(
+            "a fork of {:?} would share the items of {ancestors} streams, and the limit for forks of forks is \
+             {MAX_FORK_ANCESTORS}; trim the items that it inherited, or copy its items to a new stream and fork that",
+            self.path()
+        );
+        Err(Error::new(ErrorKind::TooLarge, message))
     }
 
     /// Returns the mutations that create a fork, and the number of the fork's last item.
@@ -304,7 +328,7 @@ impl Stream {
                 let fork = self.tree.stream(path);
                 let begins = StreamEpoch::from_bytes(&row.key[prefix.len()..]);
                 let chain = fork.chain()?;
-                let counts = chain.stretches.iter().any(|stretch| Some(stretch.epoch) == begins);
+                let counts = chain.stretches.iter().rev().any(|stretch| Some(stretch.epoch) == begins);
                 let first = match chain.stretches.last().filter(|_| counts) {
                     Some(now) => fork.state(now)?.first,
                     None => 0,

@@ -216,3 +216,48 @@ async fn forks_hold_their_items_whatever_happens_to_the_others() {
     }
     assert!(cut.iter().all(|count| *count > 3), "{cut:?} were cut short behind and before their write");
 }
+
+/// Creates the streams `0` to `last`, each of which forks the one before and adds an item.
+async fn line_of_forks(tree: &Tree, last: usize) {
+    append_all(tree, "0", &["0"]).await;
+    for depth in 1..=last {
+        let own = Fork { items: vec![depth.to_string().into()], ..Fork::default() };
+        fork(tree, &(depth - 1).to_string(), &depth.to_string(), own).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn forks_of_forks_are_refused_above_their_limit_until_the_source_is_trimmed() {
+    let mut site = crate::tree::tests::Site::new("a", 3);
+    site.limits = crate::limits::Limits::default();
+    let tree = site.open(std::sync::Arc::new(crate::disk::MemDisk::new())).await.expect("opens");
+    let limit = super::fork::MAX_FORK_ANCESTORS;
+    line_of_forks(&tree, limit).await;
+    let (deepest, keys) = (tree.stream(limit.to_string()), rows(&tree));
+    assert_eq!(texts(&tree, deepest.path()).len(), limit + 1);
+    assert!(keys < 34_000, "{keys} keys");
+    let refused = deepest.fork("next", Fork::default()).await.expect_err("one too many");
+    assert!(refused.kind() == ErrorKind::TooLarge && refused.to_string().contains("is 256"), "{refused}");
+    assert_eq!(rows(&tree), keys);
+    deepest.trim(limit as u64).await.expect("trimmed");
+    fork(&tree, deepest.path(), "next", Fork::default()).await;
+    assert_eq!(texts(&tree, "next"), ["255", "256"]);
+}
+
+/// The last fork retains all items, so each trim finds all of its ancestors still holding some. Following each of them
+/// to its own ancestors would take 2^40 steps.
+#[tokio::test(start_paused = true)]
+async fn a_line_of_trimmed_forks_is_cleared_without_following_every_route_through_it() {
+    let mut site = crate::tree::tests::Site::new("a", 4);
+    site.limits = crate::limits::Limits::default();
+    let tree = site.open(std::sync::Arc::new(crate::disk::MemDisk::new())).await.expect("opens");
+    line_of_forks(&tree, 40).await;
+    for depth in 0..40 {
+        tree.stream(depth.to_string()).trim(u64::MAX).await.expect("trimmed");
+    }
+    assert_eq!(texts(&tree, "40").len(), 41);
+    for depth in 0..=40 {
+        tree.stream(depth.to_string()).delete().await.expect("deleted");
+    }
+    assert_eq!(rows(&tree), 0);
+}

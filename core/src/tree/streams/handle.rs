@@ -242,6 +242,9 @@ impl Stream {
         }
         let chain = Arc::new(self.tree.chain_of(&self.path)?);
         *self.slot.chain.lock() = Some((seen, chain.clone()));
+        if !chain.stretches.is_empty() {
+            self.tree.0.streams.keep(&self.slot);
+        }
         Ok(chain)
     }
 
@@ -277,7 +280,7 @@ impl Stream {
     }
 
     /// Returns the error for a write that must be made on the stream's home.
-    pub(in crate::tree) fn not_home(&self, home: &str) -> Error {
+    pub(super) fn not_home(&self, home: &str) -> Error {
         let said = format!("site {home} is the home of stream {:?}; send the write there", self.path);
         Error::new(ErrorKind::Unavailable, said)
     }

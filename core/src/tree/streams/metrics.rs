@@ -5,9 +5,26 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::append::Appended;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
+
+/// The reasons whose series of refused appends exist from the start.
+const REASONS: [&str; 13] = [
+    "behind",
+    "busy",
+    "closed",
+    "conflict",
+    "fell_off",
+    "fenced",
+    "gap",
+    "invalid",
+    "missing",
+    "outcome_unknown",
+    "too_large",
+    "type",
+    "unavailable",
+];
 
 /// The metric families that all trees of a site share.
 #[derive(Clone, Debug)]
@@ -50,34 +67,39 @@ impl StreamMetrics {
     pub(in crate::tree) fn of(&self, tree: &TreeName, kept: u64) -> StreamGauges {
         let labels = vec![("tree", tree.to_string())];
         self.bytes.get_or_create(&labels).set(i64::try_from(kept).unwrap_or(i64::MAX));
-        StreamGauges {
+        let gauges = StreamGauges {
             tree: tree.to_string(),
             appended: self.appended.get_or_create(&labels).clone(),
             refused: self.refused.clone(),
             bytes: self.bytes.get_or_create(&labels).clone(),
             followers: self.followers.get_or_create(&labels).clone(),
+        };
+        for reason in REASONS {
+            gauges.count_refusals(reason, 0);
         }
+        gauges
     }
 }
 
 impl StreamGauges {
-    /// Counts an append.
-    pub(super) fn note(&self, items: usize, done: &Result<Appended, Error>) {
-        let reason = match done {
-            Ok(Appended::Done(_)) => {
-                self.appended.inc_by(items as u64);
-                return;
-            }
-            Ok(Appended::Repeated { .. } | Appended::Exists) => return,
+    /// Counts an append if it was refused.
+    pub(super) fn count_if_refused(&self, outcome: Result<&Appended, &Error>) {
+        let reason = match outcome {
+            Ok(Appended::Done(_) | Appended::Repeated { .. } | Appended::Exists) => return,
             Ok(Appended::Closed(_)) => "closed",
             Ok(Appended::Fenced(_)) => "fenced",
             Ok(Appended::Gap { .. }) => "gap",
             Ok(Appended::Behind) => "behind",
             Ok(Appended::OtherType) => "type",
             Ok(Appended::Missing) => "missing",
+            Err(error) if error.kind() == ErrorKind::NotFound => "missing",
             Err(error) => error.name(),
         };
+        self.count_refusals(reason, 1);
+    }
+
+    fn count_refusals(&self, reason: &str, count: u64) {
         let labels = vec![("tree", self.tree.clone()), ("reason", reason.to_owned())];
-        self.refused.get_or_create(&labels).inc();
+        self.refused.get_or_create(&labels).inc_by(count);
     }
 }

@@ -9,6 +9,7 @@
 //! item on every site and is never reused.
 
 mod append;
+mod batch_part;
 mod board;
 mod chain;
 mod decision;
@@ -16,9 +17,11 @@ mod elsewhere;
 mod expiring;
 mod fork;
 mod handle;
+mod json;
 mod keys;
 mod metrics;
 mod moving;
+mod paths;
 mod position;
 mod reader;
 mod records;
@@ -33,8 +36,8 @@ mod room_tests;
 #[cfg(test)]
 mod tests;
 
+pub(super) use append::Wanted;
 pub use append::{Append, Appended, StreamProducer};
-pub(super) use append::{Prepared, Wanted};
 pub(super) use board::Streams;
 pub(super) use decision::Verdict;
 pub use fork::{Fork, ForkPart, ForkedFrom};

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::board::Moved;
@@ -95,7 +96,7 @@ impl StreamReader {
     /// # Errors
     /// Returns `Conflict` with the detail [`FellOff`](crate::error::ErrorDetail::FellOff) if the reader's position no
     /// longer exists, because it was trimmed, or because the stream was deleted or restored from an older copy. Start a
-    /// new reader.
+    /// new reader. Returns `NotFound` if the tree was deleted.
     pub async fn next(&mut self) -> Result<StreamItem, Error> {
         loop {
             if let Some(item) = self.take()? {
@@ -108,8 +109,11 @@ impl StreamReader {
     /// Waits until the stream may have changed since the last call to [`take`](Self::take), either by a new item or by
     /// ending. Cancel-safe.
     pub async fn changed(&self) {
-        if tokio::time::timeout(LOOK_AGAIN, self.follower.changed()).await.is_err() {
-            *self.stream.slot.chain.lock() = None;
+        tokio::select! {
+            biased;
+            () = self.follower.changed() => {}
+            _deleted = self.stream.tree.gone() => {}
+            () = tokio::time::sleep(LOOK_AGAIN) => *self.stream.slot.chain.lock() = None,
         }
     }
 
@@ -118,6 +122,12 @@ impl StreamReader {
     /// # Errors
     /// Fails like [`next`](Self::next).
     pub fn take(&mut self) -> Result<Option<StreamItem>, Error> {
+        let tree = &self.stream.tree;
+        if tree.0.deleted.is_cancelled()
+            && let Some(deleted) = tree.gone().now_or_never()
+        {
+            return Err(deleted);
+        }
         loop {
             self.follower.get();
             let chain = self.stream.chain()?;

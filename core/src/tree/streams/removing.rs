@@ -1,10 +1,12 @@
 //! Removes items from a stream. The stream's state is updated first, so a crash never exposes a partial removal.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 
+use super::chain::{Chain, Stretch};
 use super::handle::Stream;
 use super::keys::{self, Part};
 use super::position::{StreamEpoch, StreamPosition};
@@ -164,36 +166,50 @@ impl Stream {
     /// Removes the trimmed and deleted items of this stream, and items of other streams that only deleted forks
     /// retained.
     pub(super) async fn clear(&self) -> Result<(), Error> {
-        let mut next = vec![self.clone()];
-        while let Some(stream) = next.pop() {
-            next.extend(stream.remove_trimmed().await?);
-            next.extend(stream.remove_deleted().await?);
+        self.remove_trimmed().await?;
+        let mut paths = self.released_sources()?;
+        paths.extend(self.remove_deleted().await?.into_iter().map(|source| source.path));
+        while let Some(path) = paths.pop_first() {
+            // A fork lists all of its ancestors, so the source's own sources need not be followed. That would visit the
+            // first stream in a line of n trimmed forks 2^n times.
+            let source = self.tree.stream(&*path);
+            source.remove_trimmed().await?;
+            paths.extend(source.remove_deleted().await?.into_iter().map(|source| source.path));
         }
         Ok(())
     }
 
-    /// Removes the items that the state marks as trimmed. Returns the source streams whose items this fork may have
-    /// released.
-    async fn remove_trimmed(&self) -> Result<Vec<Self>, Error> {
-        let (chain, mut shares) = (self.chain()?, Vec::new());
+    /// Returns the stretches of the stream, each with the number before which its items are trimmed. Returns none
+    /// unless this site is the stream's home.
+    fn trimmed_stretches<'c>(&self, chain: &'c Chain) -> Result<Vec<(&'c Stretch, u64)>, Error> {
         let Some(now) = chain.stretches.last().filter(|now| self.check_home(now).is_ok()) else {
-            return Ok(shares);
+            return Ok(Vec::new());
         };
         let first = self.state(now)?.first;
-        for stretch in &chain.stretches {
-            // Items after the end of a stretch were rolled back, and must not be trimmed.
-            let end = stretch.last.map_or(first, |last| first.min(last.saturating_add(1)));
-            match &stretch.path {
-                None => self.remove(stretch.epoch, end).await?,
-                Some(path) => {
-                    let source = self.tree.stream(&**path);
-                    if source.first_item(stretch.epoch, 0).is_some_and(|there| there < end) {
-                        shares.push(source);
-                    }
-                }
+        // Items after the end of a stretch were rolled back, and must not be trimmed.
+        let end = |stretch: &Stretch| stretch.last.map_or(first, |last| first.min(last.saturating_add(1)));
+        Ok(chain.stretches.iter().map(|stretch| (stretch, end(stretch))).collect())
+    }
+
+    /// Removes the stream's own items that the state marks as trimmed.
+    async fn remove_trimmed(&self) -> Result<(), Error> {
+        let chain = self.chain()?;
+        for (stretch, end) in self.trimmed_stretches(&chain)? {
+            if stretch.path.is_none() {
+                self.remove(stretch.epoch, end).await?;
             }
         }
-        Ok(shares)
+        Ok(())
+    }
+
+    /// Returns the paths of the streams that still store items that this fork has trimmed.
+    fn released_sources(&self) -> Result<BTreeSet<Arc<str>>, Error> {
+        let chain = self.chain()?;
+        let released = self.trimmed_stretches(&chain)?.into_iter().filter_map(|(stretch, end)| {
+            let source = self.tree.stream(&**stretch.path.as_ref()?);
+            source.first_item(stretch.epoch, 0).is_some_and(|first| first < end).then_some(source.path)
+        });
+        Ok(released.collect())
     }
 
     /// Removes the deleted streams at this path whose home is this site, except for the items that forks need. Returns
@@ -242,6 +258,10 @@ impl Stream {
 
     /// Removes the items of an epoch before the number `end`, except for those that forks need.
     async fn remove(&self, epoch: StreamEpoch, end: u64) -> Result<(), Error> {
+        // Reading the holds takes time for every fork of the stream, so do it only if there is something to remove.
+        if self.first_item(epoch, 0).is_none_or(|first| first >= end) {
+            return Ok(());
+        }
         let mut from = 0;
         for (first, last) in self.held(epoch)?.into_iter().chain([(end, u64::MAX)]) {
             let until = first.min(end);

@@ -28,6 +28,12 @@ impl Stream {
         if most == 0 || kept < most || append.items.is_empty() {
             return Ok(());
         }
+        // A seed can remove items without updating the gauge, so confirm the size before refusing.
+        let kept = inner.applied.read().stream_bytes();
+        inner.streams.set_bytes(kept);
+        if kept < most {
+            return Ok(());
+        }
         let (path, bytes) = self.tree.largest_stream().await;
         let said = format!(
             "the streams of tree {} use {kept} bytes, and streams.max_bytes is {most}: \
@@ -39,11 +45,6 @@ impl Stream {
 }
 
 impl Tree {
-    /// Counts the items of a batch.
-    pub(in crate::tree) fn count_items(&self, items: usize) {
-        self.0.streams.gauges.appended.inc_by(items as u64);
-    }
-
     /// Returns the largest stream and its size in bytes. Concurrent callers share one search.
     async fn largest_stream(&self) -> (String, u64) {
         let mut known = self.0.streams.largest.lock().await;

@@ -127,3 +127,49 @@ async fn a_tree_that_may_not_write_trims_and_deletes_nothing_by_itself() {
 fn kind_of(said: &Result<(), crate::error::Error>) -> Option<ErrorKind> {
     said.as_ref().err().map(crate::error::Error::kind)
 }
+
+#[tokio::test(start_paused = true)]
+async fn asking_for_streams_that_do_not_exist_keeps_no_memory() {
+    let (_site, _disk, tree) = super::tests::opened(5).await;
+    tree.stream("there").append("x").await.expect("appended");
+    assert_eq!(numbers(&tree, "there"), [1]);
+    for number in 0..10_000 {
+        let stream = tree.stream(format!("missing/{number}"));
+        assert_eq!(stream.info().expect("readable"), None);
+        assert_eq!(stream.read(StreamStart::Now).expect("readable").take().expect("readable"), None);
+    }
+    assert_eq!(tree.0.streams.slot_count(), 1, "only the existing stream is cached");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_size_of_the_streams_is_corrected_after_a_change_that_bypassed_the_log() {
+    let (mut site, disk) = (Site::new("a", 6), MemDisk::new());
+    site.limits.stream_bytes = 20_000;
+    let tree = site.open(Arc::new(disk)).await.expect("opens");
+    append(&tree, "s", 1, 100).await;
+    let (streams, real) = (&tree.0.streams, tree.0.streams.gauges.bytes.get());
+    // A seed replaces items without applying a group, which leaves an outdated size like this one.
+    streams.set_bytes(30_000);
+    tree.size();
+    assert_eq!(streams.gauges.bytes.get(), real);
+    streams.set_bytes(30_000);
+    append(&tree, "s", 1, 100).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_ends_as_soon_as_its_tree_is_deleted() {
+    let (_site, _disk, tree) = super::tests::opened(7).await;
+    append(&tree, "s", 1, 1).await;
+    let follow = async |path: &str| {
+        let mut reader = tree.stream(path).read(StreamStart::Now).expect("readable");
+        (reader.next().await.expect_err("the tree is gone").kind(), tokio::time::Instant::now())
+    };
+    let delete = async {
+        tokio::time::sleep(Duration::from_millis(1_500)).await;
+        let deleted_at = tokio::time::Instant::now();
+        tree.end_for_good().await;
+        (ErrorKind::NotFound, deleted_at)
+    };
+    let (existing, missing, expected) = tokio::join!(follow("s"), follow("missing"), delete);
+    assert_eq!([existing, missing], [expected; 2]);
+}

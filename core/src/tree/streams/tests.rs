@@ -410,6 +410,10 @@ async fn what_is_known_of_a_stream_stays_between_two_uses_within_a_bound() {
     let before = known();
     assert_eq!(known(), before, "nobody held it, and it was not looked up again");
     let first = Arc::downgrade(&tree.stream("s").slot);
-    (0..10_000).for_each(|number| drop(tree.stream(format!("many/{number}"))));
+    for number in 0..5_000 {
+        let other = tree.stream(format!("many/{number}"));
+        other.append("1").await.expect("appended");
+        other.existing().expect("it exists");
+    }
     assert_eq!(first.strong_count(), 0, "others have taken its place");
 }

@@ -12,7 +12,7 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Version;
 use crate::record::Mutation;
 use crate::tree::handle::Tree;
-use crate::tree::streams::{Appended, Prepared, Stream, StreamPosition, Verdict, Wanted};
+use crate::tree::streams::{Appended, Stream, StreamPosition, Verdict, Wanted};
 use crate::wal::Conditional;
 
 /// A set of writes that is applied atomically on every site. Pass it to [`Tree::commit`].
@@ -168,7 +168,6 @@ impl Tree {
             let (last, behind) = (last[&path], items[&path].len() - 1 - at);
             StreamPosition { number: last.number - behind as u64, ..last }
         };
-        self.count_items(places.len());
         Ok(Committed { version, appended: places.into_iter().map(position).collect() })
     }
 
@@ -202,12 +201,10 @@ impl Tree {
         loop {
             let mut decisions = Vec::with_capacity(streams.len());
             for (stream, wanted) in streams {
-                match stream.prepare(wanted, may_begin).await? {
-                    Prepared::Said(said) => return Err(said.refusal(stream.path())),
-                    Prepared::Begins => return Ok(None),
-                    Prepared::Elsewhere(home) => return Err(stream.not_home(&home)),
-                    Prepared::Decides(decision) => decisions.push(decision),
-                }
+                let Some(decision) = stream.prepare_in_batch(wanted, may_begin).await? else {
+                    return Ok(None);
+                };
+                decisions.push(decision);
             }
             let appends = decisions.iter().map(|decision| decision.conditional());
             let all = Conditional::all(parts.iter().cloned().chain(appends).collect());
@@ -221,7 +218,7 @@ impl Tree {
             for ((stream, _), decision) in streams.iter().zip(&decisions) {
                 match decision.verdict() {
                     Some(Verdict::Said(Appended::Done(position))) => last.push(position),
-                    Some(Verdict::Said(said)) => return Err(said.refusal(stream.path())),
+                    Some(Verdict::Said(said)) => return Err(stream.refuse_batch(&said)),
                     Some(Verdict::MovedOn) => has_moved = true,
                     None => {}
                 }
