@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, LinkSender};
+use tidewire_core::transport::{Link, LinkReceiver, LinkSender, append_parts};
 use tidewire_core::tree::{Append, Appended, StreamProducer};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -47,7 +47,7 @@ impl AppendLink {
 
 impl PeerClient {
     pub(crate) async fn have_appended(&self, path: &str, append: &Append) -> Result<Appended, Error> {
-        self.check_version()?;
+        self.check_peer("accept forwarded appends")?;
         let Append { items, producer, sequence, closes, content_type } = append.clone();
         let nobody = || StreamProducer { id: String::new(), epoch: 0, sequence: 0 };
         let by = producer.unwrap_or_else(nobody);
@@ -78,8 +78,7 @@ impl PeerClient {
     fn append_link(&self) -> Result<mpsc::Sender<AppendJob>, Error> {
         let AppendLink { jobs, tasks } = &self.appends;
         let peer = &self.config.peer.peer;
-        let paused = || Error::new(ErrorKind::Unavailable, format!("the links with {peer} are paused"));
-        let tasks = tasks.as_ref().ok_or_else(paused)?;
+        let tasks = tasks.as_ref().ok_or_else(|| self.stopped())?;
         let mut jobs = jobs.lock();
         if let Some(there) = jobs.as_ref().filter(|there| !there.is_closed()) {
             return Ok(there.clone());
@@ -95,7 +94,7 @@ impl PeerClient {
     async fn carry(self, mut jobs: mpsc::Receiver<AppendJob>) {
         let mut waiting = BTreeMap::new();
         let said = match self.greet_for_appends().await {
-            Ok((sender, receiver)) => exchange(sender, receiver, &mut jobs, &mut waiting).await,
+            Ok((sender, receiver)) => exchange(&self, sender, receiver, &mut jobs, &mut waiting).await,
             Err(error) => Some(error.to_string()),
         };
         jobs.close();
@@ -117,10 +116,42 @@ impl PeerClient {
         sent.map_err(|error| ShipError::Link { peer: self.config.peer.peer.clone(), error })?;
         Ok((sender, receiver))
     }
+
+    /// Sends an append, in parts if it is large. The inner error refuses only this append, of which nothing was sent.
+    async fn send_append(
+        &self,
+        sender: &mut dyn LinkSender,
+        request: wire::AppendRequest,
+    ) -> Result<Result<(), Error>, LinkError> {
+        // The peer may have been paused while the append was queued.
+        if let Err(stopped) = self.check_running() {
+            return Ok(Err(stopped));
+        }
+        let frame = |request| Frame::new(0, Body::AppendRequest(request));
+        if self.board.joins_appends() {
+            for part in append_parts::split(request) {
+                sender.send(frame(part)).await?;
+            }
+            return Ok(Ok(()));
+        }
+        match sender.send(frame(request)).await {
+            // This is how a transport refuses a frame above its size limit. The link remains usable.
+            Err(error) if error.kind() == LinkErrorKind::Protocol => {
+                let peer = &self.config.peer.peer;
+                let message = format!(
+                    "{peer} runs an older version that cannot accept a forwarded append of this size ({error}); \
+                     split the append, or upgrade {peer}"
+                );
+                Ok(Err(Error::new(ErrorKind::TooLarge, message)))
+            }
+            sent => sent.map(Ok),
+        }
+    }
 }
 
 /// Sends appends and receives replies until the link closes or is idle. Returns the error message, if any.
 async fn exchange(
+    client: &PeerClient,
     mut sender: Box<dyn LinkSender>,
     mut receiver: Box<dyn LinkReceiver>,
     jobs: &mut mpsc::Receiver<AppendJob>,
@@ -149,9 +180,13 @@ async fn exchange(
                 Some(AppendJob { mut request, answer }) => {
                     id += 1;
                     request.id = id;
-                    waiting.insert(id, answer);
-                    if let Err(error) = sender.send(Frame::new(0, Body::AppendRequest(request))).await {
-                        return Some(error.to_string());
+                    match client.send_append(sender.as_mut(), request).await {
+                        Ok(Ok(())) => drop(waiting.insert(id, answer)),
+                        Ok(Err(refused)) => drop(answer.send(Err(refused))),
+                        Err(broken) => {
+                            waiting.insert(id, answer);
+                            return Some(broken.to_string());
+                        }
                     }
                 }
                 None => is_over = true,

@@ -69,7 +69,7 @@ impl Shipper {
         };
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
-        self.board().greeted(welcomed.compares);
+        self.board().greeted(welcomed.compares, welcomed.joins_appends);
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }
 }

@@ -55,11 +55,9 @@ impl ShipperHandle {
     /// Creates a handle for a paused shipper, which sends nothing and reports the peer's lag based on `checkpoint`.
     pub fn resting(config: ShipperConfig, log: Arc<dyn PumpLog>, checkpoint: Option<Cursor>) -> Self {
         let board = Shipper::new(config.clone(), log.clone(), checkpoint).board();
-        Self {
-            pump: None,
-            peer: Arc::new(PeerClient::new(config, log, board.clone(), AppendLink::default())),
-            board,
-        }
+        let peer = Arc::new(PeerClient::new(config, log, board.clone(), AppendLink::default()));
+        peer.stop();
+        Self { pump: None, peer, board }
     }
 
     /// Returns the current status.
@@ -107,6 +105,7 @@ impl ShipperHandle {
     ///
     /// To resume shipping, call [`spawn`] again.
     pub async fn stop(&self) {
+        self.peer.stop();
         if let Some(pump) = &self.pump {
             pump.stop().await;
         }

@@ -43,6 +43,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) knows_streams: bool,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
+    /// Whether it accepts a forwarded append in several parts.
+    pub(crate) joins_appends: bool,
     /// Which keys it holds.
     pub(crate) interest: Interest,
     /// The peer's wall clock time, or 0 if unknown.
@@ -72,6 +74,7 @@ pub(crate) fn hello(
         (partial, wire::PARTIAL),
         (true, wire::STREAMS),
         (true, wire::VERIFY),
+        (true, wire::APPEND_PARTS),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -163,6 +166,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         unpacks: welcome.capabilities.iter().any(|capability| capability == ZSTD),
         knows_streams: welcome.capabilities.iter().any(|capability| capability == wire::STREAMS),
         compares: welcome.capabilities.iter().any(|capability| capability == wire::VERIFY),
+        joins_appends: welcome.capabilities.iter().any(|capability| capability == wire::APPEND_PARTS),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -38,7 +39,9 @@ const SUM_BYTES: usize = 20;
 pub(crate) struct PeerClient {
     pub(crate) config: ShipperConfig,
     log: Arc<dyn LogView>,
-    board: Arc<StatusBoard>,
+    pub(crate) board: Arc<StatusBoard>,
+    /// Set when the shipper stops, for example because the peer was paused. No request is sent after that.
+    is_stopped: Arc<AtomicBool>,
     /// Where appends to its streams go.
     pub(crate) appends: AppendLink,
 }
@@ -50,7 +53,27 @@ impl PeerClient {
         board: Arc<StatusBoard>,
         appends: AppendLink,
     ) -> Self {
-        Self { config, log, board, appends }
+        Self { config, log, board, is_stopped: Arc::default(), appends }
+    }
+
+    /// Refuses all further requests. Those that were already sent still get their responses.
+    pub(crate) fn stop(&self) {
+        self.is_stopped.store(true, Ordering::Release);
+    }
+
+    /// Checks that the client has not been stopped.
+    pub(crate) fn check_running(&self) -> Result<(), Error> {
+        if self.is_stopped.load(Ordering::Acquire) { Err(self.stopped()) } else { Ok(()) }
+    }
+
+    /// Returns the error for a request to a paused peer.
+    pub(crate) fn stopped(&self) -> Error {
+        let (peer, own) = (&self.config.peer.peer, self.log.identity().cluster);
+        let message = format!(
+            "the links of {own} with {peer} are paused or restarting; if they are paused, run \
+             `tidewire peers resume {peer}` on {own}"
+        );
+        Error::new(ErrorKind::Unavailable, message)
     }
 
     /// Opens a dedicated link to the peer and verifies its certificate.
@@ -124,12 +147,13 @@ impl PeerClient {
         hello
     }
 
-    /// Checks that the peer supports the request. It must not be sent to an older version.
-    pub(crate) fn check_version(&self) -> Result<(), Error> {
+    /// Checks that the peer is not paused and supports requests. `action` names the request in the error message.
+    pub(crate) fn check_peer(&self, action: &str) -> Result<(), Error> {
+        self.check_running()?;
         let peer = &self.config.peer.peer;
         let said = match self.board.compares() {
             Some(true) => return Ok(()),
-            Some(false) => format!("{peer} runs an older version that cannot compare trees: upgrade {peer}"),
+            Some(false) => format!("{peer} runs an older version that cannot {action}: upgrade {peer}"),
             None => {
                 let reason =
                     self.board.read().reason.map_or_else(String::new, |reason| format!(": {reason}"));
@@ -175,7 +199,7 @@ impl Replica for PeerClient {
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {
-        self.check_version()?;
+        self.check_peer("compare trees")?;
         let mut answer = RangeSums::default();
         let take = |body| match body {
             Body::RangeDigests(part) => take_sums(&mut answer, part, terms.ranges.count()),
@@ -189,7 +213,7 @@ impl Replica for PeerClient {
         if ranges.is_empty() {
             return Ok(Listing::default());
         }
-        self.check_version()?;
+        self.check_peer("compare trees")?;
         let (mut answer, mut bytes) = (Listing::default(), 0);
         let take = |body| match body {
             Body::RangeEntries(part) => take_entries(&mut answer, part, &mut bytes),

@@ -91,6 +91,8 @@ struct CurrentStatus {
     left_out: Option<String>,
     /// Whether the peer's trees can be compared, by its last answer.
     compares: Option<bool>,
+    /// Whether the peer accepts a forwarded append in several parts, by its last answer.
+    joins_appends: bool,
     /// The limit that pages wait for.
     limited: Option<String>,
     acked: Option<Cursor>,
@@ -123,6 +125,7 @@ impl StatusBoard {
             peer: None,
             left_out: None,
             compares: None,
+            joins_appends: false,
             limited: None,
             acked: checkpoint,
             last_ack: None,
@@ -144,9 +147,15 @@ impl StatusBoard {
         now.left_out != before
     }
 
-    /// The peer has answered, and said whether its trees can be compared.
-    pub(crate) fn greeted(&self, compares: bool) {
-        self.now.lock().compares = Some(compares);
+    /// Records the capabilities that the peer listed in its answer.
+    pub(crate) fn greeted(&self, compares: bool, joins_appends: bool) {
+        let mut now = self.now.lock();
+        (now.compares, now.joins_appends) = (Some(compares), joins_appends);
+    }
+
+    /// Returns whether the peer accepts a forwarded append in several parts.
+    pub(crate) fn joins_appends(&self) -> bool {
+        self.now.lock().joins_appends
     }
 
     pub(crate) fn failure(&self) -> Option<ShipError> {

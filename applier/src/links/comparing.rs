@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::link::farewell;
 use super::server::{Server, ServerInner};
-use crate::protocol::hello::identify;
+use crate::protocol::hello::{Caller, identify};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 /// The interval between keep-alive frames during a long scan.
@@ -42,6 +42,7 @@ impl Server {
 
 /// A validated comparison request.
 struct Question {
+    caller: Caller,
     tree: Tree,
     terms: SumTerms,
     ranges: BTreeSet<u32>,
@@ -62,7 +63,11 @@ pub(super) async fn answer(mut link: Link, request: wire::DigestRequest, server:
         frames = make(&question, &mut link.sender) => frames,
     };
     let frames = match frames {
-        Some(Ok(frames)) => frames,
+        // A scan can take long, and the peer may have been paused or lost its rights in the meantime.
+        Some(Ok(frames)) => match server.tree_to_read(&question.caller) {
+            Ok(_) => frames,
+            Err(refusal) => vec![refused(&refusal)],
+        },
         Some(Err(error)) => vec![refused(&unable(&error))],
         None => return,
     };
@@ -106,21 +111,18 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
         request.hello.as_ref().ok_or_else(|| malformed("the request does not identify its sender"))?;
     let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
-    let readable = server.readable.lock().clone();
-    let closed = || Refusal::new(RefusalKind::NotPermitted, "the receiver does not allow comparing trees");
-    let tree = readable.ok_or_else(closed)?(&caller.peer, &caller.tree);
-    let tree = tree.map_err(|error| Refusal::new(RefusalKind::NotPermitted, error.to_string()))?;
+    let tree = server.tree_to_read(&caller)?;
     let ranges =
         KeyRanges::new(request.bits).ok_or_else(|| malformed("the request asks for too many ranges"))?;
     let common = caller.interest.common(&tree.interest());
     let none = || Refusal::new(RefusalKind::Interest, "the two sites hold no keys in common");
     let terms = SumTerms { ranges, at_ms: request.at_ms, interest: common.ok_or_else(none)? };
-    Ok(Question { tree, terms, ranges: request.ranges.iter().copied().collect() })
+    Ok(Question { caller, tree, terms, ranges: request.ranges.iter().copied().collect() })
 }
 
 /// Builds the response. Returns `None` if the caller has disconnected.
 async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<Result<Vec<Frame>, Error>> {
-    let Question { tree, terms, ranges } = question;
+    let Question { tree, terms, ranges, .. } = question;
     let (sums, waiting) = (ranges.is_empty(), Frame::new(0, pending(ranges.is_empty())));
     let work = async {
         if sums {

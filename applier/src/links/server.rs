@@ -47,7 +47,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    fn may_ship(&self, tree: &TreeName) -> bool {
+    pub(super) fn may_ship(&self, tree: &TreeName) -> bool {
         self.trees.as_ref().is_none_or(|trees| trees.contains(tree))
     }
 
@@ -327,6 +327,9 @@ impl ServerInner {
         remote: &str,
     ) -> Result<(), Refusal> {
         let (mut state, me) = (self.state.lock(), &self.config.cluster);
+        if state.sealed.contains(peer) {
+            return Err(Refusal::new(RefusalKind::Sealed, hello::sealed(peer, me)));
+        }
         if !state.peers.contains_key(peer) {
             let detail = format!("{peer} is not a peer of {me}; add it there");
             return Err(Refusal::new(RefusalKind::UnknownPeer, detail));

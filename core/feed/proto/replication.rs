@@ -108,6 +108,7 @@ pub struct Hello {
     /// - "partial": the caller is waiting for a snapshot itself, and cannot provide one for all of its keys.
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
+    /// - "append_parts": the caller accepts an AppendRequest in several parts.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The other origins whose records the caller offers to forward on this link, never including the applier. If it is
@@ -607,6 +608,17 @@ pub struct AppendRequest {
     /// The number of the append on this link, from 1.
     #[prost(uint64, tag = "10")]
     pub id: u64,
+    /// If not 0, this frame is one part of a large append, whose encoded AppendRequest has this many bytes. Only `id` and
+    /// the part fields are set. The parts of an append are sent in order, with no other append between them, and only to
+    /// a site whose Welcome listed the capability "append_parts".
+    #[prost(uint64, tag = "11")]
+    pub total_bytes: u64,
+    /// The number of bytes in all previous parts.
+    #[prost(uint64, tag = "12")]
+    pub part_at: u64,
+    /// The next bytes of the encoded AppendRequest, at most 256 KiB.
+    #[prost(bytes = "bytes", tag = "13")]
+    pub part: ::prost::bytes::Bytes,
 }
 /// The result of an append.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -5,4 +5,5 @@ mod consumers;
 mod epochs;
 mod forwarded_appends;
 mod gaps;
+mod peer_requests;
 mod reading;

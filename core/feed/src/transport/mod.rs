@@ -8,6 +8,8 @@
 //! A link either delivers whole frames in order or breaks. The bytes in flight on it are bounded, and a sender waits at
 //! that bound.
 
+#[doc(hidden)]
+pub mod append_parts;
 #[cfg(any(test, feature = "test-util"))]
 pub mod conformance;
 mod cuttable;

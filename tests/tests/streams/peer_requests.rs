@@ -1,0 +1,107 @@
+//! Forwarded appends and comparisons obey the same pauses, seals and rights as replication, and the same size limit as a
+//! local append.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire::config::TreeRight;
+use tidewire::{Append, ErrorKind, StreamOptions, Tree};
+use tidewire_core::limits::Limits;
+use tidewire_tests::{World, stream_items, virtual_time};
+
+/// Starts the sites `a` and `b` with the stream `s`, whose home is `a`. The link for appends from `b` is open.
+async fn linked(options: StreamOptions) -> (World, [Tree; 2]) {
+    let mut world = World::with_limits(1, 2, &Limits::default());
+    world.start_all().await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let [a, b] = [0, 1].map(|at: usize| world.sites[at].tree().expect("it runs"));
+    a.stream("s").create(options, Append::default()).await.expect("created");
+    world.demand_convergence(Duration::from_secs(10)).await;
+    b.stream("s").append("1").await.expect("forwarded");
+    (world, [a, b])
+}
+
+fn last(tree: &Tree) -> u64 {
+    tree.stream("s").existing().expect("it exists").last.number
+}
+
+#[test]
+fn a_pause_on_either_site_stops_appends_and_comparisons_until_it_is_lifted() {
+    for (pausing, other) in [(0, "b"), (1, "a")] {
+        virtual_time(async {
+            let (mut world, [a, b]) = linked(StreamOptions::default()).await;
+            world.sites[pausing].cluster().expect("it runs").pause_peer(other).await.expect("paused");
+            // First on the link that is still open, then on a new one.
+            for _ in 0..2 {
+                let appended = b.stream("s").append("2").await.map(drop);
+                for result in [appended, b.verify("a").await.map(drop), a.verify("b").await.map(drop)] {
+                    let error = result.expect_err("the peer is paused");
+                    assert_eq!(error.http_status(), 503, "{error}");
+                    assert!(error.to_string().contains(&format!("peers resume {other}")), "{error}");
+                }
+                tokio::time::sleep(Duration::from_secs(30)).await;
+            }
+            assert_eq!(last(&a), 1);
+            world.sites[pausing].cluster().expect("it runs").resume_peer(other).await.expect("resumed");
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            assert_eq!(b.stream("s").append("2").await.expect("forwarded").number, 2);
+            world.demand_convergence(Duration::from_secs(60)).await;
+            b.verify("a").await.expect("compared");
+        });
+    }
+}
+
+#[test]
+fn an_open_link_carries_no_append_of_a_peer_that_may_no_longer_write() {
+    for change in ["seal", "remove", "rights", "receive"] {
+        virtual_time(async {
+            let (mut world, [a, b]) = linked(StreamOptions::default()).await;
+            let (peer, home) = (world.sites[1].id().clone(), &mut world.sites[0]);
+            let read_only = TreeRight { tree: "t".to_owned(), read: true, write: false };
+            match change {
+                "seal" => drop(home.cluster().expect("it runs").seal_peer("b").await.expect("sealed")),
+                "remove" => home.forget(&peer),
+                "rights" => home.exchange(&peer, |peer| peer.rights = vec![read_only.clone()]),
+                _ => home.exchange(&peer, |peer| peer.receive = false),
+            }
+            home.reload().await.expect("reloaded");
+            let refused = b.stream("s").append("2").await.expect_err(change);
+            assert_eq!((refused.http_status(), last(&a)), (503, 1), "{change}: {refused}");
+        });
+    }
+}
+
+#[test]
+fn a_forwarded_append_is_checked_and_counted_once() {
+    virtual_time(async {
+        let json = StreamOptions { content_type: "application/json".into(), ..StreamOptions::default() };
+        let (world, [a, b]) = linked(json).await;
+        assert_eq!(b.stream("s").append("text").await.expect_err("not JSON").kind(), ErrorKind::Invalid);
+        a.stream("s").write(Append { closes: true, ..Append::default() }).await.expect("closed");
+        b.stream("s").append("2").await.expect_err("closed");
+        let sums = |name: &str| {
+            [0, 1].map(|at: usize| {
+                let metrics = world.sites[at].cluster().expect("it runs").metrics().render();
+                let values = metrics.lines().filter(|line| line.starts_with(name));
+                values.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum::<u64>()
+            })
+        };
+        assert_eq!(sums("tidewire_stream_appended_items_total"), [1, 0]);
+        assert_eq!(sums("tidewire_stream_refused_appends_total"), [0, 2]);
+    });
+}
+
+#[test]
+fn large_appends_are_forwarded_whole_next_to_small_ones() {
+    virtual_time(async {
+        let (_world, [a, b]) = linked(StreamOptions::default()).await;
+        let stream = b.stream("s");
+        let large = |byte: u8| stream.append_all(vec![Bytes::from(vec![byte; 1_000_000]); 4]);
+        let (first, small, second) = tokio::join!(large(b'x'), stream.append("small"), large(b'y'));
+        let items = stream_items(&a, "s").0;
+        assert_eq!((items.len(), &items[&small.expect("forwarded")][..]), (10, &b"small"[..]));
+        for (position, byte) in [(first, b'x'), (second, b'y')] {
+            assert!(items[&position.expect("forwarded")] == vec![byte; 1_000_000]);
+        }
+    });
+}
