@@ -30,6 +30,7 @@ mod scan;
 mod sink_settings;
 mod sinks;
 mod status;
+mod stream_items;
 mod streams;
 mod table;
 mod trees;

@@ -1,15 +1,14 @@
 //! The `streams` commands: create, append to, read and manage streams.
 
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{IsTerminal, Write};
 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
-use serde_json::value::RawValue;
-use ureq::http::HeaderMap;
 
-use super::client::{Client, Connection, encode, tree_path, wait};
+use super::client::{Client, Connection, encode, tree_path};
 use super::data::whole_seconds;
 use super::printable::Printable;
+use super::stream_items::{append, read};
 use super::{CommandFailure, Table};
 use tidewire_core::units::HumanDuration;
 
@@ -166,8 +165,8 @@ impl Place {
 
 /// Runs a `streams` command. Items are written to `raw` unescaped, unless stdout is a terminal.
 pub(crate) fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), CommandFailure> {
-    let mut shown = Printable(raw);
-    let out: &mut dyn Write = if std::io::stdout().is_terminal() { &mut shown } else { shown.0 };
+    let (mut shown, is_terminal) = (Printable(raw), std::io::stdout().is_terminal());
+    let out: &mut dyn Write = if is_terminal { &mut shown } else { shown.0 };
     match command {
         StreamsCommand::List { prefix, place } => list(prefix, place, out),
         StreamsCommand::Create { path, content_type, ttl, place } => {
@@ -187,10 +186,10 @@ pub(crate) fn run(command: &StreamsCommand, raw: &mut dyn Write) -> Result<(), C
             append(&place.path_of(path), item, content_type, &place.connection, out)
         }
         StreamsCommand::Read { path, from, follow, place } => {
-            read(&place.path_of(path), from, *follow, &place.connection, out)
+            read(&place.path_of(path), from, *follow, &place.connection, (out, is_terminal))
         }
         StreamsCommand::Follow { path, from, place } => {
-            read(&place.path_of(path), from, true, &place.connection, out)
+            read(&place.path_of(path), from, true, &place.connection, (out, is_terminal))
         }
         StreamsCommand::Trim { path, before, place } => {
             let before = before.to_string();
@@ -242,8 +241,14 @@ fn rolled_back(
     let query: [(&str, &[u8]); 1] = [("path", path.as_bytes())];
     let answer =
         if append { client.order("POST", &place, &query, None)? } else { client.json(&place, &query)? };
-    for item in answer["items"].as_array().into_iter().flatten() {
+    let items = answer["items"].as_array().map_or(&[][..], Vec::as_slice);
+    for item in items {
         writeln!(out, "{item}")?;
+    }
+    if let Some(total) = answer["total"].as_u64().filter(|total| *total > items.len() as u64) {
+        let all = if append { "all of them were appended" } else { "--append appends all of them" };
+        let note = format!("only the first {} of {total} rolled-back items are shown; {all}", items.len());
+        CommandFailure::usage(note).report();
     }
     Ok(())
 }
@@ -297,79 +302,4 @@ fn list(prefix: &str, place: &Place, out: &mut dyn Write) -> Result<(), CommandF
         write!(out, "{table}")?;
     }
     Ok(())
-}
-
-fn append(
-    path: &str,
-    item: &str,
-    content_type: &str,
-    connection: &Connection,
-    out: &mut dyn Write,
-) -> Result<(), CommandFailure> {
-    let client = Client::new(connection)?;
-    let kind = match client.exchange(("HEAD", path), &[], &[], b"") {
-        Ok((headers, _)) => text_of(&headers, "content-type"),
-        Err(failure) if failure.is_missing() => {
-            client.exchange(("PUT", path), &[], &[("Content-Type", content_type)], b"")?;
-            content_type.to_owned()
-        }
-        Err(failure) => return Err(failure),
-    };
-    let mut send = |item: &[u8]| -> Result<(), CommandFailure> {
-        let line = if kind.starts_with("text/") { [item, b"\n"].concat() } else { item.to_vec() };
-        let (headers, _) = client.exchange(("POST", path), &[], &[("Content-Type", &kind)], &line)?;
-        writeln!(out, "{}", text_of(&headers, "stream-next-offset"))?;
-        Ok(())
-    };
-    if item != "-" {
-        return send(item.as_bytes());
-    }
-    for line in std::io::stdin().lock().split(b'\n') {
-        send(&line?)?;
-    }
-    Ok(())
-}
-
-fn read(
-    path: &str,
-    from: &str,
-    follow: bool,
-    connection: &Connection,
-    out: &mut dyn Write,
-) -> Result<(), CommandFailure> {
-    let client = Client::new(connection)?;
-    let (mut from, mut is_known, mut is_lost) = (from.to_owned(), false, false);
-    loop {
-        let mut query: Vec<(&str, &[u8])> = vec![("offset", from.as_bytes())];
-        query.extend(follow.then_some(("live", &b"long-poll"[..])));
-        let (headers, body) = match client.exchange(("GET", path), &query, &[], b"") {
-            Err(failure) if follow && is_known && failure.is_servers() => {
-                if !is_lost {
-                    failure.with("will resume after the last item when the server responds").report();
-                }
-                is_lost = true;
-                wait(1_000);
-                continue;
-            }
-            answer => answer?,
-        };
-        (is_known, is_lost) = (true, false);
-        if text_of(&headers, "content-type").starts_with("application/json") && !body.is_empty() {
-            let items: Vec<Box<RawValue>> =
-                serde_json::from_slice(&body).map_err(|error| client.not_understood(&error))?;
-            items.iter().try_for_each(|item| writeln!(out, "{item}"))?;
-        } else {
-            out.write_all(&body)?;
-        }
-        out.flush()?;
-        from = text_of(&headers, "stream-next-offset");
-        let is_over = !follow && headers.contains_key("stream-up-to-date");
-        if is_over || headers.contains_key("stream-closed") {
-            return Ok(());
-        }
-    }
-}
-
-fn text_of(headers: &HeaderMap, name: &str) -> String {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
 }

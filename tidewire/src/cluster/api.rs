@@ -21,10 +21,7 @@ impl Cluster {
     async fn carry_out_of_trees(&self, order: AdminCommand) -> Result<Value, Error> {
         match order {
             AdminCommand::StreamHome { tree, prefix, to } => {
-                let moved = match to {
-                    Some(to) => self.move_streams(&tree, &prefix, &to).await?,
-                    None => self.take_streams_over(&tree, &prefix).await?,
-                };
+                let moved = self.change_homes(&tree, &prefix, to.as_deref()).await?;
                 Ok(json!({"tree": tree, "streams": moved}))
             }
             AdminCommand::LeftOut { tree, path, append } => self.left_out_items(&tree, &path, append).await,

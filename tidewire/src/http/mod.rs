@@ -42,3 +42,5 @@ pub use AdminCommand as Order;
 pub use config::HttpConfig;
 pub use server::HttpServer;
 pub(crate) use server::startup::StartupListener;
+#[cfg(feature = "grpc")]
+pub(crate) use streams::{WholeCharacters, is_json};

@@ -162,3 +162,63 @@ fn streams_take_items_everywhere_and_get_another_home() {
         (Some(0), String::new())
     );
 }
+
+#[test]
+fn an_append_above_the_size_of_a_frame_reaches_the_home() {
+    let servers = Server::mesh(["a", "b"]);
+    eventually("b is heard", 30, || {
+        (servers[0].tidewire(&["streams", "create", "mail"]).0 == Some(0)).then_some(())
+    });
+    eventually("b has it", 30, || {
+        (servers[1].tidewire(&["streams", "read", "mail"]).0 == Some(0)).then_some(())
+    });
+    let text = "x".repeat(3_000_000);
+    let (status, said) = servers[1].api().post("/v1/stream/mail", &[("Content-Type", "text/plain")], &text);
+    assert_eq!(status, 204, "{said}");
+    assert!(servers[0].tidewire(&["streams", "read", "/mail"]).1 == text);
+}
+
+#[test]
+fn a_follower_ends_when_its_tree_is_deleted() {
+    let mut server = Server::new("a");
+    server.configure(&[], "[streams]\nlong_poll = \"50s\"\n");
+    server.start();
+    assert_eq!(server.tidewire(&["trees", "create", "short"]).0, Some(0));
+    assert_eq!(server.tidewire(&["streams", "append", "mail", "first", "--tree", "short"]).0, Some(0));
+    let url = format!("http://127.0.0.1:{}", server.http_port());
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+    command.args(["streams", "read", "mail", "--follow", "--tree", "short", "--url", &url]);
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("the binary starts");
+    let mut lines = BufReader::new(child.stdout.take().expect("piped")).lines();
+    assert_eq!(lines.next().expect("one more").expect("text"), "first");
+    assert_eq!(server.api().admin("DELETE", "/v1/admin/trees/short").0, 200);
+    let ended = eventually("the follower ends", 20, || child.try_wait().expect("a child of ours"));
+    assert_eq!(ended.code(), Some(1));
+}
+
+#[test]
+fn a_long_list_of_rolled_back_items_says_that_it_is_cut_short() {
+    let servers = Server::mesh(["a", "b"]);
+    let create = ["streams", "create", "mail", "--type", "application/json"];
+    eventually("b is heard", 30, || (servers[0].tidewire(&create).0 == Some(0)).then_some(()));
+    eventually("b has it", 30, || {
+        (servers[1].tidewire(&["streams", "read", "mail"]).0 == Some(0)).then_some(())
+    });
+    // Both sites create the same path while they are apart, and the newer stream is rolled back.
+    assert_eq!(servers[0].tidewire(&["peers", "pause", "b"]).0, Some(0));
+    for server in &servers {
+        assert_eq!(server.tidewire(&["streams", "create", "twice", "--type", "application/json"]).0, Some(0));
+    }
+    let items = serde_json::json!(vec![7; 1_001]).to_string();
+    assert_eq!(
+        servers[1].api().post("/v1/stream/twice", &[("Content-Type", "application/json")], &items).0,
+        204
+    );
+    assert_eq!(servers[0].tidewire(&["peers", "resume", "b"]).0, Some(0));
+    let list = ["streams", "rolled-back", "/twice", "--tree", TREE];
+    eventually("a has the items", 60, || {
+        servers[0].tidewire(&list).1.contains("first 1000 of 1001").then_some(())
+    });
+    assert_eq!(servers[0].tidewire(&[&list[..], &["--append"]].concat()).0, Some(0));
+    assert_eq!(servers[0].tidewire(&["streams", "read", "twice"]).1.lines().count(), 1_001);
+}

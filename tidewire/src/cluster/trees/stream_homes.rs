@@ -65,8 +65,26 @@ impl Cluster {
         Ok(streams)
     }
 
-    /// Returns the items that were rolled back because another home took over without them, and optionally appends them
-    /// again.
+    /// Moves streams to the site `to`, or takes them over if it is `None`. `prefix` is as a client wrote it.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) async fn change_homes(
+        &self,
+        tree: &str,
+        prefix: &str,
+        to: Option<&str>,
+    ) -> Result<Vec<String>, Error> {
+        let mut changed = Vec::new();
+        for prefix in Tree::stream_prefixes(prefix) {
+            changed.extend(match to {
+                Some(to) => self.move_streams(tree, prefix, to).await?,
+                None => self.take_streams_over(tree, prefix).await?,
+            });
+        }
+        Ok(changed)
+    }
+
+    /// Returns the first items that were rolled back because another home took over without them, and their total
+    /// number. If `append` is set, appends all of them again.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn left_out_items(
         &self,
@@ -74,16 +92,23 @@ impl Cluster {
         path: &str,
         append: bool,
     ) -> Result<Value, Error> {
-        let stream = self.tree_of_streams(tree)?.stream(path);
-        let (items, mut appended) = (stream.left_out(SHOWN)?, Vec::new());
+        let tree = self.tree_of_streams(tree)?;
+        let stream = tree.stream(tree.stream_path(path));
+        let (items, mut appended) = (stream.left_out(usize::MAX)?, Vec::new());
         for item in items.iter().filter(|_| append) {
-            appended.push(stream.append(item.value.clone()).await?.to_string());
+            let position = stream.append(item.value.clone()).await.map_err(|error| {
+                let (done, total) = (appended.len(), items.len());
+                error.reworded(format!(
+                    "{done} of {total} items were appended, and the next one failed: {error}"
+                ))
+            })?;
+            appended.push(position.to_string());
         }
-        let shown = items.iter().map(|item| {
+        let shown = items.iter().take(SHOWN).map(|item| {
             let (text, base64) = tidewire_connectors::json::text_or_base64(&item.value);
             json!({"offset": item.position.to_string(), "value": text, "value_base64": base64})
         });
-        Ok(json!({"items": shown.collect::<Vec<_>>(), "appended": appended}))
+        Ok(json!({"items": shown.collect::<Vec<_>>(), "total": items.len(), "appended": appended}))
     }
 
     fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {

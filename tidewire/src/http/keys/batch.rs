@@ -18,6 +18,7 @@ use crate::http::failure::{RequestFailure, invalid};
 use crate::http::json::{bytes_of, json_answer, version_text};
 use crate::http::path::check_key;
 use crate::http::preconditions::times_packed;
+use crate::http::streams::stream_path;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -48,11 +49,12 @@ enum BatchStep {
 }
 
 impl BatchStep {
-    fn add_to(self, batch: &mut Batch) {
+    fn add_to(self, tree: &Tree, batch: &mut Batch) -> Result<(), Error> {
         match self {
             Self::Write(operation, deadline_ms) => batch.operation_until(operation, deadline_ms),
-            Self::Append(stream, item) => batch.append(stream, item),
+            Self::Append(stream, item) => batch.append(stream_path(tree, &stream)?, item),
         };
+        Ok(())
     }
 }
 
@@ -109,7 +111,7 @@ impl Api {
         let count = steps.len();
         let Committed { version, appended, .. } = if atomic {
             let mut batch = Batch::new();
-            steps.into_iter().for_each(|step| step.add_to(&mut batch));
+            steps.into_iter().try_for_each(|step| step.add_to(tree, &mut batch))?;
             for (key, condition) in conditions {
                 batch.require(key, condition);
             }
@@ -135,8 +137,11 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
     let mut last = Err(invalid("a batch needs at least one operation"));
     for (done, step) in steps.into_iter().enumerate() {
         let mut batch = Batch::new();
-        step.add_to(&mut batch);
-        let mut committed = tree.commit(batch).await.map_err(|error| {
+        let committed = async {
+            step.add_to(tree, &mut batch)?;
+            tree.commit(batch).await
+        };
+        let mut committed = committed.await.map_err(|error| {
             error.reworded(format!(
                 "{done} of {count} operations were applied, and the next one failed: {error}"
             ))
@@ -150,10 +155,10 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
 }
 
 /// Operations that are written at once.
-pub(in crate::http) fn batch_of(operations: Vec<OperationJson>) -> Result<Batch, Error> {
+pub(in crate::http) fn batch_of(tree: &Tree, operations: Vec<OperationJson>) -> Result<Batch, Error> {
     let mut batch = Batch::new();
     for step in steps_of(operations)? {
-        step.add_to(&mut batch);
+        step.add_to(tree, &mut batch)?;
     }
     Ok(batch)
 }

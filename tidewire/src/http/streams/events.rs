@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::HeaderValue;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -19,12 +19,16 @@ use tokio_util::sync::CancellationToken;
 use super::super::api::Api;
 use super::super::failure::error_json;
 use super::read::{Asked, Chunk, Reading, joined};
+use super::text::{EventText, MAX_UNFINISHED_BYTES};
 use super::{ENCODING, essence};
 
 /// The response ends after this long and the reader reconnects, which lets caches combine readers.
 const LIFETIME: Duration = Duration::from_secs(60);
 /// After this long without an event a comment is sent.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+/// The header that tells nginx whether to collect a response before passing it on.
+const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// How the items of a stream become text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,12 +50,13 @@ impl Api {
             self.streams.clone().try_acquire_owned().map_err(|_| Error::new(ErrorKind::Busy, busy))?;
         let form = match essence(content_type).as_str() {
             "application/json" => Form::Json,
-            text if text.starts_with("text/") => Form::Text,
+            text if text.starts_with("text/") && is_utf8(content_type) => Form::Text,
             _ => Form::Base64,
         };
         let events = Events {
             reading,
             form,
+            text: None,
             cursor: self.next_cursor(asked.cursor),
             end: Instant::now() + LIFETIME,
             is_first: true,
@@ -60,9 +65,12 @@ impl Api {
             _place: place,
         };
         let body = Body::from_stream(futures::stream::unfold(events, Events::next));
-        let mut response =
-            ([(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-cache, no-store")], body)
-                .into_response();
+        let headers = [
+            (CONTENT_TYPE, "text/event-stream"),
+            (CACHE_CONTROL, "no-cache, no-store"),
+            (PROXY_BUFFERING, "no"),
+        ];
+        let mut response = (headers, body).into_response();
         let encoding = (form == Form::Base64).then_some((ENCODING, HeaderValue::from_static("base64")));
         response.headers_mut().extend(encoding);
         Ok(response)
@@ -72,6 +80,8 @@ impl Api {
 struct Events {
     reading: Reading,
     form: Form,
+    /// The state of a text stream, from the first item on.
+    text: Option<EventText>,
     cursor: u64,
     end: Instant,
     is_first: bool,
@@ -112,13 +122,26 @@ impl Events {
         }
     }
 
-    fn text_of(&self, chunk: &Chunk) -> Vec<u8> {
-        let mut text = Vec::new();
-        if !chunk.items.is_empty() {
-            let data = joined(&chunk.items, self.form == Form::Json);
-            let data = if self.form == Form::Base64 { STANDARD.encode(data).into_bytes() } else { data };
-            text = event("data", &data);
+    /// Returns the data of the event for a chunk, which is empty if there is nothing to send yet.
+    fn data_of(&mut self, chunk: &Chunk) -> Vec<u8> {
+        if chunk.items.is_empty() && self.text.is_none() {
+            return Vec::new();
         }
+        let data = joined(&chunk.items, self.form == Form::Json);
+        match self.form {
+            Form::Json => data,
+            Form::Base64 => STANDARD.encode(data).into_bytes(),
+            Form::Text => {
+                // The reader's offset can be inside a character, whose first bytes its last response held back.
+                let resume = || EventText::after(&self.reading.bytes_before(chunk, MAX_UNFINISHED_BYTES));
+                self.text.get_or_insert_with(resume).push(&data, chunk.is_closed)
+            }
+        }
+    }
+
+    fn text_of(&mut self, chunk: &Chunk) -> Vec<u8> {
+        let data = self.data_of(chunk);
+        let mut text = if data.is_empty() { Vec::new() } else { event("data", &data) };
         let mut control = json!({"streamNextOffset": chunk.next.to_string()});
         if chunk.is_closed {
             control["streamClosed"] = true.into();
@@ -131,6 +154,16 @@ impl Events {
         text.extend(event("control", control.to_string().as_bytes()));
         text
     }
+}
+
+/// Returns whether a text type is encoded in UTF-8, which is the only encoding that an event can carry as text.
+fn is_utf8(content_type: &str) -> bool {
+    let mut parameters = content_type.split(';').filter_map(|parameter| parameter.split_once('='));
+    let charset = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
+    charset.is_none_or(|(_, charset)| {
+        let charset = charset.trim().trim_matches('"');
+        ["utf-8", "utf8", "us-ascii", "ascii"].iter().any(|name| charset.eq_ignore_ascii_case(name))
+    })
 }
 
 /// Formats an event. Each line of the data gets its own `data:` field, so the data cannot end the event early.

@@ -6,8 +6,8 @@ use tidewire_core::tree::{Fork, ForkPart, Stream, StreamInfo, StreamStart, Tree}
 
 use super::super::api::Api;
 use super::super::failure::{RequestFailure, invalid};
-use super::super::path::Resource;
 use super::read::start_of;
+use super::urls::{stream_of, stream_path};
 use super::write::{Wanted, whole_number};
 use super::{FORK_OFFSET, FORK_PART, FORKED_FROM, essence, is_json};
 use crate::http::keys::text_of;
@@ -31,7 +31,7 @@ impl Api {
                 invalid("Stream-Forked-From is missing; set it to the path of the stream to fork")
             });
         };
-        let Ok(Resource::Stream(name, path)) = Resource::parse(source) else {
+        let Some((name, path)) = stream_of(source) else {
             return Err(invalid(
                 "Stream-Forked-From must be the path of a stream, such as /v1/stream/mail/eu",
             ));
@@ -42,7 +42,7 @@ impl Api {
         }
         let part = part.map_or(Some(0), whole_number);
         let part = part.ok_or_else(|| invalid("Stream-Fork-Sub-Offset must be a whole number"))?;
-        Ok(Some(Forking { source: tree.stream(path), offset, part }))
+        Ok(Some(Forking { source: tree.stream(stream_path(tree, &path)?), offset, part }))
     }
 }
 

@@ -10,10 +10,16 @@ mod fork;
 mod read;
 mod subscription_json;
 mod subscriptions;
+mod text;
+mod urls;
 mod write;
 
+#[cfg(feature = "grpc")]
+pub(crate) use text::WholeCharacters;
+pub(super) use urls::stream_path;
+
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, HeaderName, IF_NONE_MATCH};
+use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, IF_NONE_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -44,6 +50,9 @@ const PRODUCER_EXPECTED: HeaderName = HeaderName::from_static("producer-expected
 const PRODUCER_RECEIVED: HeaderName = HeaderName::from_static("producer-received-seq");
 
 const TRUE: HeaderValue = HeaderValue::from_static("true");
+/// Writers choose the content type of a stream, which can be HTML or SVG. This policy stops a browser from running the
+/// items as a page with the origin, and thus the rights, of the API and the dashboard.
+const INERT: HeaderValue = HeaderValue::from_static("sandbox; default-src 'none'");
 /// The default content type of a stream.
 const OCTETS: &str = "application/octet-stream";
 
@@ -56,10 +65,10 @@ impl Api {
         parts: &Parts,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        if path == subscriptions::RESERVED || path.starts_with("__ds/") {
+        if urls::is_reserved(path) {
             return self.subscription(tree, path, parts, body).await;
         }
-        let stream = tree.stream(path);
+        let stream = tree.stream(stream_path(tree, path)?);
         match parts.method {
             Method::PUT => self.create_stream((tree, &stream), parts, body).await,
             Method::POST => self.append_to_stream(&stream, parts, body).await,
@@ -75,8 +84,8 @@ impl Api {
                 }
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
-            Method::HEAD => Ok(head(&stream.existing()?)),
-            _ => self.read_stream(stream, parts).await,
+            Method::HEAD => Ok(inert(head(&stream.existing()?))),
+            _ => self.read_stream(stream, parts).await.map(inert),
         }
     }
 
@@ -87,7 +96,12 @@ impl Api {
         let limit = limit.ok().filter(|limit| (1..=1_000).contains(limit));
         let limit = limit.ok_or_else(|| invalid("limit must be a number from 1 to 1000"))?;
         let (prefix, after) = (query.take_text("prefix")?.unwrap_or_default(), query.take_text("after")?);
-        let found = tree.streams(&prefix, after.as_deref(), limit)?;
+        let mut found = Vec::new();
+        for prefix in Tree::stream_prefixes(&prefix) {
+            found.extend(tree.streams(prefix, after.as_deref(), limit)?);
+        }
+        found.sort_unstable_by(|one, other| one.path.cmp(&other.path));
+        found.truncate(limit);
         let next = found.last().filter(|_| found.len() == limit).map(|last| last.path.clone());
         let streams: Vec<_> = found.iter().map(stream_json).collect();
         Ok(json_answer(&json!({"streams": streams, "next": next})))
@@ -103,6 +117,11 @@ impl Api {
             [("access-control-allow-headers", headers), ("access-control-allow-methods", methods.to_owned())];
         (StatusCode::NO_CONTENT, answer).into_response()
     }
+}
+
+fn inert(mut response: Response) -> Response {
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, INERT);
+    response
 }
 
 fn stream_json(info: &StreamInfo) -> serde_json::Value {
@@ -127,7 +146,7 @@ fn head(info: &StreamInfo) -> Response {
     let StreamOptions { ttl_seconds, expires_at_ms, .. } = info.options;
     let mut response = with_offset(StatusCode::OK, info.last, info.is_closed);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, content_type_of(info));
+    headers.insert(CONTENT_TYPE, content_type_header(&info.options.content_type));
     headers.extend(ttl_seconds.map(|ttl| (TTL, ttl.into())));
     headers.extend(expires_at_ms.map(|millis| (EXPIRES_AT, write::moment_text(millis))));
     response
@@ -139,8 +158,8 @@ fn with_offset(status: StatusCode, last: StreamPosition, is_closed: bool) -> Res
     response
 }
 
-fn content_type_of(info: &StreamInfo) -> HeaderValue {
-    let text = Some(info.options.content_type.as_str()).filter(|text| !text.is_empty());
+fn content_type_header(content_type: &str) -> HeaderValue {
+    let text = Some(content_type).filter(|text| !text.is_empty());
     HeaderValue::from_str(text.unwrap_or(OCTETS)).unwrap_or(HeaderValue::from_static(OCTETS))
 }
 
@@ -150,6 +169,7 @@ fn essence(content_type: &str) -> String {
     if kind.is_empty() { OCTETS.to_owned() } else { kind }
 }
 
-fn is_json(content_type: &str) -> bool {
+/// Returns whether a content type is that of a JSON stream.
+pub(crate) fn is_json(content_type: &str) -> bool {
     content_type != OCTETS && essence(content_type) == "application/json"
 }

@@ -5,6 +5,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use serde_json::value::RawValue;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{Stream, StreamPosition, StreamReader, StreamStart};
 use tokio::time::Instant;
@@ -13,12 +14,14 @@ use super::super::api::Api;
 use super::super::conditions::is_known;
 use super::super::failure::{RequestFailure, invalid};
 use super::super::path::percent_decode;
-use super::{CLOSED, CURSOR, NEXT_OFFSET, TRUE, UP_TO_DATE, content_type_of, is_json};
+use super::{CLOSED, CURSOR, NEXT_OFFSET, TRUE, UP_TO_DATE, content_type_header, is_json};
 
 /// A response ends with the item that brings it to this size.
 const CHUNK_BYTES: usize = 1024 * 1024;
 /// The overhead counted for each item, in addition to its bytes.
 const AROUND_AN_ITEM: usize = 100;
+/// The maximum number of earlier items that are searched for the start of a character. Items can be empty.
+const LOOK_BACK_ITEMS: usize = 64;
 /// A cursor counts intervals of this length since `CURSOR_START`, which is in milliseconds since 1970.
 const CURSOR_MILLIS: u64 = 20_000;
 const CURSOR_START: u64 = 1_728_432_000_000;
@@ -129,6 +132,19 @@ impl Reading {
         Ok(Chunk { items, next: self.next, is_up_to_date, is_closed: is_up_to_date && info.is_closed })
     }
 
+    /// Returns the last `count` bytes of the stream before the items of `chunk`, or as many of them as are retained.
+    pub(super) fn bytes_before(&self, chunk: &Chunk, count: usize) -> Vec<u8> {
+        let last = chunk.next.number.saturating_sub(chunk.items.len() as u64);
+        let item = |number: u64| self.stream.read(StreamStart::After(number - 1)).ok()?.take().ok()?;
+        let items = (1..=last).rev().take(LOOK_BACK_ITEMS).map_while(item);
+        let mut bytes: Vec<u8> = items
+            .flat_map(|item| (0..item.value.len()).rev().map(move |at| item.value[at]))
+            .take(count)
+            .collect();
+        bytes.reverse();
+        bytes
+    }
+
     /// Fails if the next item exists but has not reached this site. A reader that does not wait would otherwise poll
     /// for it forever.
     fn check_next(&self) -> Result<(), Error> {
@@ -163,7 +179,8 @@ impl Api {
             tracing::debug!(%error, "cannot record an access to a stream");
         }
         let info = stream.existing()?;
-        let (is_json, kind) = (is_json(&info.options.content_type), content_type_of(&info));
+        let (is_json, kind) =
+            (is_json(&info.options.content_type), content_type_header(&info.options.content_type));
         let mut reading = Reading::new(stream, asked.from)?;
         if asked.live == Live::Events {
             return Ok(self.events(reading, &asked, &info.options.content_type)?);
@@ -233,7 +250,7 @@ impl Api {
     }
 }
 
-/// Items as one body.
+/// Joins items into one body. Those of a JSON stream become the elements of an array.
 pub(super) fn joined(items: &[Bytes], is_json: bool) -> Vec<u8> {
     if !is_json {
         return items.concat();
@@ -243,8 +260,24 @@ pub(super) fn joined(items: &[Bytes], is_json: bool) -> Vec<u8> {
         if at > 0 {
             body.push(b',');
         }
-        body.extend_from_slice(item);
+        if serde_json::from_slice::<&RawValue>(item).is_ok() {
+            body.extend_from_slice(item);
+        } else {
+            // Version 0.2 lets a batch append text to a JSON stream. Send it as a string, so that the array is valid.
+            body.extend(serde_json::Value::from(String::from_utf8_lossy(item)).to_string().bytes());
+        }
     }
     body.push(b']');
     body
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_that_an_old_version_stored_in_a_json_stream_is_sent_as_a_string() {
+        let items = ["1.10", "not \"JSON\"", "", "{ }"].map(Bytes::from);
+        assert_eq!(joined(&items, true), br#"[1.10,"not \"JSON\"","",{ }]"#);
+    }
 }

@@ -348,7 +348,7 @@ impl Api {
             }
             _ => Outcome::DeadLetter(asked.error),
         };
-        let effects = batch_of(asked.ops)?;
+        let effects = batch_of(&self.tree(consumer.tree())?, asked.ops)?;
         let next = consumer.settle(epoch, (path, *position), &outcome, effects, !asked.done).await;
         let next = next.map_err(refusal)?.map(|next| delivery_json(&next));
         Ok(json_answer(&json!({"ok": true, "next": next})))

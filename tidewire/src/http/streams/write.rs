@@ -1,7 +1,7 @@
 //! Creates streams and appends to them.
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, HOST, HeaderName, LOCATION};
+use axum::http::header::{CONTENT_TYPE, HeaderName, LOCATION};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -15,11 +15,13 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::super::api::Api;
+use super::super::body::ReceivedBody;
 use super::super::failure::{RequestFailure, invalid};
 use super::fork::{Forking, taken};
+use super::urls::location;
 use super::{
     CLOSED, EXPIRES_AT, OCTETS, PRODUCER_EPOCH, PRODUCER_EXPECTED, PRODUCER_ID, PRODUCER_RECEIVED,
-    PRODUCER_SEQ, SEQUENCE, TTL, content_type_of, essence, is_json, missing, with_offset,
+    PRODUCER_SEQ, SEQUENCE, TTL, content_type_header, essence, is_json, missing, with_offset,
 };
 use crate::http::keys::text_of;
 
@@ -47,7 +49,8 @@ impl Api {
             (None, Some(forking)) => forking.content_type(&wanted)?,
             (None, None) => wanted.content_type.clone().unwrap_or_else(|| OCTETS.to_owned()),
         };
-        let items = self.items(stream, &content_type, body).await?;
+        let body = self.receive_items(body).await?;
+        let items = self.items(stream, &content_type, &body.bytes)?;
         let created = match &forking {
             Some(_) if there.is_some() => Appended::Exists,
             Some(forking) => {
@@ -56,7 +59,8 @@ impl Api {
             }
             None => {
                 let Wanted { ttl_seconds, expires_at_ms, closes, .. } = wanted;
-                let options = StreamOptions { content_type, ttl_seconds, expires_at_ms };
+                let options =
+                    StreamOptions { content_type: content_type.clone(), ttl_seconds, expires_at_ms };
                 let append = Append { items, closes, ..Append::default() };
                 stream.create(options, append).await.map_err(taken)?
             }
@@ -64,23 +68,20 @@ impl Api {
         if created == Appended::Missing {
             return Err(missing(forking.as_ref().map_or("", |forking| forking.source().path())).into());
         }
-        let info = stream.existing()?;
-        let status = match created {
-            Appended::Done(_) => StatusCode::CREATED,
-            _ if wanted.has_made(&info, forking.as_ref()) => StatusCode::OK,
-            _ => {
-                let said = format!("the stream {:?} already exists with different settings", stream.path());
-                return Err(Error::new(ErrorKind::Conflict, said).into());
-            }
-        };
-        let mut response = with_offset(status, info.last, info.is_closed);
-        response.headers_mut().insert(CONTENT_TYPE, content_type_of(&info));
-        if status == StatusCode::CREATED {
-            let scheme = if self.config.certificate.is_some() { "https" } else { "http" };
-            let host = text_of(headers, &HOST)?.unwrap_or_default();
-            let location = HeaderValue::from_str(&format!("{scheme}://{host}{}", parts.uri.path()));
-            response.headers_mut().extend(location.ok().map(|location| (LOCATION, location)));
+        // Do not look the new stream up: with a time to live of 0, it has already expired.
+        if let Appended::Done(last) = created {
+            let mut response = with_offset(StatusCode::CREATED, last, wanted.closes);
+            response.headers_mut().insert(CONTENT_TYPE, content_type_header(&content_type));
+            response.headers_mut().extend(location(parts, &self.config).map(|location| (LOCATION, location)));
+            return Ok(response);
         }
+        let info = stream.existing()?;
+        if !wanted.has_made(&info, forking.as_ref()) {
+            let said = format!("the stream {:?} already exists with different settings", stream.path());
+            return Err(Error::new(ErrorKind::Conflict, said).into());
+        }
+        let mut response = with_offset(StatusCode::OK, info.last, info.is_closed);
+        response.headers_mut().insert(CONTENT_TYPE, content_type_header(&info.options.content_type));
         Ok(response)
     }
 
@@ -90,50 +91,74 @@ impl Api {
         parts: &Parts,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let headers = &parts.headers;
-        let content_type = stream.content_type()?;
-        let (producer, closes) = (producer_of(headers)?, closes(headers)?);
-        let items = self.items(stream, &content_type, body).await?;
-        if items.is_empty() && !closes {
-            return Err(
-                invalid("an append must contain at least one byte, or one value for a JSON stream").into()
-            );
-        }
-        if !items.is_empty() {
-            let sent = text_of(headers, &CONTENT_TYPE)?;
-            let sent = sent.ok_or_else(|| invalid("an append requires a Content-Type header"))?;
+        // The stream counts the appends that it refuses. Those that never reach it are counted here.
+        let count = |error: &Error| stream.count_if_refused(Err(error));
+        let content_type = stream.content_type().inspect_err(count)?;
+        let body = self.receive_items(body).await.inspect_err(|failure| {
+            if let RequestFailure::Error(error) = failure {
+                count(error);
+            }
+        })?;
+        let items = self.items(stream, &content_type, &body.bytes);
+        let is_data = !items.as_ref().is_ok_and(Vec::is_empty);
+        // Compare the types first, because a body of another type need not be valid for this one.
+        if is_data {
+            let sent = sent_type(&parts.headers).inspect_err(count)?;
             if sent != content_type && essence(sent) != essence(&content_type) {
-                let said =
-                    format!("the stream has the content type {content_type}, but the request has {sent}");
-                return Err(Error::new(ErrorKind::Conflict, said).into());
+                return refuse_type(stream, sent);
             }
         }
-        let sequence = text_of(headers, &SEQUENCE)?.map(str::to_owned);
-        let is_data = !items.is_empty();
-        let content_type = Some(content_type).filter(|_| is_data);
-        let append = Append { items, producer: producer.clone(), sequence, closes, content_type };
+        let append =
+            items.and_then(|items| append_of(&parts.headers, items, content_type)).inspect_err(count)?;
+        let (producer, closes) = (append.producer.clone(), append.closes);
         let appended = stream.write(append).await?;
         Ok(answer(&appended, producer.as_ref(), is_data, closes).ok_or_else(|| missing(stream.path()))?)
     }
 
+    /// Reads the body of an append. It counts against the budget for bodies until the result is dropped.
+    async fn receive_items(&self, body: &mut Body) -> Result<ReceivedBody, RequestFailure> {
+        self.receive(body, self.config.max_batch_bytes / 2, "the limit for an append").await
+    }
+
     /// Splits a body into items. JSON yields the elements of an array, or the single value. Other types are split by
     /// size.
-    async fn items(
-        &self,
-        stream: &Stream,
-        content_type: &str,
-        body: &mut Body,
-    ) -> Result<Vec<Bytes>, RequestFailure> {
-        let most = self.config.max_batch_bytes / 2;
-        let body = self.receive(body, most, "the limit for an append").await?.bytes;
+    fn items(&self, stream: &Stream, content_type: &str, body: &Bytes) -> Result<Vec<Bytes>, Error> {
         if is_json(content_type) && !body.is_empty() {
-            let text = std::str::from_utf8(&body)
+            let text = std::str::from_utf8(body)
                 .map_err(|_| invalid("the body is not valid JSON: it is not UTF-8"))?;
-            return Ok(values(text)?);
+            return values(text);
         }
         let piece = self.config.max_record_bytes.saturating_sub(AROUND_AN_ITEM + stream.path().len()).max(1);
-        Ok(pieces(&body, piece))
+        Ok(pieces(body, piece))
     }
+}
+
+fn sent_type(headers: &HeaderMap) -> Result<&str, Error> {
+    text_of(headers, &CONTENT_TYPE)?.ok_or_else(|| invalid("an append requires a Content-Type header"))
+}
+
+/// Builds an append to a stream of the given content type.
+fn append_of(headers: &HeaderMap, items: Vec<Bytes>, content_type: String) -> Result<Append, Error> {
+    let (producer, closes) = (producer_of(headers)?, closes(headers)?);
+    if items.is_empty() && !closes {
+        return Err(invalid("an append must contain at least one byte, or one value for a JSON stream"));
+    }
+    let sequence = text_of(headers, &SEQUENCE)?.map(str::to_owned);
+    let content_type = Some(content_type).filter(|_| !items.is_empty());
+    Ok(Append { items, producer, sequence, closes, content_type })
+}
+
+/// Refuses an append of another content type. If the stream is also closed, the protocol requires that reason instead.
+fn refuse_type(stream: &Stream, sent: &str) -> Result<Response, RequestFailure> {
+    let info = stream.existing()?;
+    if info.is_closed {
+        stream.count_if_refused(Ok(&Appended::Closed(info.last)));
+        return Ok(closed(info.last));
+    }
+    stream.count_if_refused(Ok(&Appended::OtherType));
+    let own = essence(&info.options.content_type);
+    let message = format!("the stream has the content type {own}, but the request has {sent}");
+    Err(Error::new(ErrorKind::Conflict, message).into())
 }
 
 /// How a stream is to be created.
@@ -218,11 +243,7 @@ fn answer(
             let sent = vec![number(PRODUCER_EPOCH, epoch), number(PRODUCER_SEQ, sequence)];
             (with_offset(StatusCode::NO_CONTENT, last, is_closed), sent)
         }
-        Appended::Closed(last) => {
-            let mut response = refused(ErrorKind::Conflict, "the stream is closed");
-            response.headers_mut().extend(offset_headers(last));
-            (response, Vec::new())
-        }
+        Appended::Closed(last) => (closed(last), Vec::new()),
         Appended::Fenced(epoch) => (
             refused(
                 ErrorKind::Refused,
@@ -252,8 +273,12 @@ fn answer(
     Some(response)
 }
 
-fn offset_headers(last: StreamPosition) -> HeaderMap {
-    with_offset(StatusCode::OK, last, true).headers().clone()
+/// The response to an append to a closed stream whose last item is at `last`.
+fn closed(last: StreamPosition) -> Response {
+    let mut response =
+        RequestFailure::from(Error::new(ErrorKind::Conflict, "the stream is closed")).into_response();
+    response.headers_mut().extend(with_offset(StatusCode::OK, last, true).headers().clone());
+    response
 }
 
 fn closes(headers: &HeaderMap) -> Result<bool, Error> {
@@ -283,9 +308,7 @@ pub(super) fn whole_number(text: &str) -> Option<u64> {
 }
 
 fn ttl_of(text: &str) -> Result<u64, Error> {
-    whole_number(text)
-        .filter(|seconds| *seconds > 0)
-        .ok_or_else(|| invalid("Stream-TTL must be a positive whole number of seconds, such as 3600"))
+    whole_number(text).ok_or_else(|| invalid("Stream-TTL must be a whole number of seconds, such as 3600"))
 }
 
 fn moment_of(text: &str) -> Result<u64, Error> {
