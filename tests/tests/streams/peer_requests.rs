@@ -59,7 +59,13 @@ fn an_open_link_carries_no_append_of_a_peer_that_may_no_longer_write() {
             let (peer, home) = (world.sites[1].id().clone(), &mut world.sites[0]);
             let read_only = TreeRight { tree: "t".to_owned(), read: true, write: false };
             match change {
-                "seal" => drop(home.cluster().expect("it runs").seal_peer("b").await.expect("sealed")),
+                "seal" => {
+                    // A connected peer cannot be sealed. The pause ends its sessions, but not its link for appends.
+                    let cluster = home.cluster().expect("it runs");
+                    cluster.pause_peer("b").await.expect("paused");
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                    cluster.seal_peer("b").await.expect("sealed");
+                }
                 "remove" => home.forget(&peer),
                 "rights" => home.exchange(&peer, |peer| peer.rights = vec![read_only.clone()]),
                 _ => home.exchange(&peer, |peer| peer.receive = false),
@@ -67,6 +73,7 @@ fn an_open_link_carries_no_append_of_a_peer_that_may_no_longer_write() {
             home.reload().await.expect("reloaded");
             let refused = b.stream("s").append("2").await.expect_err(change);
             assert_eq!((refused.http_status(), last(&a)), (503, 1), "{change}: {refused}");
+            assert_eq!(refused.to_string().contains("was sealed"), change == "seal", "{change}: {refused}");
         });
     }
 }
