@@ -70,7 +70,10 @@ fn an_open_link_carries_no_append_of_a_peer_that_may_no_longer_write() {
                 "rights" => home.exchange(&peer, |peer| peer.rights = vec![read_only.clone()]),
                 _ => home.exchange(&peer, |peer| peer.receive = false),
             }
-            home.reload().await.expect("reloaded");
+            if change != "seal" {
+                home.cluster().expect("it runs").remove_peer("b").await.expect("removed");
+                home.join().await;
+            }
             let refused = b.stream("s").append("2").await.expect_err(change);
             assert_eq!((refused.http_status(), last(&a)), (503, 1), "{change}: {refused}");
             assert_eq!(refused.to_string().contains("was sealed"), change == "seal", "{change}: {refused}");
