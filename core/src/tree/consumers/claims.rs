@@ -12,7 +12,7 @@ use super::keys;
 use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use super::registry::Life;
-use crate::error::{Error, ErrorDetail};
+use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::record::Mutation;
 use crate::tree::streams::{StreamItem, write};
@@ -22,6 +22,10 @@ use crate::wal::Conditional;
 pub(super) const MAX_FAILURES: u32 = 5;
 /// The polling interval while another worker holds the lease.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// The polling interval of an idle worker. Items from a seed or a replayed dead letter do not wake consumers.
+pub(super) const IDLE_POLL: Duration = Duration::from_secs(10);
+/// The longest name of a worker.
+const MAX_WORKER_BYTES: usize = 256;
 /// The number of workers that may disappear with one item before the consumer pauses. It is high because a crash is
 /// rarely the item's fault.
 pub(super) const MAX_ATTEMPTS: u32 = 20;
@@ -80,9 +84,20 @@ impl Consumer {
     /// worker has been inactive for [`lease_millis`](super::ConsumerOptions::lease_millis).
     ///
     /// # Errors
-    /// Returns `NotFound` if the consumer does not exist, and `Unavailable` if this site is not its home. Otherwise
-    /// fails like [`Tree::put`](crate::tree::Tree::put).
+    /// Returns `Invalid` if `holder` is not allowed, `NotFound` if the consumer does not exist or its tree was deleted,
+    /// and `Unavailable` if this site is not its home. Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn claim(&self, holder: &str) -> Result<Claimed, Error> {
+        if holder.is_empty() || holder.len() > MAX_WORKER_BYTES || holder.starts_with(TASK) {
+            let message = format!(
+                "a worker's name must have 1 to {MAX_WORKER_BYTES} bytes and must not begin with {TASK:?}"
+            );
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        self.claim_as(holder).await
+    }
+
+    /// Like [`claim`](Self::claim), but also accepts the name of a handler in this process.
+    pub(super) async fn claim_as(&self, holder: &str) -> Result<Claimed, Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
             if !record.paused.is_empty() {
@@ -90,6 +105,10 @@ impl Consumer {
             }
             if !record.holder.is_empty() && self.is_alive(&record) {
                 return Ok(Claimed::Held { holder: record.holder, epoch: record.epoch });
+            }
+            if !record.is_anchored {
+                self.anchor().await?;
+                continue;
             }
             self.look_through(&record).await?;
             let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
@@ -102,8 +121,8 @@ impl Consumer {
                     return Ok(Claimed::Nothing);
                 }
                 Next::Nothing => return Ok(Claimed::Nothing),
-                Next::FellOff(said) => {
-                    self.pause_if(&record, &bytes, &format!("fell_off: {said}"), "").await?;
+                Next::FellOff(lost) => {
+                    self.pause_if(&record, &bytes, &lost.reason(), &lost.path).await?;
                     continue;
                 }
             };
@@ -129,10 +148,8 @@ impl Consumer {
                 self.lives(&record);
                 self.served(&path);
                 self.tree.0.consumers.gauges.takeovers.inc_by(u64::from(has_vanished));
-                if !record.options().wake_stream.is_empty() {
-                    // Wake the announcer, which must announce the next lease if this worker disappears.
-                    self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
-                }
+                // The background task must announce the next lease if this worker disappears.
+                self.tree.0.consumers.request_upkeep(&self.name, &self.slot);
                 let next = Delivery { stream: path.to_string(), item, attempt: checkpoint.attempts };
                 return Ok(Claimed::Leased(Lease { epoch: record.epoch, next }));
             }
@@ -157,7 +174,7 @@ impl Consumer {
                     Duration::from_millis(left.max(1))
                 }
                 Claimed::Held { .. } => LOOK_AGAIN,
-                Claimed::Nothing => wait,
+                Claimed::Nothing => IDLE_POLL,
             };
             let now = Instant::now();
             if now >= end {
@@ -165,6 +182,7 @@ impl Consumer {
             }
             tokio::select! {
                 biased;
+                deleted = self.tree.gone() => return Err(deleted),
                 () = moved.changed() => {}
                 () = tokio::time::sleep_until(end.min(now + pause)) => {}
             }
@@ -251,8 +269,15 @@ impl Consumer {
         seen: Vec<(Bytes, Option<Bytes>)>,
         values: Vec<(Bytes, Bytes)>,
     ) -> Result<bool, Error> {
-        let mutations: Vec<Mutation> =
-            values.into_iter().map(|(key, value)| Mutation::set(key, value)).collect();
+        self.mutate_if(seen, values.into_iter().map(|(key, value)| Mutation::set(key, value)).collect()).await
+    }
+
+    /// Like [`write_if`](Self::write_if), for any mutations.
+    pub(super) async fn mutate_if(
+        &self,
+        seen: Vec<(Bytes, Option<Bytes>)>,
+        mutations: Vec<Mutation>,
+    ) -> Result<bool, Error> {
         self.tree.check_mutations(&mutations)?;
         let (write, _) = unless_changed(seen, mutations);
         match self.tree.0.writer.append_if(&write).await {

@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::FutureExt;
 
-use super::keys::{self, MAX_NAME_BYTES, Part};
-use super::records::{Checkpoint, ConsumerRecord};
+use super::keys::{self, MAX_NAME_BYTES};
+use super::records::{ConsumerRecord, read};
 use super::registry::Slot;
 use super::source::Source;
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 use crate::tree::read::token::Token;
-use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, read, write};
+use crate::tree::streams::{MAX_PATH_BYTES, StreamPosition, write};
 
 /// The maximum number of streams that a consumer can list by path.
 const MAX_STREAMS: usize = 1_000;
@@ -119,6 +120,12 @@ pub struct ConsumerInfo {
     pub epoch: u64,
     /// The current activity.
     pub state: ConsumerState,
+    /// If the consumer is paused at an item that has failed, the stream of that item. Use [`Consumer::resume`] or
+    /// [`Consumer::skip`] to continue.
+    pub failed_in: Option<String>,
+    /// If the consumer is paused and its position in a stream was trimmed or rolled back, that stream. Use
+    /// [`Consumer::restart`] to continue.
+    pub fell_off_in: Option<String>,
 }
 
 /// The progress of a consumer in one stream.
@@ -179,17 +186,19 @@ impl Tree {
 }
 
 impl Tree {
-    /// Returns the name and pause reason of each paused consumer. Checks only the first 100 consumers.
+    /// Returns the name and pause reason of each paused consumer. A consumer whose record cannot be read is included,
+    /// with the error as its reason.
     pub fn paused_consumers(&self) -> Vec<(String, String)> {
         let mut paused = Vec::new();
         if !self.0.applied.read().has_streams() {
             return paused;
         }
-        for name in self.consumer_names().take(100) {
-            let found = self.get(keys::of_consumer(&name));
-            let record = found.and_then(|found| read::<ConsumerRecord>(&name, &found.value).ok());
-            if let Some(record) = record.filter(|record| !record.paused.is_empty()) {
-                paused.push((name, record.paused));
+        for name in self.consumer_names() {
+            let Some(found) = self.get(keys::of_consumer(&name)) else { continue };
+            let record = read::<ConsumerRecord>(&name, &found.value);
+            let reason = record.map_or_else(|error| error.to_string(), |record| record.paused);
+            if !reason.is_empty() {
+                paused.push((name, reason));
             }
         }
         paused
@@ -210,6 +219,8 @@ impl Consumer {
     /// Creates the consumer. This site becomes its home and grants its leases. Returns false if the consumer already
     /// exists with the same options.
     ///
+    /// From now on the consumer misses no item: if one is trimmed before it was processed, the consumer pauses.
+    ///
     /// # Errors
     /// Returns `Invalid` if an option is out of range, and `Conflict` if the consumer exists with different options.
     /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
@@ -218,6 +229,9 @@ impl Consumer {
         loop {
             if let Some((there, _)) = self.record()? {
                 if there.options() == options {
+                    if self.is_home(&there) {
+                        self.anchor().await?;
+                    }
                     return Ok(false);
                 }
                 let said = format!(
@@ -235,54 +249,41 @@ impl Consumer {
             let home = self.tree.identity().cluster.as_str();
             let record = ConsumerRecord::new(home, options.clone(), passed, self.tree.0.clock.shown_millis());
             if self.write_if(vec![(self.key(), None)], vec![(self.key(), write(&record))]).await? {
-                // Reset the slot, which may be left over from a removed consumer with the same name.
-                self.slot.begin(record.options().source);
-                self.tree.0.consumers.register(&self.name, &self.slot);
-                if !record.options().wake_stream.is_empty() {
-                    self.tree.announce();
-                }
-                self.slot.stir();
+                self.anchor().await?;
+                self.stir();
                 return Ok(true);
             }
         }
-    }
-
-    /// Returns the options and state of the consumer, or `None` if it does not exist.
-    ///
-    /// # Errors
-    /// Returns `Conflict` if the consumer was written by a newer version of Tidewire.
-    pub fn info(&self) -> Result<Option<ConsumerInfo>, Error> {
-        let Some((record, _)) = self.record()? else { return Ok(None) };
-        Ok(Some(ConsumerInfo {
-            name: self.name.to_string(),
-            home: record.home.clone(),
-            options: record.options(),
-            created_ms: record.created_ms,
-            epoch: record.epoch,
-            state: self.state(&record)?,
-        }))
     }
 
     pub(super) fn key(&self) -> Bytes {
         keys::of_consumer(&self.name)
     }
 
-    /// Returns the consumer's stored record, both decoded and as bytes.
+    /// Returns the consumer's stored record, both decoded and as bytes, and keeps the slot in step with it.
     pub(super) fn record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
-        let Some(found) = self.tree.get(self.key()) else { return Ok(None) };
-        let record: ConsumerRecord = read(&self.name, &found.value)?;
-        let mut source = self.slot.source.lock();
-        if source.streams.is_empty() && source.pattern.is_empty() {
-            *source = record.options().source;
+        if let Some(deleted) = self.tree.gone().now_or_never() {
+            return Err(deleted);
         }
-        Ok(Some((record, found.value)))
+        let stored = || {
+            let found = self.tree.get(self.key()).map(|found| found.value);
+            found.map(|bytes| Ok((read::<ConsumerRecord>(&self.name, &bytes)?, bytes))).transpose()
+        };
+        let record: Result<_, Error> = stored();
+        let record = record?;
+        if *self.slot.options.lock() != record.as_ref().map(|(record, _)| record.options()) {
+            let options = || stored().ok().flatten().map(|(record, _)| record.options());
+            self.tree.0.consumers.refresh(&self.name, &self.slot, options);
+            self.tree.start_upkeep();
+        }
+        Ok(record)
     }
 
     /// Like [`record`](Self::record), but fails unless the consumer exists and this site is its home.
     pub(super) fn own_record(&self) -> Result<(ConsumerRecord, Bytes), Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {:?}", self.name));
         let (record, bytes) = self.record()?.ok_or_else(missing)?;
-        if record.home != self.tree.identity().cluster.as_str() {
+        if !self.is_home(&record) {
             let said = format!(
                 "site {} is the home of consumer {:?}; send the request there",
                 record.home, self.name
@@ -292,31 +293,13 @@ impl Consumer {
         Ok((record, bytes))
     }
 
-    /// Returns the consumer's checkpoint in a stream, both decoded and as bytes.
-    pub(super) fn checkpoint(&self, path: &str) -> Result<(Checkpoint, Option<Bytes>), Error> {
-        let found = self.tree.get(keys::of_checkpoint(&self.name, path)).map(|found| found.value);
-        let checkpoint = found.as_ref().map(|found| read(&self.name, found)).transpose()?;
-        Ok((checkpoint.unwrap_or_default(), found))
+    pub(super) fn is_home(&self, record: &ConsumerRecord) -> bool {
+        record.home == self.tree.identity().cluster.as_str()
     }
 
-    /// Lists up to `limit` streams that have a checkpoint, starting after the path `after`.
-    pub(super) fn checkpointed(&self, after: Option<&str>, limit: usize) -> Vec<String> {
-        let prefix = keys::of_checkpoint(&self.name, "");
-        let (mut after, mut found) = (after.map(|after| self.behind(after)), Vec::new());
-        while found.len() < limit {
-            let Some(row) = self.tree.scan(&prefix, after.as_deref(), 1).pop() else { break };
-            let Some((_, Part::Checkpoint(path) | Part::Skipped(path, _))) = keys::parse(&row.key) else {
-                break;
-            };
-            found.push(path.to_owned());
-            after = Some(self.behind(path));
-        }
-        found
-    }
-
-    /// Returns a key that sorts after all of the consumer's keys for `path`.
-    fn behind(&self, path: &str) -> Vec<u8> {
-        [&keys::of_checkpoint(&self.name, path)[..], &[1]].concat()
+    /// Wakes the workers that wait for this consumer, and the background task if it may have work.
+    pub(super) fn stir(&self) {
+        self.tree.0.consumers.stir(&self.name, &self.slot);
     }
 }
 

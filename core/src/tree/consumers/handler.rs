@@ -9,7 +9,7 @@ use futures::FutureExt;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use super::claims::{Claimed, Delivery, Lease, TASK};
+use super::claims::{Claimed, Delivery, IDLE_POLL, Lease, TASK};
 use super::effects::{Effects, Outcome};
 use super::handle::{Consumer, ConsumerOptions};
 use super::source::Source;
@@ -18,8 +18,6 @@ use crate::latest::Latest;
 use crate::tree::handle::Tree;
 use crate::tree::write::batch::Batch;
 
-/// The polling interval of an idle handler. Items from a seed or a replayed dead letter do not wake consumers.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
 /// The retry delay after a log error, or while another worker holds the lease.
 const TRY_AGAIN: Duration = Duration::from_secs(1);
 
@@ -135,7 +133,7 @@ async fn run<F, W>(
     let mut moved = consumer.slot.moved.follow();
     while !stop.is_cancelled() {
         moved.get();
-        let pause = match consumer.claim(holder).await {
+        let pause = match consumer.claim_as(holder).await {
             Ok(Claimed::Leased(lease)) => {
                 let epoch = lease.epoch;
                 last.store(epoch, Ordering::Release);
@@ -158,7 +156,7 @@ async fn run<F, W>(
                     () = sleep(TRY_AGAIN) => continue,
                 }
             }
-            Ok(Claimed::Nothing | Claimed::Paused(_)) => LOOK_AGAIN,
+            Ok(Claimed::Nothing | Claimed::Paused(_)) => IDLE_POLL,
             Ok(Claimed::Held { .. }) => TRY_AGAIN,
             Ok(Claimed::Later(until)) => {
                 Duration::from_millis(until.saturating_sub(consumer.tree.0.clock.shown_millis()))

@@ -10,9 +10,6 @@ use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
 use crate::tree::handle::Tree;
 
-/// The maximum number of consumers that are included in a tree's gauges.
-const SHOWN: usize = 1_000;
-
 /// The metric families that all trees of a site share.
 #[derive(Clone, Debug)]
 pub(in crate::tree) struct ConsumerMetrics {
@@ -79,16 +76,17 @@ impl ConsumerMetrics {
 }
 
 impl Tree {
-    /// Updates the gauges of the consumers whose home is this site. Checks only the first 1,000 consumers.
+    /// Updates the gauges of the consumers whose home is this site.
     #[doc(hidden)]
     pub fn show_consumers(&self) {
         if !self.0.applied.read().has_streams() {
             return;
         }
         let (mut pending, mut lag, mut paused) = (0, 0, 0);
-        for name in self.consumer_names().take(SHOWN) {
+        for name in self.consumer_names() {
             let consumer = self.consumer(name);
             if let Ok((record, _)) = consumer.own_record() {
+                consumer.look_through_now(&record);
                 paused += i64::from(!record.paused.is_empty());
                 pending += consumer.pending_streams(&record);
                 lag = lag.max(consumer.lag_seconds(&record));
@@ -104,10 +102,7 @@ impl Tree {
 impl super::Consumer {
     fn pending_streams(&self, record: &ConsumerRecord) -> i64 {
         let source = record.options().source;
-        let listed = self.slot.pending.lock().clone();
-        let named = source.paths().iter().filter(|path| !listed.contains(path.as_str()));
-        let streams = named.map(String::as_str).chain(listed.iter().map(|path| &**path));
-        let pending = streams.filter(|path| self.is_pending(record, path).unwrap_or_default());
+        let pending = self.in_turn(&source).filter(|path| self.is_pending(record, path).unwrap_or_default());
         i64::try_from(pending.count()).unwrap_or(i64::MAX)
     }
 

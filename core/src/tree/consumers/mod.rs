@@ -5,8 +5,9 @@
 //! once, even across crashes.
 //!
 //! One site, the consumer's home, grants the leases. Each lease has a new epoch, which is used to reject the writes of
-//! earlier workers. An idle consumer costs only its keys and has no task.
+//! earlier workers. A consumer has no task of its own.
 
+mod checkpoints;
 mod claims;
 mod effects;
 mod handle;
@@ -15,12 +16,18 @@ mod keys;
 mod metrics;
 mod operators;
 mod pending;
+mod progress;
 mod records;
 mod registry;
 mod settling;
 mod source;
+mod upkeep;
 mod waking;
 
+#[cfg(test)]
+mod growth_tests;
+#[cfg(test)]
+mod position_tests;
 #[cfg(test)]
 mod tests;
 

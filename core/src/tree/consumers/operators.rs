@@ -1,17 +1,19 @@
 //! Operator commands for consumers: pause, resume, skip, restart and remove.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
+
+use super::checkpoints::start;
 use super::claims::unless_changed;
 use super::effects::Outcome;
 use super::handle::{Consumer, check};
 use super::keys::{self, Part};
-use super::pending::{Found, Next};
-use super::records::{Checkpoint, ConsumerRecord, Skipped};
+use super::pending::{Found, LostPosition, Next};
+use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
-use crate::tree::streams::{StreamPosition, read, write};
+use crate::tree::streams::{StreamPosition, StreamStart, write};
 use crate::tree::write::batch::Batch;
 
 /// An item that a consumer skipped.
@@ -41,10 +43,16 @@ impl Consumer {
     /// Resumes the consumer at the item where it stopped, and resets that item's attempt and failure counts.
     ///
     /// # Errors
-    /// Fails like [`claim`](Self::claim).
+    /// Fails like [`claim`](Self::claim). Returns `Conflict` if the consumer has lost its position, because it would
+    /// pause again at once. Use [`restart`](Self::restart) in that case.
     pub async fn resume(&self) -> Result<(), Error> {
         let (record, _) = self.own_record()?;
-        if let Next::Item(Found { path, mut checkpoint, .. }) = self.next(&record, None)? {
+        self.look_through(&record).await?;
+        let next = self.next(&record, None)?;
+        if let Next::FellOff(lost) = &next {
+            return Err(self.needs_restart(lost));
+        }
+        if let Next::Item(Found { path, mut checkpoint, .. }) = next {
             let seen = self.checkpoint(&path)?.1;
             (checkpoint.attempts, checkpoint.failures, checkpoint.retry_ms) = (0, 0, 0);
             let key = keys::of_checkpoint(&self.name, &path);
@@ -61,15 +69,23 @@ impl Consumer {
     /// Skips the next item, resumes the consumer, and returns the item's position.
     ///
     /// The item stays in its stream, and [`skipped`](Self::skipped) lists it with `reason`. A worker that is processing
-    /// the item loses its lease.
+    /// the item loses its lease. If the next items were trimmed, all of them are skipped, and the last one is returned
+    /// and listed.
     ///
     /// # Errors
-    /// Fails like [`claim`](Self::claim), and returns `NotFound` if there is no next item.
+    /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
+    /// position was rolled back.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
-        let Next::Item(Found { path, item, .. }) = self.next(&record, None)? else {
-            return Err(Error::new(ErrorKind::NotFound, "there is no item to skip"));
+        let reason = if reason.is_empty() { "by an operator" } else { reason };
+        let (path, position, reason) = match self.next(&record, None)? {
+            Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),
+            Next::FellOff(lost) => {
+                let (first, last) = self.trimmed_items(&record, &lost)?;
+                (lost.path, last, format!("items {first} to {} were trimmed; {reason}", last.number))
+            }
+            Next::Nothing => return Err(Error::new(ErrorKind::NotFound, "there is no item to skip")),
         };
         record.paused.clear();
         record.lease("an operator", self.least_epoch());
@@ -80,11 +96,30 @@ impl Consumer {
                 "the consumer was changed concurrently; check its state before you retry",
             ));
         }
-        let position = item.position;
-        let reason = if reason.is_empty() { "by an operator" } else { reason };
-        let passed_over = Outcome::DeadLetter(reason.to_owned());
-        self.settle(epoch, (&path, position), &passed_over, Batch::new(), false).await?;
+        self.settle(epoch, (&path, position), &Outcome::DeadLetter(reason), Batch::new(), false).await?;
         Ok(position)
+    }
+
+    /// Returns the number of the first item and the position of the last item that the consumer lost to trimming.
+    fn trimmed_items(
+        &self,
+        record: &ConsumerRecord,
+        lost: &LostPosition,
+    ) -> Result<(u64, StreamPosition), Error> {
+        let stream = self.tree.stream(&*lost.path);
+        let done = match start(record, &stream, &self.checkpoint(&lost.path)?.0)? {
+            StreamStart::Behind(position) if stream.has_position(position)? => position.number,
+            StreamStart::After(number) => number,
+            _ => return Err(self.needs_restart(lost)),
+        };
+        let info = stream.info()?.filter(|info| info.start.number > done);
+        info.map(|info| (done + 1, info.start)).ok_or_else(|| self.needs_restart(lost))
+    }
+
+    fn needs_restart(&self, LostPosition { error, .. }: &LostPosition) -> Error {
+        let message =
+            format!("consumer {:?} cannot continue until it is restarted in that stream", self.name);
+        Error::new(ErrorKind::Conflict, format!("{error}; {message}"))
     }
 
     /// Restarts the consumer in the stream `path` after the position `behind`, or at the first retained item if
@@ -92,8 +127,13 @@ impl Consumer {
     /// lease.
     ///
     /// # Errors
-    /// Fails like [`claim`](Self::claim), and returns `Invalid` if the stream has no such position.
+    /// Fails like [`claim`](Self::claim), and returns `Invalid` if the consumer does not read the stream or the stream
+    /// has no such position.
     pub async fn restart(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
+        if !self.own_record()?.0.options().source.has(path) {
+            let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
         let stream = self.tree.stream(path);
         let info = stream.info()?;
         if let Some(position) = behind.filter(|_| info.is_some())
@@ -117,36 +157,45 @@ impl Consumer {
                 break record.epoch;
             }
         };
-        if self.slot.source.lock().is_like(path) {
+        if self.own_record()?.0.options().source.is_like(path) {
             self.slot.pending.lock().insert(path.into());
+        }
+        if behind.is_none() {
+            // There is no such stream, so the empty checkpoint need not stay.
+            self.slot.departed.lock().insert(path.into());
         }
         self.given_back(epoch);
         Ok(())
     }
 
     /// Adds and removes streams that the consumer lists by path. In an added stream that already exists, the consumer
-    /// starts after the last item.
+    /// starts after the last item. Its progress in a removed stream is deleted.
     ///
     /// # Errors
     /// Fails like [`create`](Self::create).
     pub async fn change_streams(&self, add: &[String], remove: &[String]) -> Result<(), Error> {
-        let (record, _) = self.own_record()?;
-        let mut options = record.options();
-        options.source.streams.extend_from_slice(add);
-        check(&self.name, &options)?;
-        let known = record.options().source;
-        for path in add.iter().filter(|path| !known.has(path)) {
-            if let Some(info) = self.tree.stream(path.as_str()).info()? {
-                let key = keys::of_checkpoint(&self.name, path);
-                let value = write(&Checkpoint::behind(info.last));
-                self.write_if(vec![(key.clone(), None)], vec![(key, value)]).await?;
+        loop {
+            let (mut record, bytes) = self.own_record()?;
+            let before = record.options().source;
+            record.change_streams(add, &[]);
+            check(&self.name, &record.options())?;
+            record.change_streams(&[], remove);
+            let mut values: Vec<(Bytes, Bytes)> = vec![(self.key(), write(&record))];
+            for path in record.options().source.paths().iter().filter(|path| !before.has(path)) {
+                if let Some(info) = self.tree.stream(path.as_str()).info()? {
+                    values
+                        .push((keys::of_checkpoint(&self.name, path), write(&Checkpoint::behind(info.last))));
+                }
+            }
+            if self.write_if(vec![(self.key(), Some(bytes))], values).await? {
+                let removed = remove.iter().filter(|path| before.lists(path));
+                self.slot.departed.lock().extend(removed.map(|path| path.as_str().into()));
+                // Reading the record makes the slot follow the added streams.
+                self.record()?;
+                self.stir();
+                return Ok(());
             }
         }
-        self.change(|record| record.change_streams(add, remove)).await?;
-        if let Some((record, _)) = self.record()? {
-            *self.slot.source.lock() = record.options().source;
-        }
-        Ok(())
     }
 
     /// Deletes the consumer and its progress on every site. Its streams are not affected.
@@ -161,10 +210,6 @@ impl Consumer {
         let (write, _) = unless_changed(vec![(self.key(), Some(bytes))], mutations);
         self.tree.0.consumers.removed.fetch_max(record.epoch, Ordering::AcqRel);
         self.tree.append_if(&write).await?;
-        // A handler that has an item still shares the slot with the next consumer of this name.
-        if Arc::strong_count(&self.slot) <= 2 {
-            self.tree.0.consumers.forget(&self.name);
-        }
         self.given_back(record.epoch);
         Ok(())
     }
@@ -174,19 +219,13 @@ impl Consumer {
     /// # Errors
     /// Returns `Conflict` if the list was written by a newer version of Tidewire.
     pub fn skipped(&self, limit: usize) -> Result<Vec<SkippedItem>, Error> {
-        let mut found = Vec::new();
-        for path in self.checkpointed(None, usize::MAX) {
-            let prefix = [&keys::of_checkpoint(&self.name, &path)[..], &[0]].concat();
-            for row in self.tree.scan(&prefix, None, limit - found.len()) {
-                let Some((_, Part::Skipped(_, position))) = keys::parse(&row.key) else { continue };
-                let Skipped { reason, at_ms } = read(&self.name, &row.value)?;
-                found.push(SkippedItem { stream: path.clone(), position, reason, at_ms });
-            }
-            if found.len() >= limit {
-                break;
-            }
-        }
-        Ok(found)
+        let items = self.rows(keys::of_checkpoint(&self.name, "").into()).filter_map(|row| {
+            let (_, Part::Skipped(path, position)) = keys::parse(&row.key)? else { return None };
+            let item =
+                |Skipped { reason, at_ms }| SkippedItem { stream: path.to_owned(), position, reason, at_ms };
+            Some(read(&self.name, &row.value).map(item))
+        });
+        items.take(limit).collect()
     }
 
     async fn change(&self, change: impl Fn(&mut ConsumerRecord)) -> Result<(), Error> {
@@ -194,8 +233,7 @@ impl Consumer {
             let (mut record, bytes) = self.own_record()?;
             change(&mut record);
             if self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await? {
-                self.slot.stir();
-                self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
+                self.stir();
                 return Ok(());
             }
         }

@@ -1,13 +1,17 @@
-//! Finds the pending items of a consumer.
+//! Finds the next item of a consumer. The cost does not depend on how many streams of a pattern have pending items.
 
+use std::collections::BTreeSet;
+use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::sync::Arc;
 
+use super::checkpoints::start;
 use super::claims::MAX_ATTEMPTS;
-use super::handle::{Consumer, ConsumerState, ConsumerStream};
+use super::handle::Consumer;
 use super::records::{Checkpoint, ConsumerRecord};
+use super::source::Source;
 use crate::error::{Error, ErrorDetail};
-use crate::tree::read::token::Token;
-use crate::tree::streams::{Stream, StreamInfo, StreamItem, StreamPosition, StreamStart};
+use crate::id::SeedNumber;
+use crate::tree::streams::{StreamInfo, StreamItem, StreamPosition, StreamStart};
 
 /// The maximum number of consecutive items from one stream while other streams have pending items.
 const IN_A_ROW: u32 = 100;
@@ -19,34 +23,80 @@ pub(super) struct Found {
     pub(super) checkpoint: Checkpoint,
 }
 
+impl Found {
+    /// Returns whether the item has failed, or has made too many workers disappear.
+    pub(super) fn has_failed(&self) -> bool {
+        self.checkpoint.failures > 0 || self.checkpoint.attempts >= MAX_ATTEMPTS
+    }
+}
+
+/// A stream that no longer contains the consumer's position.
+pub(super) struct LostPosition {
+    pub(super) path: Arc<str>,
+    /// The error of the attempt to read there.
+    pub(super) error: Error,
+}
+
+impl LostPosition {
+    /// Returns the reason with which the consumer pauses.
+    pub(super) fn reason(&self) -> String {
+        format!("fell_off: {}", self.error)
+    }
+}
+
 /// The result of looking for a consumer's next item.
 pub(super) enum Next {
     Item(Found),
     /// There is no next item, or it has not reached this site yet.
     Nothing,
-    /// The consumer's position in a stream no longer exists.
-    FellOff(String),
+    FellOff(LostPosition),
 }
 
 impl Consumer {
     /// Scans all streams that match the pattern for pending items. The scan runs once after the tree is opened, and
     /// again after each seed, because items from a seed do not wake consumers.
     pub(super) async fn look_through(&self, record: &ConsumerRecord) -> Result<(), Error> {
-        let source = record.options().source;
-        let seed = self.tree.0.seeds.joined();
-        if source.like().is_none() || *self.slot.looked.lock() == Some(seed) {
-            return Ok(());
-        }
-        let mut after = None;
-        while let Some(path) = self.tree.next_path(source.prefix(), after.as_deref()) {
-            if source.is_like(&path) && self.is_pending(record, &path)? {
-                self.slot.pending.lock().insert((&*path).into());
-            }
-            after = Some(path);
+        let Some((source, seed)) = self.needed_scan(record) else { return Ok(()) };
+        for path in self.paths_near_pattern(&source) {
+            self.list_if_pending(record, &source, &path);
             tokio::task::yield_now().await;
         }
-        *self.slot.looked.lock() = Some(seed);
+        self.finish_scan(&source, seed);
         Ok(())
+    }
+
+    /// Like [`look_through`](Self::look_through), for callers that cannot wait.
+    pub(super) fn look_through_now(&self, record: &ConsumerRecord) {
+        let Some((source, seed)) = self.needed_scan(record) else { return };
+        self.paths_near_pattern(&source).for_each(|path| self.list_if_pending(record, &source, &path));
+        self.finish_scan(&source, seed);
+    }
+
+    fn needed_scan(&self, record: &ConsumerRecord) -> Option<(Source, SeedNumber)> {
+        let seed = self.tree.0.seeds.joined();
+        (*self.slot.looked.lock() != Some(seed)).then(|| (record.options().source, seed))
+    }
+
+    fn list_if_pending(&self, record: &ConsumerRecord, source: &Source, path: &str) {
+        // A stream that cannot be read is listed, so that its error is reported when it gets its turn.
+        if source.is_like(path) && self.is_pending(record, path).unwrap_or(true) {
+            self.slot.pending.lock().insert(path.into());
+        }
+    }
+
+    fn finish_scan(&self, source: &Source, seed: SeedNumber) {
+        // The consumer may have been replaced during the scan.
+        if let Some(options) = &*self.slot.options.lock()
+            && options.source.like() == source.like()
+        {
+            *self.slot.looked.lock() = Some(seed);
+        }
+    }
+
+    /// Returns the paths of all streams that begin like the pattern. The caller checks whether they match it.
+    pub(super) fn paths_near_pattern(&self, source: &Source) -> impl Iterator<Item = String> {
+        let first = source.like().and_then(|_| self.tree.next_path(source.prefix(), None));
+        std::iter::successors(first, |path| self.tree.next_path(source.prefix(), Some(path)))
     }
 
     /// Finds the next item. `done` is an item that is acknowledged in the same write that delivers the next one.
@@ -55,59 +105,100 @@ impl Consumer {
         record: &ConsumerRecord,
         done: Option<(&str, StreamPosition)>,
     ) -> Result<Next, Error> {
-        let mut paths: Vec<Arc<str>> =
-            record.options().source.paths().iter().map(|path| (**path).into()).collect();
-        paths.extend(self.slot.pending.lock().iter().cloned());
-        paths.sort_unstable();
-        paths.dedup();
-        let (last, count) = self.slot.turn.lock().clone();
-        // Stay with the latest stream for up to `IN_A_ROW` items, then continue with the streams after it.
-        let passed =
-            paths.iter().take_while(|path| if count < IN_A_ROW { **path != last } else { **path <= last });
-        let passed = passed.count();
-        let at = if passed == paths.len() { 0 } else { passed };
-        paths.rotate_left(at);
-        // An item that has failed holds up all others, also after a restart.
-        if let Some(at) = paths.iter().position(|path| **path == record.stopped_at) {
-            let Checkpoint { failures, attempts, .. } = self.checkpoint(&paths[at])?.0;
-            paths.rotate_left(if failures > 0 || attempts >= MAX_ATTEMPTS { at } else { 0 });
+        let source = record.options().source;
+        // An item that has failed and a lost position hold up all other streams, also after a restart.
+        if !record.stopped_at.is_empty() && source.has(&record.stopped_at) {
+            match self.next_in(record, record.stopped_at.as_str().into(), done)? {
+                Next::Item(found) if found.has_failed() => return Ok(Next::Item(found)),
+                Next::FellOff(lost) => return Ok(Next::FellOff(lost)),
+                _ => {}
+            }
         }
-        for path in paths {
-            let (mut checkpoint, _) = self.checkpoint(&path)?;
-            let stream = self.tree.stream(&*path);
-            let done = done.filter(|(of, _)| **of == *path);
-            let from = match done {
-                Some((_, position)) => {
-                    checkpoint = Checkpoint::behind(position);
-                    StreamStart::Behind(position)
-                }
-                None => start(record, &stream, &checkpoint)?,
-            };
-            match stream.read(from).and_then(|mut reader| reader.take()) {
-                Ok(Some(item)) => {
-                    return Ok(Next::Item(Found { path, item, checkpoint }));
-                }
-                // Keep the stream listed, because the write that acknowledges its last item may fail.
-                Ok(None) if done.is_some() => {}
-                Ok(None) => self.unlist(record, &path),
-                // The stream was deleted, so it has nothing to process.
-                Err(_) if stream.info()?.is_none() => _ = self.slot.pending.lock().remove(&path),
-                Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
-                    return Ok(Next::FellOff(error.to_string()));
-                }
-                Err(error) => return Err(error),
+        for path in self.in_turn(&source) {
+            match self.next_in(record, path, done)? {
+                Next::Nothing => {}
+                next => return Ok(next),
             }
         }
         Ok(Next::Nothing)
     }
 
+    /// Returns the streams that may have pending items, in the order in which they are served.
+    ///
+    /// The latest stream keeps its turn for up to [`IN_A_ROW`] items. If that is `b`, the order is `b c a`, and then
+    /// `c a b`. Each step is one lookup, so the caller pays only for the streams that it takes.
+    pub(super) fn in_turn(&self, source: &Source) -> impl Iterator<Item = Arc<str>> {
+        let listed: BTreeSet<&str> = source.paths().iter().map(String::as_str).collect();
+        let (latest, count) = self.slot.turn.lock().clone();
+        let first_from = move |bound: Bound<&str>| {
+            #[cfg(test)]
+            self.slot.examined.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            let pending = self.slot.pending.lock().range::<str, _>((bound, Unbounded)).next().cloned();
+            let listed = listed.range::<str, _>((bound, Unbounded)).next().map(|path| Arc::from(*path));
+            pending.into_iter().chain(listed).min()
+        };
+        let mut from = if count < IN_A_ROW { Included(latest.clone()) } else { Excluded(latest.clone()) };
+        let mut has_wrapped = false;
+        std::iter::from_fn(move || {
+            let mut found = first_from(from.as_ref().map(|path| &**path));
+            if found.is_none() && !has_wrapped {
+                (found, has_wrapped) = (first_from(Unbounded), true);
+            }
+            let is_left = |path: &Arc<str>| if count < IN_A_ROW { *path < latest } else { *path <= latest };
+            let path = found.filter(|path| !has_wrapped || is_left(path))?;
+            from = Excluded(path.clone());
+            Some(path)
+        })
+    }
+
+    /// Finds the next item in one stream.
+    fn next_in(
+        &self,
+        record: &ConsumerRecord,
+        path: Arc<str>,
+        done: Option<(&str, StreamPosition)>,
+    ) -> Result<Next, Error> {
+        let stream = self.tree.stream(&*path);
+        let Some(beginning) = stream.beginning()? else {
+            self.unlist(record, &path);
+            return Ok(Next::Nothing);
+        };
+        let done = done.filter(|(of, _)| **of == *path).map(|(_, position)| position);
+        let mut checkpoint = match done {
+            Some(position) if stream.has_position(position)? => Checkpoint::behind(position),
+            _ => self.checkpoint(&path)?.0,
+        };
+        match stream.read(start(record, &stream, &checkpoint)?).and_then(|mut reader| reader.take()) {
+            Ok(Some(item)) => {
+                if checkpoint.position().is_none() {
+                    // Tie the attempts to this stream, so that a later one at the same path does not inherit them.
+                    let number = item.position.number - 1;
+                    checkpoint.set_position(StreamPosition { number, ..item.position });
+                }
+                Ok(Next::Item(Found { path, item, checkpoint }))
+            }
+            // Keep the stream listed, because the write that acknowledges its last item may fail.
+            Ok(None) if done.is_some() => Ok(Next::Nothing),
+            Ok(None) => {
+                self.unlist(record, &path);
+                Ok(Next::Nothing)
+            }
+            // The stream was deleted or replaced just now, which wakes the consumer again.
+            Err(_) if stream.beginning()? != Some(beginning) => Ok(Next::Nothing),
+            Err(error) if error.detail() == Some(ErrorDetail::FellOff) => {
+                Ok(Next::FellOff(LostPosition { path, error }))
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// Removes a stream from the pending list, unless it has pending items or cannot be read.
     pub(super) fn unlist(&self, record: &ConsumerRecord, path: &str) {
-        let Some(path) = self.slot.pending.lock().take(path) else { return };
-        // Check after the removal: an item may have just arrived or still be in transit, or the checkpoint may have
-        // been rewound.
-        if self.is_pending(record, &path).unwrap_or(true) {
-            self.slot.pending.lock().insert(path);
+        // Check under the lock. An item that arrives later lists the stream again, and a concurrent claim never misses
+        // a stream that is only being checked.
+        let mut pending = self.slot.pending.lock();
+        if pending.contains(path) && !self.is_pending(record, path).unwrap_or(true) {
+            pending.remove(path);
         }
     }
 
@@ -115,7 +206,7 @@ impl Consumer {
     pub(super) fn served(&self, path: &str) {
         let mut turn = self.slot.turn.lock();
         if *turn.0 == *path {
-            turn.1 += 1;
+            turn.1 = turn.1.saturating_add(1);
         } else {
             *turn = (path.into(), 1);
         }
@@ -127,101 +218,15 @@ impl Consumer {
         let Some(info) = stream.info()? else { return Ok(false) };
         Ok(is_behind(start(record, &stream, &self.checkpoint(path)?.0)?, &info))
     }
-
-    /// Returns the current activity of the consumer.
-    pub(super) fn state(&self, record: &ConsumerRecord) -> Result<ConsumerState, Error> {
-        if !record.paused.is_empty() {
-            return Ok(ConsumerState::Paused(record.paused.clone()));
-        }
-        let is_home = record.home == self.tree.identity().cluster.as_str();
-        if !record.holder.is_empty() && (!is_home || self.is_alive(record)) {
-            return Ok(ConsumerState::Leased(record.holder.clone()));
-        }
-        Ok(match self.next(record, None)? {
-            Next::Item(Found { path, checkpoint, .. })
-                if checkpoint.retry_ms > self.tree.0.clock.shown_millis() =>
-            {
-                let Checkpoint { failures, retry_ms: until_ms, error, .. } = checkpoint;
-                ConsumerState::BackingOff { stream: path.to_string(), failures, until_ms, error }
-            }
-            Next::Nothing => ConsumerState::Idle,
-            _ => ConsumerState::Waking,
-        })
-    }
-
-    /// Returns the consumer's progress in up to `limit` streams. Streams with pending items come first.
-    ///
-    /// # Errors
-    /// Fails like [`info`](Self::info). Returns `NotFound` if the consumer does not exist, and `Unavailable` if this
-    /// site is not its home.
-    pub async fn streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
-        let (record, _) = self.own_record()?;
-        self.look_through(&record).await?;
-        let source = record.options().source;
-        let mut paths: Vec<String> = source.paths().to_vec();
-        paths.extend(self.slot.pending.lock().iter().map(|path| path.to_string()));
-        paths.extend(self.checkpointed(None, limit));
-        let mut after = None;
-        while let (Some(_), true) = (source.like(), paths.len() < limit) {
-            let Some(path) = self.tree.next_path(source.prefix(), after.as_deref()) else { break };
-            paths.extend(source.is_like(&path).then(|| path.clone()));
-            after = Some(path);
-        }
-        paths.sort_unstable();
-        paths.dedup();
-        let mut found = Vec::new();
-        for path in paths.into_iter().filter(|path| source.has(path)) {
-            let stream = self.tree.stream(&*path);
-            let (info, checkpoint) = (stream.info()?, self.checkpoint(&path)?.0);
-            let from = start(&record, &stream, &checkpoint)?;
-            found.push(ConsumerStream {
-                is_named: source.paths().contains(&path),
-                acknowledged: if let StreamStart::Behind(position) = from { Some(position) } else { None },
-                is_pending: info.as_ref().is_some_and(|info| is_behind(from, info)),
-                last: info.map(|info| info.last),
-                path,
-            });
-        }
-        found.sort_by_key(|stream| !stream.is_pending);
-        found.truncate(limit);
-        Ok(found)
-    }
 }
 
 /// Returns whether a stream has items after `from`.
-fn is_behind(from: StreamStart, info: &StreamInfo) -> bool {
+pub(super) fn is_behind(from: StreamStart, info: &StreamInfo) -> bool {
     match from {
         StreamStart::Behind(position) => {
             position.number < info.last.number || position.epoch > info.last.epoch
         }
-        _ => info.last.number >= info.first,
+        StreamStart::After(number) => number < info.last.number,
+        StreamStart::Beginning | StreamStart::Now => info.last.number >= info.first,
     }
-}
-
-/// Returns the position at which a consumer resumes in a stream.
-pub(super) fn start(
-    record: &ConsumerRecord,
-    stream: &Stream,
-    checkpoint: &Checkpoint,
-) -> Result<StreamStart, Error> {
-    if let Some(position) = checkpoint.position() {
-        return Ok(StreamStart::Behind(position));
-    }
-    if record.passed.is_empty() {
-        return Ok(StreamStart::Beginning);
-    }
-    let passed: Token = record.passed.parse()?;
-    let Some(info) = stream.info()? else { return Ok(StreamStart::Beginning) };
-    // Versions increase with item numbers. Binary-search for the first item appended after the consumer's creation.
-    let (mut from, mut to) = (info.first, info.last.number + 1);
-    while from < to {
-        let middle = from + (to - from) / 2;
-        let version = stream.item_version(middle)?;
-        let was_there = version.is_some_and(|version| passed.frontier().get(version.origin) >= version.hlc);
-        (from, to) = if was_there { (middle + 1, to) } else { (from, middle) };
-    }
-    if from <= info.first {
-        return Ok(StreamStart::Beginning);
-    }
-    Ok(stream.position_of(from - 1)?.map_or(StreamStart::Beginning, StreamStart::Behind))
 }

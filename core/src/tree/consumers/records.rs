@@ -1,10 +1,22 @@
 //! The values of a consumer's keys.
 
+use std::collections::BTreeSet;
+
 use prost::Message;
 
 use super::handle::ConsumerOptions;
 use super::source::Source;
-use crate::tree::streams::{StreamEpoch, StreamPosition};
+use crate::error::Error;
+use crate::tree::streams::{self, StreamEpoch, StreamPosition};
+
+/// Decodes the value of a key of the consumer `name`.
+pub(super) fn read<M: Message + Default>(name: &str, value: &[u8]) -> Result<M, Error> {
+    streams::read(name, value).map_err(|error| {
+        error.reworded(format!(
+            "the consumer {name:?} cannot be read, probably because a newer version wrote it; upgrade this site"
+        ))
+    })
+}
 
 /// The current worker and the options of a consumer. Written when a lease begins or ends.
 #[derive(Clone, PartialEq, Message)]
@@ -39,9 +51,12 @@ pub(super) struct ConsumerRecord {
     /// The reason for the pause, or empty if the consumer is not paused.
     #[prost(string, tag = "12")]
     pub(super) paused: String,
-    /// The stream of the item that failed last. It is served first.
+    /// The stream in which an item failed or the position was lost most recently. It is served first.
     #[prost(string, tag = "13")]
     pub(super) stopped_at: String,
+    /// The starting points are stored as checkpoints, so a stream without a checkpoint is owed from its first item.
+    #[prost(bool, tag = "14")]
+    pub(super) is_anchored: bool,
 }
 
 impl ConsumerRecord {
@@ -69,8 +84,8 @@ impl ConsumerRecord {
 
     /// Adds and removes streams that are listed by path.
     pub(super) fn change_streams(&mut self, add: &[String], remove: &[String]) {
-        let new = add.iter().filter(|path| !self.streams.contains(path)).cloned().collect::<Vec<_>>();
-        self.streams.extend(new);
+        let mut known: BTreeSet<String> = self.streams.iter().cloned().collect();
+        self.streams.extend(add.iter().filter(|path| known.insert((*path).clone())).cloned());
         self.streams.retain(|path| !remove.contains(path));
     }
 
@@ -112,7 +127,12 @@ impl Checkpoint {
         Self { epoch: position.epoch.to_bytes().to_vec(), number: position.number, ..Self::default() }
     }
 
-    /// The last item that was acknowledged.
+    /// Moves the checkpoint, and keeps its attempts and failures.
+    pub(super) fn set_position(&mut self, position: StreamPosition) {
+        (self.epoch, self.number) = (position.epoch.to_bytes().to_vec(), position.number);
+    }
+
+    /// The position before the next item, or `None` if the consumer has not started with the stream.
     pub(super) fn position(&self) -> Option<StreamPosition> {
         let epoch = StreamEpoch::from_bytes(&self.epoch)?;
         Some(StreamPosition { epoch, number: self.number })

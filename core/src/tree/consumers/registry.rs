@@ -1,18 +1,19 @@
 //! [`Consumers`]: the in-memory state of the consumers that are in use.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::handle::ConsumerOptions;
+use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
-use super::source::Source;
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
-use crate::record::Group;
-use crate::tree::streams::path_of_state;
+use crate::record::{Group, Kind};
+use crate::tree::streams::{Stream, path_of_state};
 
 /// The liveness of the worker that holds a lease.
 #[derive(Clone, Copy, Debug)]
@@ -23,12 +24,15 @@ pub(super) struct Life {
     pub(super) until: Option<Instant>,
 }
 
-/// A consumer in use.
+/// The state that all handles of one consumer name share.
 #[derive(Debug)]
 pub(super) struct Slot {
-    pub(super) source: Mutex<Source>,
+    /// The options of the consumer. Set exactly while the slot is among the [existing](Consumers::existing) ones.
+    pub(super) options: Mutex<Option<ConsumerOptions>>,
     /// The streams that match the pattern and may have pending items.
     pub(super) pending: Mutex<BTreeSet<Arc<str>>>,
+    /// The streams whose checkpoints may be obsolete, because they were deleted or removed from the consumer.
+    pub(super) departed: Mutex<BTreeSet<Arc<str>>>,
     /// The latest seed at the time of the last full scan of the streams, or `None` if there was no scan.
     pub(super) looked: Mutex<Option<SeedNumber>>,
     /// Changes when an item arrives or an operator changes the consumer.
@@ -36,30 +40,57 @@ pub(super) struct Slot {
     pub(super) life: Mutex<Option<Life>>,
     /// The stream that was served last, and how often in a row.
     pub(super) turn: Mutex<(Arc<str>, u32)>,
+    /// Counts the paths that were examined, so that tests can measure the work of a call.
+    #[cfg(test)]
+    pub(super) examined: AtomicU64,
 }
 
 impl Slot {
     fn new() -> Self {
         Self {
-            source: Mutex::default(),
+            options: Mutex::default(),
             pending: Mutex::default(),
+            departed: Mutex::default(),
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),
             turn: Mutex::new(("".into(), 0)),
+            #[cfg(test)]
+            examined: AtomicU64::new(0),
         }
     }
 
-    /// Resets the slot for a newly created consumer.
-    pub(super) fn begin(&self, source: Source) {
-        *self.source.lock() = source;
-        self.pending.lock().clear();
-        *self.looked.lock() = None;
+    /// Stores the consumer's options. The pending streams of another pattern are discarded.
+    fn set_options(&self, new: Option<ConsumerOptions>) {
+        let mut options = self.options.lock();
+        if options.as_ref().map(|old| old.source.like()) != new.as_ref().map(|new| new.source.like()) {
+            self.pending.lock().clear();
+            *self.looked.lock() = None;
+        }
+        *options = new;
     }
 
-    /// Wakes the tasks that wait for this consumer.
-    pub(super) fn stir(&self) {
-        self.moved.modify(|moved| *moved += 1);
+    /// Notes that streams have changed. The flag of a path tells whether its stream was deleted.
+    fn show(&self, paths: &BTreeMap<&str, bool>) -> bool {
+        let options = self.options.lock();
+        let Some(ConsumerOptions { source, .. }) = &*options else { return false };
+        let mut is_concerned = false;
+        for (path, is_deleted) in paths.iter().filter(|(path, _)| source.has(path)) {
+            is_concerned = true;
+            if source.is_like(path) {
+                self.pending.lock().insert((*path).into());
+            }
+            if *is_deleted {
+                self.departed.lock().insert((*path).into());
+            }
+        }
+        is_concerned
+    }
+
+    /// Returns whether a change of the consumer can leave work for the background task.
+    fn needs_upkeep(&self) -> bool {
+        let has_wake_stream = self.options.lock().as_ref().is_some_and(|it| !it.wake_stream.is_empty());
+        has_wake_stream || !self.departed.lock().is_empty()
     }
 }
 
@@ -67,12 +98,17 @@ impl Slot {
 #[derive(Debug)]
 pub(in crate::tree) struct Consumers {
     pub(super) gauges: ConsumerGauges,
-    slots: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
+    /// The slots of all names that have a handle or are among the existing consumers.
+    pub(super) by_name: Mutex<HashMap<Arc<str>, Weak<Slot>>>,
+    /// The slots of the consumers that exist. Only these are kept without a handle, and follow their streams.
+    pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
     /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
-    /// Something changed that may have to be announced.
+    /// The consumers that the background task has to visit.
+    pub(super) due: Mutex<BTreeSet<Arc<str>>>,
+    /// Changes when a consumer is added to `due`.
     pub(super) stirred: Latest<u64>,
-    pub(super) is_announcing: AtomicBool,
+    pub(super) has_upkeep_task: AtomicBool,
     /// The greatest lease epoch of the consumers that were removed since the tree was opened.
     pub(super) removed: AtomicU64,
 }
@@ -81,54 +117,95 @@ impl Consumers {
     pub(in crate::tree) fn new(metrics: &ConsumerMetrics, tree: &TreeName) -> Self {
         Self {
             gauges: metrics.of(tree),
-            slots: Mutex::default(),
+            by_name: Mutex::default(),
+            existing: Mutex::default(),
             is_used: AtomicBool::new(false),
+            due: Mutex::default(),
             stirred: Latest::new(0),
-            is_announcing: AtomicBool::new(false),
+            has_upkeep_task: AtomicBool::new(false),
             removed: AtomicU64::new(0),
         }
     }
 
-    /// The slot of a name.
+    /// Returns the slot of a name. Unless the consumer exists, the slot is freed with its last handle.
     pub(super) fn slot(&self, name: &Arc<str>) -> Arc<Slot> {
         self.is_used.store(true, Ordering::Release);
-        self.slots.lock().entry(name.clone()).or_insert_with(|| Arc::new(Slot::new())).clone()
+        let mut by_name = self.by_name.lock();
+        if let Some(slot) = by_name.get(name).and_then(Weak::upgrade) {
+            return slot;
+        }
+        if by_name.len() == by_name.capacity() {
+            by_name.retain(|_, slot| slot.strong_count() > 0);
+            // Leave room for as many names again, so that the cost of this pass is spread over them.
+            let live = by_name.len();
+            by_name.reserve(live);
+        }
+        let slot = Arc::new(Slot::new());
+        by_name.insert(name.clone(), Arc::downgrade(&slot));
+        slot
     }
 
-    /// Registers a slot under a name, so that later reads and claims of that name use it.
-    pub(super) fn register(&self, name: &Arc<str>, slot: &Arc<Slot>) {
-        self.slots.lock().insert(name.clone(), slot.clone());
+    /// Brings a slot up to date with the stored consumer. `stored` runs under a lock, so that the latest read wins.
+    pub(super) fn refresh(
+        &self,
+        name: &Arc<str>,
+        slot: &Arc<Slot>,
+        stored: impl FnOnce() -> Option<ConsumerOptions>,
+    ) {
+        let mut existing = self.existing.lock();
+        let options = stored();
+        match options {
+            Some(_) => existing.insert(name.clone(), slot.clone()),
+            None => existing.remove(name),
+        };
+        slot.set_options(options);
     }
 
-    /// Forgets a consumer that was removed.
-    pub(super) fn forget(&self, name: &str) {
-        self.slots.lock().remove(name);
+    /// Wakes the workers that wait for a consumer, and the background task if it may have work.
+    pub(super) fn stir(&self, name: &Arc<str>, slot: &Slot) {
+        slot.moved.modify(|moved| *moved += 1);
+        self.request_upkeep(name, slot);
     }
 
-    /// Wakes the consumers of the streams that a group changed.
+    /// Makes the background task visit a consumer, if it may have work there.
+    pub(super) fn request_upkeep(&self, name: &Arc<str>, slot: &Slot) {
+        if slot.needs_upkeep() && self.due.lock().insert(name.clone()) {
+            self.stirred.modify(|stirred| *stirred += 1);
+        }
+    }
+
+    /// Wakes the consumers of the streams that a group changed, and releases the consumers that it removed.
     pub(in crate::tree) fn show(&self, group: &Group) {
         if !self.is_used.load(Ordering::Acquire) {
             return;
         }
-        let records = group.blocks().iter().flat_map(|framed| framed.block.records().flatten());
-        let paths: BTreeSet<&str> = records.filter_map(|record| path_of_state(record.key)).collect();
+        let mut paths = BTreeMap::<&str, bool>::new();
+        for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
+            if let Some(path) = path_of_state(record.key) {
+                *paths.entry(path).or_default() |= Stream::is_deleted_state(record.value);
+            } else if record.kind == Kind::Delete
+                && let Some((name, Part::Consumer)) = keys::parse(record.key)
+            {
+                self.release(name);
+            }
+        }
         if paths.is_empty() {
             return;
         }
-        for slot in self.slots.lock().values() {
-            let source = slot.source.lock();
-            let mut concerned = false;
-            for path in &paths {
-                if source.is_like(path) {
-                    slot.pending.lock().insert((*path).into());
-                }
-                concerned |= source.has(path);
-            }
-            drop(source);
-            if concerned {
-                slot.stir();
+        for (name, slot) in &*self.existing.lock() {
+            if slot.show(&paths) {
+                self.stir(name, slot);
             }
         }
-        self.stirred.modify(|stirred| *stirred += 1);
+    }
+
+    /// Releases the slot of a removed consumer, and wakes its workers so that they notice.
+    fn release(&self, name: &str) {
+        let mut existing = self.existing.lock();
+        if let Some((name, slot)) = existing.remove_entry(name) {
+            slot.set_options(None);
+            slot.departed.lock().clear();
+            self.stir(&name, &slot);
+        }
     }
 }

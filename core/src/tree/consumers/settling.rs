@@ -1,15 +1,17 @@
 //! Settles items. The worker's effects, the checkpoint and the first attempt at the next item form a single write.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::checkpoints::start;
 use super::claims::{Delivery, MAX_FAILURES, unless_changed};
 use super::effects::Outcome;
 use super::handle::Consumer;
 use super::keys;
-use super::pending::{Found, Next, start};
+use super::pending::{Found, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::record::Mutation;
@@ -56,12 +58,15 @@ impl Consumer {
     ) -> Result<Option<Delivery>, Error> {
         loop {
             let (mut record, bytes) = self.held(epoch)?;
-            let (mut checkpoint, seen) = self.checkpoint(path)?;
-            if checkpoint.position().is_some_and(|done| done.number >= position.number) {
+            let is_current = self.check_position(&record, path, position)?;
+            let (mut checkpoint, seen) =
+                if is_current { self.checkpoint(path)? } else { self.stored_checkpoint(path)? };
+            // The checkpoint of a deleted stream is removed only after its item was settled.
+            let is_forgotten = !is_current && seen.is_none();
+            if is_forgotten || checkpoint.position().is_some_and(|done| done.number >= position.number) {
                 let said = format!("item {} of {path} was already acknowledged or skipped", position.number);
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
-            self.check_position(&record, path, position)?;
             let (mut change, mut next, now) = (Change::default(), None, self.tree.0.clock.shown_millis());
             match outcome {
                 Outcome::Ack | Outcome::DeadLetter(_) => {
@@ -100,6 +105,7 @@ impl Consumer {
                     }
                     self.served(&next.stream);
                     self.lives(&record);
+                    self.tree.0.consumers.request_upkeep(&self.name, &self.slot);
                 } else {
                     self.given_back(epoch);
                 }
@@ -125,17 +131,18 @@ impl Consumer {
         loop {
             let (mut record, bytes) = self.held(epoch)?;
             let (mut change, mut items) = (Change::default(), 0);
-            for (path, position) in done {
-                self.check_position(&record, path, *position)?;
+            let furthest = self.furthest_positions(&record, done)?;
+            for (&path, position) in &furthest {
                 let (checkpoint, seen) = self.checkpoint(path)?;
                 if checkpoint.position().is_some_and(|before| before.number > position.number) {
                     let said = format!("{position} of stream {path:?} is before the acknowledged position");
                     return Err(Error::new(ErrorKind::Conflict, said));
                 }
-                let stream = self.tree.stream(path.as_str());
+                let stream = self.tree.stream(path);
                 let (first, last) = stream.info()?.map_or((0, 0), |info| (info.first, info.last.number));
                 let before = match start(&record, &stream, &checkpoint)? {
                     StreamStart::Behind(position) => position.number,
+                    StreamStart::After(number) => number,
                     _ => first.saturating_sub(1),
                 };
                 items += position.number.saturating_sub(before);
@@ -160,6 +167,7 @@ impl Consumer {
             }
             if change.mutations.is_empty() || self.commit(change, Batch::new()).await? {
                 self.tree.0.consumers.gauges.acknowledged.inc_by(items);
+                furthest.keys().for_each(|path| self.unlist(&record, path));
                 if !is_done {
                     self.lives(&record);
                     return Ok(false);
@@ -170,23 +178,20 @@ impl Consumer {
         }
     }
 
-    /// Checks that a worker refers to an item of one of the consumer's streams. Any position in a deleted stream
-    /// passes.
-    pub(super) fn check_position(
+    /// Checks the positions in `done`, and returns the furthest one in each stream that still exists.
+    fn furthest_positions<'a>(
         &self,
         record: &ConsumerRecord,
-        path: &str,
-        position: StreamPosition,
-    ) -> Result<(), Error> {
-        let stream = self.tree.stream(path);
-        let why = if !record.options().source.has(path) {
-            "the consumer does not read this stream"
-        } else if stream.info()?.is_some() && !stream.has_position(position)? {
-            "the stream has no such item"
-        } else {
-            return Ok(());
-        };
-        Err(Error::new(ErrorKind::Conflict, format!("invalid position {position} in stream {path:?}: {why}")))
+        done: &'a [(String, StreamPosition)],
+    ) -> Result<BTreeMap<&'a str, StreamPosition>, Error> {
+        let mut furthest = BTreeMap::new();
+        for (path, position) in done {
+            if self.check_position(record, path, *position)? {
+                let known = furthest.entry(path.as_str()).or_insert(*position);
+                *known = (*known).max(*position);
+            }
+        }
+        Ok(furthest)
     }
 
     /// Returns the next item, and adds its first attempt to the write that settles the previous item.
@@ -237,8 +242,7 @@ impl Consumer {
             *life = None;
         }
         drop(life);
-        self.slot.stir();
-        self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
+        self.stir();
     }
 }
 

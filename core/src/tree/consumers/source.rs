@@ -65,7 +65,12 @@ impl Source {
 
     /// Returns whether the source includes the stream with this path.
     pub fn has(&self, path: &str) -> bool {
-        self.streams.iter().any(|stream| stream == path) || self.is_like(path)
+        self.lists(path) || self.is_like(path)
+    }
+
+    /// Returns whether a path is listed explicitly.
+    pub(super) fn lists(&self, path: &str) -> bool {
+        self.streams.iter().any(|stream| stream == path)
     }
 
     /// Returns whether a path matches the pattern.

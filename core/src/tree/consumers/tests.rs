@@ -15,26 +15,26 @@ use crate::tree::streams::{StreamEpoch, StreamPosition, StreamStart, write};
 use crate::tree::tests::Site;
 use crate::tree::{Batch, Condition, Tree};
 
-async fn opened(seed: u64) -> (Site, MemDisk, Tree) {
+pub(super) async fn opened(seed: u64) -> (Site, MemDisk, Tree) {
     let (mut site, disk) = (Site::new("a", seed), MemDisk::new());
     let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
     (site, disk, tree)
 }
 
-async fn append(tree: &Tree, path: &str, items: impl IntoIterator<Item = u64>) {
+pub(super) async fn append(tree: &Tree, path: &str, items: impl IntoIterator<Item = u64>) {
     for item in items {
         tree.stream(path).append(item.to_string()).await.expect("appended");
     }
 }
 
-async fn leased(consumer: &Consumer, holder: &str) -> Lease {
+pub(super) async fn leased(consumer: &Consumer, holder: &str) -> Lease {
     match consumer.claim(holder).await.expect("claimed") {
         Claimed::Leased(lease) => lease,
         other => panic!("{other:?}"),
     }
 }
 
-fn at(delivery: &Delivery) -> (&str, StreamPosition) {
+pub(super) fn at(delivery: &Delivery) -> (&str, StreamPosition) {
     (&delivery.stream, delivery.item.position)
 }
 

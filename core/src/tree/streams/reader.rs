@@ -183,6 +183,22 @@ impl StreamReader {
 }
 
 impl Stream {
+    /// Returns the position before the first item that was appended to this stream itself, or `None` if the stream does
+    /// not exist. Its epoch tells the stream from others that had the same path.
+    pub(in crate::tree) fn beginning(&self) -> Result<Option<StreamPosition>, Error> {
+        let chain = self.chain()?;
+        let Some(now) = chain.stretches.last() else { return Ok(None) };
+        let state = self.state(now)?;
+        let exists = !state.deleted && !self.has_expired(now, &state);
+        let own = chain.stretches.iter().find(|stretch| stretch.path.is_none()).filter(|_| exists);
+        Ok(own.map(|own| StreamPosition { epoch: own.epoch, number: own.after }))
+    }
+
+    /// Returns whether the value of a state key marks its stream as deleted.
+    pub(in crate::tree) fn is_deleted_state(value: &[u8]) -> bool {
+        super::records::read::<super::records::StreamState>("", value).is_ok_and(|state| state.deleted)
+    }
+
     /// The position of an item of this number, if the stream has, or had, one.
     pub(in crate::tree) fn position_of(&self, number: u64) -> Result<Option<StreamPosition>, Error> {
         let chain = self.chain()?;
