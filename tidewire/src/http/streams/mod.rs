@@ -9,6 +9,7 @@ mod events;
 mod fork;
 mod read;
 mod subscription_json;
+mod subscription_paths;
 mod subscriptions;
 mod write;
 

@@ -4,35 +4,61 @@ use serde_json::{Value, json};
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::Error;
 use tidewire_core::tree::{
-    Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, Delivery, SkippedItem, StreamPosition,
+    Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, SkippedItem,
+    StreamPosition,
 };
 
 use super::write::moment_text;
 
 /// The position before the first item of any stream.
 const BEFORE_ALL: &str = "0000000000000000_0000000000000000";
-/// Streams of a subscription that are listed.
+/// The maximum length of a list in a response.
 pub(super) const LISTED: usize = 1_000;
 
-/// Lists the streams of a subscription, starting with those that have pending items.
-pub(super) async fn streams_json(consumer: &Consumer) -> Result<Vec<Value>, Error> {
-    let streams = consumer.streams(LISTED).await?;
+/// Describes a subscription with its streams, starting with those that have pending items, and its skipped items.
+pub(super) async fn details_json(consumer: &Consumer, info: &ConsumerInfo) -> Result<Value, Error> {
+    let mut json = info_json(info);
+    add_streams(&mut json, &consumer.streams(LISTED + 1).await?);
+    add_list(&mut json, "skipped", &consumer.skipped(LISTED + 1)?, skipped_json);
+    Ok(json)
+}
+
+/// Sets the field `streams`. Pass one more stream than is [`LISTED`] if there are more.
+pub(super) fn add_streams(json: &mut Value, streams: &[ConsumerStream]) {
+    add_list(json, "streams", streams, stream_json);
+}
+
+/// Sets a field to the beginning of a list, and a second field to whether the list is longer.
+fn add_list<T>(json: &mut Value, field: &str, list: &[T], to_json: fn(&T) -> Value) {
+    json[field] = list.iter().take(LISTED).map(to_json).collect();
+    json[format!("{field}_truncated")] = (list.len() > LISTED).into();
+}
+
+fn stream_json(stream: &ConsumerStream) -> Value {
     let text = |position: Option<StreamPosition>, none: &str| {
         position.map_or_else(|| none.to_owned(), |position| position.to_string())
     };
-    let listed = streams.iter().map(|stream| {
-        json!({
-            "path": stream.path,
-            "link_type": if stream.is_named { "explicit" } else { "glob" },
-            "acked_offset": text(stream.acknowledged, "-1"),
-            "tail_offset": text(stream.last, BEFORE_ALL),
-            "has_pending": stream.is_pending,
-        })
-    });
-    Ok(listed.collect())
+    json!({
+        "path": stream.path,
+        "link_type": if stream.is_named { "explicit" } else { "glob" },
+        "acked_offset": text(stream.acknowledged, "-1"),
+        "tail_offset": text(stream.last, BEFORE_ALL),
+        "has_pending": stream.is_pending,
+    })
 }
 
-pub(super) fn info_json(info: &ConsumerInfo, streams: &[Value]) -> Value {
+/// Adds the stream that a paused consumer is stuck in, if there is one.
+pub(super) fn with_pause_cause(mut json: Value, info: &ConsumerInfo) -> Value {
+    for (field, stream) in [("failed_in", &info.failed_in), ("fell_off_in", &info.fell_off_in)] {
+        if let Some(stream) = stream {
+            json[field] = stream.as_str().into();
+        }
+    }
+    json
+}
+
+/// Describes a subscription, without its streams and skipped items.
+pub(super) fn info_json(info: &ConsumerInfo) -> Value {
     let ConsumerOptions { source, lease_millis, wake_stream, description } = &info.options;
     let (state, mut about) = match &info.state {
         ConsumerState::Idle => ("idle", json!({})),
@@ -44,7 +70,7 @@ pub(super) fn info_json(info: &ConsumerInfo, streams: &[Value]) -> Value {
                 json!({"stream": stream, "failures": failures, "retry_at_ms": until, "error": error}),
             )
         }
-        ConsumerState::Paused(why) => ("paused", json!({"reason": why})),
+        ConsumerState::Paused(why) => ("paused", with_pause_cause(json!({"reason": why}), info)),
         _ => ("waking", json!({})),
     };
     about["state"] = state.into();
@@ -54,7 +80,7 @@ pub(super) fn info_json(info: &ConsumerInfo, streams: &[Value]) -> Value {
         "subscription_id": info.name,
         "type": "pull-wake",
         "pattern": source.like(),
-        "streams": streams,
+        "streams": [],
         "wake_stream": wake_stream,
         "lease_ttl_ms": lease_millis,
         "description": description,
@@ -65,7 +91,7 @@ pub(super) fn info_json(info: &ConsumerInfo, streams: &[Value]) -> Value {
     })
 }
 
-pub(super) fn skipped_json(skipped: &SkippedItem) -> Value {
+fn skipped_json(skipped: &SkippedItem) -> Value {
     json!({
         "stream": skipped.stream,
         "offset": skipped.position.to_string(),

@@ -18,8 +18,12 @@ use tidewire_core::tree::{Claimed, Consumer, ConsumerOptions, Outcome, Source, S
 use super::super::api::Api;
 use super::super::failure::{RequestFailure, error_json, invalid};
 use super::super::json::json_answer;
+use super::super::query::Query;
 use super::claim_tokens::{self, ClaimToken};
-use super::subscription_json::{LISTED, delivery_json, info_json, skipped_json, streams_json};
+use super::subscription_json::{
+    LISTED, add_streams, delivery_json, details_json, info_json, with_pause_cause,
+};
+use super::subscription_paths::SubscriptionPaths;
 use crate::http::keys::batch::{OperationJson, batch_of};
 
 /// The path prefix of subscriptions.
@@ -121,8 +125,13 @@ fn refusal(error: Error) -> RequestFailure {
     coded(&error, code, Value::Null)
 }
 
-fn bare(path: &str) -> String {
-    path.trim_matches('/').to_owned()
+/// Lists one page of the subscriptions of a tree, in name order.
+fn list_subscriptions(tree: &Tree, query: Option<&str>) -> Result<Response, Error> {
+    let after = Query::parse(query, &["after"])?.take_text("after")?;
+    let found = tree.consumers("", after.as_deref(), LISTED + 1)?;
+    let next = (found.len() > LISTED).then(|| &found[LISTED - 1].name);
+    let page: Vec<Value> = found.iter().take(LISTED).map(info_json).collect();
+    Ok(json_answer(&json!({"subscriptions": page, "next": next})))
 }
 
 /// The subscription and the action that a path names.
@@ -151,43 +160,39 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         if path == SUBSCRIPTIONS && parts.method == Method::GET {
-            let found = tree.consumers("", None, LISTED)?;
-            let found: Vec<Value> = found.iter().map(|info| info_json(info, &[])).collect();
-            return Ok(json_answer(&json!({"subscriptions": found})));
+            return Ok(list_subscriptions(tree, parts.uri.query())?);
         }
         let nothing = || Error::new(ErrorKind::NotFound, "unknown path");
         let (id, action, rest) = parts_of(path).ok_or_else(nothing)?;
         let consumer = tree.consumer(id);
+        let paths = SubscriptionPaths::new(tree, &consumer);
         match (&parts.method, action) {
-            (&Method::PUT, "") => self.create_subscription(&consumer, body).await,
+            (&Method::PUT, "") => self.create_subscription(&consumer, &paths, body).await,
             (&Method::GET | &Method::HEAD, "") => {
                 let missing = || Error::new(ErrorKind::NotFound, format!("there is no subscription {id:?}"));
                 let info = consumer.info()?.ok_or_else(missing).map_err(refusal)?;
-                let mut answer = info_json(&info, &streams_json(&consumer).await.map_err(refusal)?);
-                let skipped = consumer.skipped(LISTED).map_err(refusal)?;
-                answer["skipped"] = skipped.iter().map(skipped_json).collect();
-                Ok(json_answer(&answer))
+                Ok(json_answer(&details_json(&consumer, &info).await.map_err(refusal)?))
             }
             (&Method::DELETE, "") => match consumer.remove().await {
                 Err(error) if error.kind() != ErrorKind::NotFound => Err(refusal(error)),
                 _ => Ok(StatusCode::NO_CONTENT.into_response()),
             },
             (&Method::DELETE, "streams") => {
-                consumer.change_streams(&[], &[bare(rest)]).await.map_err(refusal)?;
+                consumer.change_streams(&[], &[paths.stream(rest)]).await.map_err(refusal)?;
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
             (&Method::POST, "streams") if rest.is_empty() => {
                 let StreamsJson { streams } = self.json_of(body).await?;
-                let streams: Vec<String> = streams.iter().map(|path| bare(path)).collect();
+                let streams: Vec<String> = streams.iter().map(|path| paths.stream(path)).collect();
                 consumer.change_streams(&streams, &[]).await.map_err(refusal)?;
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
             (&Method::POST, "claim") => self.claim(&consumer, body).await,
             (&Method::POST, "ack" | "release" | "retry" | "dead-letter") => {
-                self.hold_on(&consumer, action, &parts.headers, body).await
+                self.hold_on(&consumer, &paths, action, &parts.headers, body).await
             }
             (&Method::POST, "pause" | "resume" | "skip" | "restart") => {
-                self.operate(&consumer, action, body).await
+                self.operate(&consumer, &paths, action, body).await
             }
             _ => Err(nothing().into()),
         }
@@ -203,6 +208,7 @@ impl Api {
     async fn create_subscription(
         &self,
         consumer: &Consumer,
+        paths: &SubscriptionPaths<'_>,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let asked: CreateJson = self.json_of(body).await?;
@@ -217,15 +223,16 @@ impl Api {
         if asked.kind != "pull-wake" {
             return Err(refused("type must be pull-wake"));
         }
-        let source =
-            Source::streams(asked.streams.iter().map(|path| bare(path))).and_pattern(bare(&asked.pattern));
+        let source = Source::streams(asked.streams.iter().map(|path| paths.stream(path)))
+            .and_pattern(paths.pattern(&asked.pattern));
         let source = match asked.from.as_deref() {
             None | Some("now") => source.from_now(),
             Some("beginning") => source,
             Some(_) => return Err(refused("from must be now or beginning")),
         };
         let mut options = ConsumerOptions::new(source);
-        (options.wake_stream, options.description) = (bare(&asked.wake_stream), asked.description);
+        options.wake_stream = paths.stream(&asked.wake_stream);
+        options.description = asked.description;
         options.lease_millis = asked.lease_ttl_ms.unwrap_or(options.lease_millis);
         let created = consumer.create(options).await.map_err(|error| match error.kind() {
             ErrorKind::Conflict if consumer.info().is_ok_and(|there| there.is_some()) => {
@@ -237,16 +244,11 @@ impl Api {
         let gone = || Error::new(ErrorKind::NotFound, "the subscription was removed during the request");
         let info = consumer.info()?.ok_or_else(gone).map_err(refusal)?;
         let status = if created { StatusCode::CREATED } else { StatusCode::OK };
-        Ok((status, json_answer(&info_json(&info, &streams_json(consumer).await?))).into_response())
+        Ok((status, json_answer(&details_json(consumer, &info).await?)).into_response())
     }
 
     async fn claim(&self, consumer: &Consumer, body: &mut Body) -> Result<Response, RequestFailure> {
         let ClaimJson { worker, wait_ms, item } = self.json_of(body).await?;
-        if worker.is_empty() || worker.len() > 256 || worker.starts_with("task ") {
-            return Err(refusal(invalid(
-                "worker must be a name of 1 to 256 bytes that does not begin with \"task \"",
-            )));
-        }
         let wait = Duration::from_millis(wait_ms).min(MAX_WAIT);
         let busy = || Error::new(ErrorKind::Busy, "too many readers are waiting; retry in a moment");
         let _place = match wait_ms {
@@ -263,7 +265,10 @@ impl Api {
         let lease = match claimed {
             Claimed::Leased(lease) => lease,
             // A worker that asks for the item polls repeatedly, so having no item is not an error.
-            Claimed::Paused(why) if item => return Ok(json_answer(&json!({"next": null, "paused": why}))),
+            Claimed::Paused(why) if item => {
+                let answer = json!({"next": null, "paused": why});
+                return Ok(json_answer(&consumer.info()?.iter().fold(answer, with_pause_cause)));
+            }
             Claimed::Later(until) if item => {
                 return Ok(json_answer(&json!({"next": null, "retry_at_ms": until.to_string()})));
             }
@@ -291,9 +296,9 @@ impl Api {
             "wake_id": claim_tokens::wake_of(lease.epoch),
             "generation": lease.epoch,
             "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name())),
-            "streams": streams_json(consumer).await?,
             "lease_ttl_ms": lasts,
         });
+        add_streams(&mut answer, &consumer.active_streams(LISTED + 1).await?);
         if item {
             answer["next"] = delivery_json(&lease.next);
         }
@@ -304,6 +309,7 @@ impl Api {
     async fn hold_on(
         &self,
         consumer: &Consumer,
+        paths: &SubscriptionPaths<'_>,
         action: &str,
         headers: &HeaderMap,
         body: &mut Body,
@@ -326,7 +332,7 @@ impl Api {
                 let said = format!("{:?} is not the offset of an item", ack.offset);
                 coded(&Error::new(ErrorKind::Conflict, said), "INVALID_OFFSET", Value::Null)
             })?;
-            acks.push((bare(path), position));
+            acks.push((paths.stream(path), position));
         }
         let plain = action == "ack" && asked.ops.is_empty() && !asked.item;
         if plain || (action == "release" && acks.is_empty()) {
@@ -358,6 +364,7 @@ impl Api {
     async fn operate(
         &self,
         consumer: &Consumer,
+        paths: &SubscriptionPaths<'_>,
         action: &str,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
@@ -372,7 +379,7 @@ impl Api {
             _ => {
                 let behind = Some(offset.as_str()).filter(|offset| !offset.is_empty() && *offset != "-1");
                 let behind = behind.map(str::parse).transpose().map_err(refusal)?;
-                consumer.restart(&bare(&stream), behind).await
+                consumer.restart(&paths.stream(&stream), behind).await
             }
         };
         done.map_err(refusal)?;

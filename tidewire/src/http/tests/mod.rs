@@ -12,4 +12,5 @@ mod pages;
 mod readers;
 mod snapshots;
 mod stream;
+mod subscriptions;
 mod uploads;

@@ -40,8 +40,15 @@ export const TREES = 10;
 /** The consumers of the streams of some trees, each with its tree. Where the token does not reach there are none. */
 export async function askConsumers(trees, signal) {
   const asked = trees.slice(0, TREES).map(async ({ name: tree }) => {
-    const { subscriptions } = await askJson(ofTree(tree, 'streams/__ds/subscriptions'), { signal });
-    return subscriptions.map((consumer) => ({ ...consumer, tree }));
+    const found = [];
+    let after = null;
+    do {
+      const query = after ? `?${new URLSearchParams({ after })}` : '';
+      const page = await askJson(ofTree(tree, `streams/__ds/subscriptions${query}`), { signal });
+      found.push(...page.subscriptions);
+      after = page.next;
+    } while (after);
+    return found.map((consumer) => ({ ...consumer, tree }));
   });
   return (await Promise.allSettled(asked)).flatMap(({ value }) => value ?? []);
 }
