@@ -1,16 +1,17 @@
 //! The `consume` command: runs a program for each item of a stream, in order, as a named consumer.
 
-use std::io::Write;
-use std::process::{Child, Command, Stdio};
-use std::thread::JoinHandle;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::client::{Client, wait};
+use super::item_command::{CommandEnd, CommandGroup, ItemCommand, operations_of};
 use super::leaving::Leave;
 use super::streams::Place;
 use super::{CommandFailure, consumers};
@@ -21,6 +22,10 @@ const LEASE_MILLIS: u64 = 10_000;
 const WAIT_MILLIS: u64 = 20_000;
 /// The exit status with which a command asks to be retried later (`EX_TEMPFAIL`).
 const NOT_NOW: i32 = 75;
+/// The delay before an item's outcome is reported again.
+const REPORT_AGAIN_MILLIS: u64 = 500;
+/// How often in a row a responding server may be unable to commit an item's writes before the item fails.
+const MAX_COMMIT_ATTEMPTS: u32 = 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
@@ -66,7 +71,9 @@ struct Item {
 }
 
 pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
-    let (client, leave) = (Client::new(&args.place.connection)?, Leave::listen()?);
+    let (client, group) = (Client::new(&args.place.connection)?, Arc::new(CommandGroup::new()));
+    let running = group.clone();
+    let leave = Leave::listen(move || running.kill())?;
     let path = |action: &str| consumers::path_of(&args.place, &args.name, action);
     let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
     if args.path.contains('*') {
@@ -88,12 +95,8 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
             answer => answer?,
         };
         if let Some(why) = answer["paused"].as_str() {
-            let said = format!(
-                "{0:?} is paused: {why}; run `tidewire consumers skip {0}` to skip the item, \
-                 or `resume` to retry it",
-                args.name
-            );
-            return Err(CommandFailure::status(409, said));
+            let paused = CommandFailure::status(409, format!("{:?} is paused: {why}", args.name));
+            return Err(paused.with(&consumers::advice(&args.place, &args.name, &answer)));
         }
         if answer["next"].is_null() {
             // An item is waiting for a retry, or is leased to another worker, possibly a killed run of this command.
@@ -113,14 +116,38 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
         while !next.is_null() {
             let item = Item::deserialize(&next).map_err(not_understood)?;
             next = if leave.is_wanted() {
-                holder.end("release", &item, &json!({}))?
+                holder.report(&item, &Report::Release)?
             } else {
-                holder.deal_with(&item, args)?
+                holder.deal_with(&item, args, &group)?
             };
         }
         leave.set_busy(false);
         leave.leave();
     }
+}
+
+/// The outcome of an item.
+enum Report<'a> {
+    /// The item is done, and these operations are committed with it.
+    Ack(Vec<&'a RawValue>),
+    /// The item was not processed.
+    Release,
+    /// The attempt failed for this reason.
+    Retry(String),
+}
+
+/// The body of a request that is made under a lease.
+#[derive(Serialize)]
+struct LeaseRequest<'a> {
+    wake_id: &'a str,
+    generation: u64,
+    acks: Vec<Value>,
+    ops: &'a [&'a RawValue],
+    error: &'a str,
+    /// Whether the response includes the next item.
+    item: bool,
+    /// Whether the lease ends with this request.
+    done: bool,
 }
 
 /// A worker that holds the lease on the next items.
@@ -133,7 +160,12 @@ struct Holder<'a> {
 
 impl Holder<'_> {
     /// Runs the command for an item and returns the next item.
-    fn deal_with(&self, item: &Item, args: &ConsumeArgs) -> Result<Value, CommandFailure> {
+    fn deal_with(
+        &self,
+        item: &Item,
+        args: &ConsumeArgs,
+        group: &CommandGroup,
+    ) -> Result<Value, CommandFailure> {
         let value = match (&item.value, &item.value_base64) {
             (Some(text), _) => text.clone().into_bytes(),
             (None, Some(encoded)) => {
@@ -141,33 +173,24 @@ impl Holder<'_> {
             }
             (None, None) => Vec::new(),
         };
-        let mut child = started(item, args)?;
-        let (input, output) = (child.stdin.take(), child.stdout.take());
-        // Use threads for the pipes, so that the lease is renewed while the command reads slowly or writes a lot. The
-        // command does not have to read its item.
-        let fed = beside(move || input.map(|mut input| input.write_all(&value)));
-        let printed = beside(move || output.map_or(Ok(String::new()), std::io::read_to_string));
-        let status = self.watch(&mut child)?;
-        let _read = fed.join();
-        let printed = printed.join().unwrap_or_else(|_| Ok(String::new()))?;
-        let said = match status.code() {
-            Some(code) => format!("the command exited with status {code}"),
-            None => format!("the command was terminated: {status}"),
+        let command = started(item, value, args, group).inspect_err(|_| {
+            // This is not the item's fault. If the release fails too, the lease expires.
+            _ = self.send(item, &Report::Release);
+        })?;
+        let end = self.watch(command)?;
+        let report = match &end {
+            CommandEnd::Succeeded(output) => operations_of(output).map_or_else(Report::Retry, Report::Ack),
+            CommandEnd::BadOutput(reason) => Report::Retry(reason.clone()),
+            CommandEnd::Failed(status) => match status.code() {
+                Some(NOT_NOW) => Report::Release,
+                // A service manager may have sent the signal to the command as well.
+                _ if self.leave.is_wanted() => Report::Release,
+                Some(code) => Report::Retry(format!("the command exited with status {code}")),
+                None => Report::Retry(format!("the command was terminated: {status}")),
+            },
         };
-        let operations: Result<Vec<Value>, _> = printed.lines().map(serde_json::from_str).collect();
-        let (action, more) = match (status.code(), operations) {
-            (Some(0), Ok(ops)) => ("ack", json!({"item": true, "ops": ops})),
-            (Some(0), Err(error)) => (
-                "retry",
-                json!({"error": format!("cannot parse the command's output as operations: {error}")}),
-            ),
-            (Some(NOT_NOW), _) => ("release", json!({})),
-            // The signal went to the command as well.
-            _ if self.leave.is_wanted() => ("release", json!({})),
-            _ => ("retry", json!({"error": said})),
-        };
-        let next = self.end(action, item, &more)?;
-        if action == "release" && !self.leave.is_wanted() {
+        let next = self.report(item, &report)?;
+        if matches!(report, Report::Release) && !self.leave.is_wanted() {
             wait(1_000);
         }
         Ok(next)
@@ -175,86 +198,106 @@ impl Holder<'_> {
 
     /// Reports an item's outcome, retrying until the server responds. Returns the next item, or null if there is none
     /// or the lease has ended.
-    fn end(&self, action: &str, item: &Item, more: &Value) -> Result<Value, CommandFailure> {
-        let mut is_lost = false;
+    fn report(&self, item: &Item, report: &Report<'_>) -> Result<Value, CommandFailure> {
+        let has_writes = matches!(report, Report::Ack(operations) if !operations.is_empty());
+        let (mut is_announced, mut refusals) = (false, 0);
         loop {
-            let (mut more, is_last) = (more.clone(), self.leave.is_wanted());
-            if is_last {
-                more["done"] = true.into();
+            let is_last = self.leave.is_wanted();
+            let mut sent = self.send(item, report);
+            if has_writes && let Err(failure) = &sent {
+                // A server can be unable to commit these writes although it works, for example if they append to a
+                // stream of another site. A successful renewal tells that case from an outage.
+                refusals = if failure.is_servers() && self.renew().is_ok() { refusals + 1 } else { 0 };
+                if !failure.is_servers() || refusals >= MAX_COMMIT_ATTEMPTS {
+                    // If the cause is a lost lease or an earlier success, this request is refused as well.
+                    let reason = format!("the command's writes were refused: {failure}");
+                    sent = self.send(item, &Report::Retry(reason));
+                }
             }
-            match self.say(action, Some(item), more) {
+            match sent {
                 Ok(mut answer) => return Ok(answer["next"].take()),
                 // Another worker may have the item, or the previous response was lost.
-                Err(failure) if failure.is_conflict() => return Ok(Value::Null),
+                Err(failure) if failure.is_conflict() => {
+                    // In the second case the lease is still held, and would block the next claim until it expires.
+                    _ = self.post("release", &self.request());
+                    return Ok(Value::Null);
+                }
                 Err(failure) if failure.is_servers() && !is_last => {
-                    if !is_lost {
-                        failure.with("the item's outcome will be reported when the server responds").report();
+                    if !is_announced {
+                        failure.with("the item's outcome will be reported again").report();
                     }
-                    is_lost = true;
-                    wait(500);
+                    is_announced = true;
+                    wait(REPORT_AGAIN_MILLIS);
                 }
                 Err(failure) => return Err(failure),
             }
         }
     }
 
-    /// Waits for the command to exit, renewing the lease in the meantime.
-    fn watch(&self, child: &mut Child) -> Result<std::process::ExitStatus, CommandFailure> {
+    /// Waits for the command to end, renewing the lease in the meantime. Stops the command if the lease is lost.
+    fn watch(&self, mut command: ItemCommand<'_>) -> Result<CommandEnd, CommandFailure> {
         let (mut waited, mut pause) = (0, 1);
         loop {
-            if let Some(status) = child.try_wait()? {
-                return Ok(status);
+            if let Some(end) = command.poll()? {
+                return Ok(end);
             }
             wait(pause);
             waited += pause;
             pause = (pause * 2).min(50);
             if waited >= LEASE_MILLIS / 4 {
                 waited = 0;
-                match self.say("ack", None, json!({})) {
-                    // The command may still end in time.
-                    Err(failure) if failure.is_servers() => {}
-                    Err(failure) => {
-                        let _gone = child.kill();
-                        child.wait()?;
-                        return Err(
-                            failure.with("the command was stopped, because another worker may have its item")
-                        );
-                    }
-                    Ok(_) => {}
+                // While the server is unreachable, the command may still end in time.
+                if let Some(failure) = self.renew().err().filter(|failure| !failure.is_servers()) {
+                    return Err(failure.with("the command was stopped, because its lease is lost"));
                 }
             }
         }
     }
 
-    fn say(&self, action: &str, item: Option<&Item>, mut more: Value) -> Result<Value, CommandFailure> {
-        let Lease { wake_id, generation, .. } = &self.lease;
-        more["wake_id"] = wake_id.as_str().into();
-        more["generation"] = (*generation).into();
-        if let Some(Item { stream, offset, .. }) = item {
-            more["acks"] = json!([{"stream": stream, "offset": offset}]);
+    fn renew(&self) -> Result<Value, CommandFailure> {
+        self.post("ack", &self.request())
+    }
+
+    fn send(&self, item: &Item, report: &Report<'_>) -> Result<Value, CommandFailure> {
+        let acks = vec![json!({"stream": item.stream, "offset": item.offset})];
+        let request = LeaseRequest { acks, done: self.leave.is_wanted(), ..self.request() };
+        match report {
+            Report::Ack(ops) => self.post("ack", &LeaseRequest { ops, item: true, ..request }),
+            Report::Release => self.post("release", &request),
+            Report::Retry(error) => self.post("retry", &LeaseRequest { error, ..request }),
         }
-        self.client.post_json(&(self.path)(action), more.to_string().as_bytes())
+    }
+
+    /// Returns a request that names the lease and nothing else.
+    fn request(&self) -> LeaseRequest<'_> {
+        let Lease { wake_id, generation, .. } = &self.lease;
+        let generation = *generation;
+        LeaseRequest { wake_id, generation, acks: Vec::new(), ops: &[], error: "", item: false, done: false }
+    }
+
+    fn post(&self, action: &str, request: &LeaseRequest<'_>) -> Result<Value, CommandFailure> {
+        let body = serde_json::to_vec(request).expect("the request has only text, numbers and valid JSON");
+        self.client.post_json(&(self.path)(action), &body)
     }
 }
 
-/// Runs `work` on a new thread.
-fn beside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    #[expect(clippy::disallowed_methods, reason = "the command line has no runtime")]
-    std::thread::spawn(work)
-}
-
-fn started(item: &Item, args: &ConsumeArgs) -> Result<Child, CommandFailure> {
+fn started<'a>(
+    item: &Item,
+    value: Vec<u8>,
+    args: &ConsumeArgs,
+    group: &'a CommandGroup,
+) -> Result<ItemCommand<'a>, CommandFailure> {
     let Some((program, arguments)) = args.command.split_first() else {
         return Err(CommandFailure::usage("missing command after --"));
     };
-    let mut started = Command::new(program);
-    started
+    let mut command = Command::new(program);
+    command
         .args(arguments)
         .env("TIDEWIRE_STREAM", &item.stream)
         .env("TIDEWIRE_OFFSET", &item.offset)
         .env("TIDEWIRE_NUMBER", item.number.to_string())
         .env("TIDEWIRE_ATTEMPT", item.attempt.to_string())
-        .stdin(Stdio::piped())
         .stdout(if args.write { Stdio::piped() } else { Stdio::inherit() });
-    started.spawn().map_err(|error| CommandFailure::usage(format!("{program}: cannot be run: {error}")))
+    ItemCommand::start(command, value, group)
+        .map_err(|error| CommandFailure::usage(format!("{program}: cannot be run: {error}")))
 }

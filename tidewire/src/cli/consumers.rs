@@ -40,7 +40,7 @@ pub(crate) enum ConsumersCommand {
         #[command(flatten)]
         place: Place,
     },
-    /// Skip the item at which a consumer stopped; the item stays in its stream
+    /// Skip the item at which a consumer stopped, or the items that were trimmed before it processed them
     Skip {
         /// The consumer's name
         name: String,
@@ -77,6 +77,34 @@ pub(super) fn path_of(place: &Place, name: &str, action: &str) -> String {
     if action.is_empty() { format!("{path}/{name}") } else { format!("{path}/{name}/{action}") }
 }
 
+/// Returns the commands with which a paused consumer continues. `cause` is the server's description of the pause.
+pub(super) fn advice(place: &Place, name: &str, cause: &Value) -> String {
+    let command = |verb: &str, operands: &[&str]| {
+        let mut words = vec!["tidewire", "consumers", verb];
+        words.extend(place.tree.iter().flat_map(|tree| ["--tree", tree]));
+        words.extend(operands.iter().any(|operand| operand.starts_with('-')).then_some("--"));
+        words.extend(operands);
+        words.into_iter().map(shell_word).collect::<Vec<_>>().join(" ")
+    };
+    if let Some(stream) = cause["fell_off_in"].as_str() {
+        let restart = command("restart", &[name, stream]);
+        format!("run `{restart}` to continue with the first item that the stream still has")
+    } else if cause["failed_in"].is_string() {
+        let (skip, resume) = (command("skip", &[name]), command("resume", &[name]));
+        format!("run `{skip}` to skip the item, or `{resume}` to retry it")
+    } else {
+        format!("run `{}` to continue", command("resume", &[name]))
+    }
+}
+
+/// Quotes a word for the shell, if it needs that.
+fn shell_word(word: &str) -> String {
+    if word.chars().all(|letter| letter.is_alphanumeric() || "-_./:@".contains(letter)) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
 pub(crate) fn run(command: &ConsumersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         ConsumersCommand::List { place } => list(place, out),
@@ -108,7 +136,17 @@ fn order(
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     let client = Client::new(&place.connection)?;
-    let answer = client.post_json(&path_of(place, name, action), about.to_string().as_bytes())?;
+    let answer = client.post_json(&path_of(place, name, action), about.to_string().as_bytes());
+    let answer = answer.map_err(|failure| {
+        // A consumer that has lost its position refuses the commands that cannot help it.
+        let consumer = failure.is_conflict().then(|| client.json(&path_of(place, name, ""), &[]));
+        match consumer {
+            Some(Ok(consumer)) if consumer["now"]["fell_off_in"].is_string() => {
+                failure.with(&advice(place, name, &consumer["now"]))
+            }
+            _ => failure,
+        }
+    })?;
     if let Some(skipped) = answer["skipped"].as_str() {
         writeln!(out, "{skipped}")?;
     }
@@ -123,17 +161,25 @@ fn text(value: &Value) -> String {
 
 fn list(place: &Place, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&place.connection)?;
-    let answer = client.json(&place.path_of("__ds/subscriptions"), &[])?;
     let mut table = Table::new(["NAME", "HOME", "STATE", "ABOUT"]);
-    for consumer in answer["subscriptions"].as_array().into_iter().flatten() {
-        if place.connection.json {
-            writeln!(out, "{consumer}")?;
-            continue;
+    let mut after: Option<String> = None;
+    loop {
+        let query = Vec::from_iter(after.as_ref().map(|after| ("after", after.as_bytes())));
+        let page = client.json(&place.path_of("__ds/subscriptions"), &query)?;
+        for consumer in page["subscriptions"].as_array().into_iter().flatten() {
+            if place.connection.json {
+                writeln!(out, "{consumer}")?;
+                continue;
+            }
+            let now = &consumer["now"];
+            let about = ["reason", "error", "holder"].into_iter().map(|name| text(&now[name]));
+            let about = about.into_iter().find(|text| !text.is_empty()).unwrap_or_default();
+            table.row([text(&consumer["id"]), text(&consumer["home"]), text(&now["state"]), about]);
         }
-        let now = &consumer["now"];
-        let about = ["reason", "error", "holder"].into_iter().map(|name| text(&now[name]));
-        let about = about.into_iter().find(|text| !text.is_empty()).unwrap_or_default();
-        table.row([text(&consumer["id"]), text(&consumer["home"]), text(&now["state"]), about]);
+        after = page["next"].as_str().map(str::to_owned);
+        if after.is_none() {
+            break;
+        }
     }
     if !place.connection.json {
         write!(out, "{table}")?;
@@ -155,6 +201,7 @@ fn show(name: &str, place: &Place, out: &mut dyn Write) -> Result<(), CommandFai
         table.row([text(&stream["path"]), done, last, pending.to_owned()]);
     }
     write!(out, "{table}")?;
+    note_if_truncated(&consumer, "streams", "streams", out)?;
     let mut table = Table::new(["PASSED OVER", "ITEM", "WHY"]);
     let skipped = consumer["skipped"].as_array().filter(|skipped| !skipped.is_empty());
     for item in skipped.into_iter().flatten() {
@@ -163,5 +210,31 @@ fn show(name: &str, place: &Place, out: &mut dyn Write) -> Result<(), CommandFai
     if skipped.is_some() {
         write!(out, "\n{table}")?;
     }
+    note_if_truncated(&consumer, "skipped", "skipped items", out)
+}
+
+/// Prints a note if the server left out a part of the consumer's list `field`.
+fn note_if_truncated(
+    consumer: &Value,
+    field: &str,
+    what: &str,
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    if consumer[format!("{field}_truncated")] == true {
+        let shown = consumer[field].as_array().map_or(0, Vec::len);
+        writeln!(out, "The consumer has more {what} than the {shown} that are shown.")?;
+    }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_are_quoted_only_if_the_shell_would_change_them() {
+        assert_eq!(shell_word("mail/eu-1"), "mail/eu-1");
+        assert_eq!(shell_word("a b*"), "'a b*'");
+        assert_eq!(shell_word("it's"), r"'it'\''s'");
+    }
 }

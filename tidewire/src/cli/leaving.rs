@@ -17,7 +17,8 @@ pub(super) struct Leave {
 
 impl Leave {
     /// Starts listening for signals. The first signal exits the process only if it is idle; a second one always does.
-    pub(super) fn listen() -> Result<Self, CommandFailure> {
+    /// `before_exit` runs just before such an exit.
+    pub(super) fn listen(before_exit: impl Fn() + Send + 'static) -> Result<Self, CommandFailure> {
         let leave = Self::default();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let entered = runtime.enter();
@@ -34,6 +35,7 @@ impl Leave {
                 };
                 let is_second = heard.status.swap(status, Ordering::SeqCst) != 0;
                 if is_second || !heard.is_busy.load(Ordering::SeqCst) {
+                    before_exit();
                     std::process::exit(status);
                 }
             }

@@ -19,6 +19,7 @@ mod file_form;
 mod generate;
 mod hyphens;
 mod input;
+mod item_command;
 mod leaving;
 mod letters;
 mod load;

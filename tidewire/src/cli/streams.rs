@@ -150,7 +150,7 @@ pub(crate) enum StreamsCommand {
 pub(crate) struct Place {
     /// The tree; by default, the tree that the server's configuration names for streams, or its only tree
     #[arg(long)]
-    tree: Option<String>,
+    pub(super) tree: Option<String>,
     #[command(flatten)]
     pub(super) connection: Connection,
 }

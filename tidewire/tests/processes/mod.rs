@@ -11,6 +11,7 @@ mod causality;
 mod certificates;
 mod conditions;
 mod connections;
+mod consume_failures;
 mod consumers;
 mod copies;
 mod demo;
