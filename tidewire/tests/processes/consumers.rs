@@ -2,6 +2,8 @@
 
 use std::process::{Child, Command, Stdio};
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::server::Server;
 use super::{eventually, pause, random, sized};
 
@@ -27,10 +29,14 @@ fn a_command_gets_each_item_and_stops_at_the_one_that_fails() {
         listed.contains("backing_off").then_some(listed)
     });
     assert!(listed.contains("the command exited with status 1"), "{listed}");
-    assert_eq!(run(&["consumers", "pause", "billing", "--reason", "it is wrong"]).0, Some(0));
+    // A worker exits when it sees the pause, so suspend it until the pause is over.
+    kill_process(Pid::from_child(&child), Signal::STOP).expect("a child of ours");
+    let (paused, _) = run(&["consumers", "pause", "billing", "--reason", "it is wrong"]);
     let (_, status) = run(&["status"]);
-    assert!(status.contains("consumer billing of tree t is paused: it is wrong"), "{status}");
     let (code, skipped) = run(&["consumers", "skip", "billing", "--reason", "it is wrong"]);
+    kill_process(Pid::from_child(&child), Signal::CONT).expect("a child of ours");
+    assert_eq!(paused, Some(0));
+    assert!(status.contains("consumer billing of tree t is paused: it is wrong"), "{status}");
     assert!(code == Some(0) && skipped.trim_end().ends_with("_0000000000000002"), "{skipped}");
     assert!(child.wait().expect("a child of ours").success());
     let said = std::io::read_to_string(child.stdout.take().expect("piped")).expect("text");
