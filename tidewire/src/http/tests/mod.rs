@@ -13,4 +13,5 @@ mod readers;
 mod snapshots;
 mod stream;
 mod stream_items;
+mod subscriptions;
 mod uploads;
