@@ -14,6 +14,7 @@ mod read;
 mod replication;
 mod store;
 mod streams;
+mod transfer;
 mod write;
 
 #[cfg(test)]
@@ -59,6 +60,8 @@ pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,
     StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
+#[doc(hidden)]
+pub use transfer::{ExportedRecord, StreamExport};
 pub use write::batch::{Batch, Committed};
 pub use write::conditions::Condition;
 pub use write::observer::{ObservedWrite, Observer, Observing};

@@ -19,6 +19,7 @@ mod records;
 mod registry;
 mod settling;
 mod source;
+mod transfer;
 mod waking;
 
 #[cfg(test)]
@@ -32,3 +33,4 @@ pub(super) use metrics::ConsumerMetrics;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use source::Source;
+pub(super) use transfer::consumer_of_key;

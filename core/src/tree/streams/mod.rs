@@ -25,6 +25,7 @@ mod records;
 mod removing;
 mod room;
 mod rules;
+mod transfer;
 
 #[cfg(test)]
 mod fork_tests;
@@ -44,3 +45,4 @@ pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};
 pub use reader::{StreamItem, StreamReader, StreamStart};
 pub(super) use records::{read, write};
+pub(super) use transfer::{StreamDump, end_of_items, stream_of_key};

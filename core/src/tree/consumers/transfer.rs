@@ -1,0 +1,148 @@
+//! Exports and imports one consumer, with its checkpoints and skipped items.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message;
+
+use super::handle::{Consumer, check};
+use super::keys::{self, Part};
+use super::pending::start;
+use super::records::{Checkpoint, ConsumerRecord, Skipped};
+use crate::causal::VersionVector;
+use crate::error::{Error, ErrorKind};
+use crate::tree::read::token::Token;
+use crate::tree::streams::{StreamStart, read, write};
+use crate::tree::transfer::{ExportedRecord, StoredRow, damaged, decode, in_chunks};
+
+/// The maximum size of the rows in one record.
+const PART_BYTES: usize = 128 * 1024;
+/// The reason for which a consumer is paused until all of its parts are imported.
+const INCOMPLETE: &str = "its positions are being loaded; if the load has stopped, run it again";
+
+/// A consumer with some of its checkpoints and skipped items.
+#[derive(Clone, PartialEq, Message)]
+struct ConsumerPart {
+    #[prost(message, optional, tag = "1")]
+    record: Option<ConsumerRecord>,
+    #[prost(message, repeated, tag = "2")]
+    rows: Vec<StoredRow>,
+    #[prost(bool, tag = "3")]
+    is_first: bool,
+    #[prost(bool, tag = "4")]
+    is_last: bool,
+}
+
+/// Returns the name of the consumer that `key` belongs to, and the length of the key's prefix that names the consumer.
+pub(in crate::tree) fn consumer_of_key(key: &[u8]) -> Option<(&str, usize)> {
+    keys::parse(key).map(|(name, _)| (name, keys::of_prefix(name).len()))
+}
+
+impl Consumer {
+    /// Converts the consumer's rows to the records of an export.
+    pub(in crate::tree) fn export(&self, rows: Vec<StoredRow>) -> Result<Vec<ExportedRecord>, Error> {
+        let mut rows: BTreeMap<Bytes, Bytes> = rows.into_iter().map(|row| (row.suffix, row.value)).collect();
+        let Some(stored) = rows.remove(&Bytes::new()) else { return Ok(Vec::new()) };
+        let mut record: ConsumerRecord = read(&self.name, &stored)?;
+        if !record.passed.is_empty() {
+            self.add_starting_checkpoints(&record, &mut rows)?;
+            record.passed = Token::new(VersionVector::default()).to_string();
+        }
+        let rows = rows.into_iter().map(|(suffix, value)| StoredRow { suffix, value, deadline_ms: None });
+        let mut chunks = in_chunks(rows, PART_BYTES, StoredRow::encoded_len);
+        if chunks.is_empty() {
+            chunks.push(Vec::new());
+        }
+        let count = chunks.len();
+        let records = chunks.into_iter().enumerate().map(|(index, rows)| {
+            let (is_first, is_last) = (index == 0, index + 1 == count);
+            let part = ConsumerPart { record: Some(record.clone()), rows, is_first, is_last };
+            ExportedRecord::Consumer { name: self.name.to_string(), state: write(&part) }
+        });
+        Ok(records.collect())
+    }
+
+    /// Adds a checkpoint for each stream in which the consumer skips the items that are older than itself. It recognizes
+    /// those items by their versions, and an import gives every item a new version.
+    fn add_starting_checkpoints(
+        &self,
+        record: &ConsumerRecord,
+        rows: &mut BTreeMap<Bytes, Bytes>,
+    ) -> Result<(), Error> {
+        let (source, prefix_bytes) = (record.options().source, self.key().len());
+        let first = source.like().and_then(|_| self.tree.next_path(source.prefix(), None));
+        let matching = std::iter::successors(first, |path| self.tree.next_path(source.prefix(), Some(path)));
+        for path in matching.filter(|path| source.is_like(path)).chain(source.paths().iter().cloned()) {
+            let suffix = keys::of_checkpoint(&self.name, &path).slice(prefix_bytes..);
+            let stored = rows.get(&suffix).map(|value| read::<Checkpoint>(&self.name, value)).transpose()?;
+            let stored = stored.unwrap_or_default();
+            if stored.position().is_none()
+                && let StreamStart::Behind(position) = start(record, &self.tree.stream(path), &stored)?
+            {
+                let mut checkpoint = Checkpoint::behind(position);
+                (checkpoint.attempts, checkpoint.failures) = (stored.attempts, stored.failures);
+                (checkpoint.retry_ms, checkpoint.error) = (stored.retry_ms, stored.error);
+                rows.insert(suffix, write(&checkpoint));
+            }
+        }
+        Ok(())
+    }
+
+    /// Imports one record of an export. This site becomes the consumer's home, and no worker holds its lease.
+    pub(in crate::tree) async fn import(&self, state: &[u8]) -> Result<(), Error> {
+        let ConsumerPart { record, rows, is_first, is_last } = decode(&self.name, state)?;
+        let mut record = record.ok_or_else(|| damaged(&self.name))?;
+        check(&self.name, &record.options())?;
+        if !record.passed.is_empty() && record.passed.parse::<Token>().is_err() {
+            return Err(damaged(&self.name));
+        }
+        self.tree.identity().cluster.as_str().clone_into(&mut record.home);
+        record.holder.clear();
+        record.is_woken = false;
+        // Without all of its checkpoints, the consumer would deliver items that are already done.
+        let mut incomplete = record.clone();
+        INCOMPLETE.clone_into(&mut incomplete.paused);
+        let mut values = rows.iter().map(|row| self.checked_row(row)).collect::<Result<Vec<_>, _>>()?;
+        values.push((self.key(), write(if is_last { &record } else { &incomplete })));
+        loop {
+            let conflict = |problem: &str| {
+                Err(Error::new(ErrorKind::Conflict, format!("the consumer {:?} {problem}", self.name)))
+            };
+            let seen = match self.record()? {
+                None if is_first => None,
+                None => return conflict("does not exist; load its first line first"),
+                Some((there, bytes)) if there == incomplete => Some(bytes),
+                // It is the same consumer, and may have advanced since the export.
+                Some((there, _)) if there.created_ms == record.created_ms => return Ok(()),
+                Some(_) => {
+                    return conflict(
+                        "already exists and is not the one in the dump; remove it, load into another tree, or \
+                         load with --keys-only",
+                    );
+                }
+            };
+            self.tree.check_first_stream()?;
+            if self.write_if(vec![(self.key(), seen)], values.clone()).await? {
+                break;
+            }
+        }
+        self.slot.begin(record.options().source);
+        self.tree.0.consumers.register(&self.name, &self.slot);
+        // The same task announces leases and finds the pending streams, as it does after a restart.
+        self.tree.announce();
+        self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
+        self.slot.stir();
+        Ok(())
+    }
+
+    /// Validates an imported row, and returns its full key and its value.
+    fn checked_row(&self, row: &StoredRow) -> Result<(Bytes, Bytes), Error> {
+        let key = row.mutation(&self.key()).key;
+        match keys::parse(&key).filter(|(name, _)| *name == self.name()) {
+            Some((_, Part::Checkpoint(_))) => drop(decode::<Checkpoint>(&self.name, &row.value)?),
+            Some((_, Part::Skipped(..))) => drop(decode::<Skipped>(&self.name, &row.value)?),
+            _ => return Err(damaged(&self.name)),
+        }
+        Ok((key, row.value.clone()))
+    }
+}

@@ -1,0 +1,142 @@
+//! [`StreamExport`]: reads the streams and consumers of a tree as they were at one position of its log.
+//!
+//! Everything that can change is copied at once. Items never change, so they are read later, page by page.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+
+use super::{ExportedRecord, StoredRow};
+use crate::contract::stream_keys::{STREAMS, is_stream_key};
+use crate::error::Error;
+use crate::tree::consumers::consumer_of_key;
+use crate::tree::handle::Tree;
+use crate::tree::read::position::ReadPosition;
+use crate::tree::streams::{StreamDump, end_of_items, stream_of_key};
+
+/// A page ends once it has this many records.
+const PAGE_RECORDS: usize = 1_000;
+/// A page ends once its records have this many bytes.
+const PAGE_BYTES: usize = 1024 * 1024;
+
+/// The rows of each stream or consumer, by path or name.
+type RowsByName = Vec<(String, Vec<StoredRow>)>;
+
+/// An export in progress.
+pub struct StreamExport {
+    tree: Tree,
+    position: ReadPosition,
+    bytes: usize,
+    streams: VecDeque<StreamDump>,
+    consumers: VecDeque<(String, Vec<StoredRow>)>,
+}
+
+impl Tree {
+    /// Starts an export of all streams and consumers. Blocks, and delays writes while it copies their state. The time
+    /// for that depends on the number of streams and consumer positions, and not on the number of items.
+    ///
+    /// # Errors
+    /// Fails if a stream was written by a newer version of Tidewire.
+    #[doc(hidden)]
+    pub fn export_streams(&self) -> Result<StreamExport, Error> {
+        let (rows, position) = self.rows_without_items();
+        let bytes = rows.iter().map(|row| row.suffix.len() + row.value.len()).sum();
+        let (mut streams, mut consumers) = (RowsByName::new(), RowsByName::new());
+        for row in rows {
+            let of_stream = stream_of_key(&row.suffix).map(|found| (&mut streams, found));
+            let owner =
+                of_stream.or_else(|| consumer_of_key(&row.suffix).map(|found| (&mut consumers, found)));
+            let Some((list, (name, prefix_bytes))) = owner else { continue };
+            let shortened = StoredRow { suffix: row.suffix.slice(prefix_bytes..), ..row.clone() };
+            match list.last_mut() {
+                Some((last, rows)) if last.as_str() == name => rows.push(shortened),
+                _ => list.push((name.to_owned(), vec![shortened])),
+            }
+        }
+        let mut dumps = Vec::new();
+        for (path, rows) in streams {
+            dumps.extend(StreamDump::new(&self.stream(path), rows)?);
+        }
+        // A fork is newer than its source, so this puts sources first.
+        dumps.sort_by_key(StreamDump::first_epoch);
+        Ok(StreamExport {
+            tree: self.clone(),
+            position,
+            bytes,
+            streams: dumps.into(),
+            consumers: consumers.into(),
+        })
+    }
+
+    /// Copies all keys of streams and consumers except items, under one lock. The rows have their full keys.
+    fn rows_without_items(&self) -> (Vec<StoredRow>, ReadPosition) {
+        self.0.applied.settle();
+        let (state, now) = (self.0.applied.read(), self.0.clock.shown_millis());
+        let (mut rows, mut next) = (Vec::new(), Some(STREAMS.to_vec()));
+        // Each walk stops at the first item of an epoch, and the next one starts after that epoch's last item.
+        while let Some(from) = next.take() {
+            state.walk(
+                |key| key < &from[..],
+                |entry| {
+                    next = end_of_items(entry.key());
+                    if next.is_some() || !is_stream_key(entry.key()) {
+                        return false;
+                    }
+                    let deadline_ms = entry.deadline_ms();
+                    if let Some(value) = entry.value().filter(|_| deadline_ms.is_none_or(|end| end > now)) {
+                        let [suffix, value] = [entry.key(), value].map(Bytes::copy_from_slice);
+                        rows.push(StoredRow { suffix, value, deadline_ms });
+                    }
+                    true
+                },
+            );
+        }
+        (rows, self.position_at(state.next_lsn()))
+    }
+}
+
+impl StreamExport {
+    /// Returns the position of the first change that the export does not reflect.
+    pub fn position(&self) -> &ReadPosition {
+        &self.position
+    }
+
+    /// Returns the size of the copied state in bytes.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns the next records, or no records at the end. Blocks.
+    ///
+    /// # Errors
+    /// Fails if an item or a consumer was written by a newer version of Tidewire.
+    pub fn next_page(&mut self) -> Result<Vec<ExportedRecord>, Error> {
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        while page.len() < PAGE_RECORDS && bytes < PAGE_BYTES {
+            let records = if let Some(stream) = self.streams.front_mut() {
+                let records = stream.next_records(&self.tree, (PAGE_RECORDS, PAGE_BYTES))?;
+                if matches!(records.last(), Some(ExportedRecord::StreamEnd { .. })) {
+                    self.streams.pop_front();
+                }
+                records
+            } else if let Some((name, rows)) = self.consumers.pop_front() {
+                self.tree.consumer(name).export(rows)?
+            } else {
+                break;
+            };
+            bytes += records.iter().map(payload_bytes).sum::<usize>();
+            page.extend(records);
+        }
+        Ok(page)
+    }
+}
+
+fn payload_bytes(record: &ExportedRecord) -> usize {
+    match record {
+        ExportedRecord::Stream { state, .. }
+        | ExportedRecord::StreamPart { state, .. }
+        | ExportedRecord::Consumer { state, .. } => state.len(),
+        ExportedRecord::Item { value, .. } => value.len(),
+        ExportedRecord::StreamEnd { .. } => 0,
+    }
+}
