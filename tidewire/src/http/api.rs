@@ -211,6 +211,8 @@ impl Api {
             (Resource::Digest(tree), _) => self.digest(self.tree(&tree)?, headers).await?,
             (Resource::Backup, _) => self.backup(query).await?,
             (Resource::Verify(tree), _) => self.verify(&tree, query).await?,
+            (Resource::Export(tree), _) => self.export(self.tree(&tree)?, query).await?,
+            (Resource::Import(tree), _) => self.import(&self.tree(&tree)?, query, body).await?,
             (Resource::Gc(tree), _) => self.gc(&tree, query).await?,
             (Resource::Snapshot(tree), _) => snapshot(&self.tree(&tree)?).await?,
         })

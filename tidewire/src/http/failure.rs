@@ -42,9 +42,28 @@ pub(super) fn allowed(methods: &str) -> HeaderValue {
     HeaderValue::from_str(&format!("{methods}, OPTIONS")).expect("methods are plain ASCII")
 }
 
+/// The cause of an error that concerns one operation of a request.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+struct FailedOperation {
+    index: usize,
+    message: String,
+}
+
+/// Attributes an error to the operation with this index in the request's `ops`.
+pub(super) fn in_operation(index: usize, error: &Error) -> Error {
+    error.reworded(format!("ops[{index}]")).with_source(FailedOperation { index, message: error.to_string() })
+}
+
 /// An error as it appears in JSON.
 pub(super) fn error_json(error: &Error) -> serde_json::Value {
-    json!({"error": {"kind": error.name(), "message": error.to_string()}})
+    let mut json = json!({"error": {"kind": error.name(), "message": error.to_string()}});
+    if let Some(failed) =
+        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedOperation>())
+    {
+        json["error"]["operation"] = failed.index.into();
+    }
+    json
 }
 
 impl IntoResponse for RequestFailure {

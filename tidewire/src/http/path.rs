@@ -36,6 +36,10 @@ pub(super) enum Resource {
     Digest(String),
     /// Comparing a tree with that of a peer.
     Verify(String),
+    /// Exporting the streams and consumers of a tree.
+    Export(String),
+    /// Importing streams and consumers into a tree.
+    Import(String),
     /// The streams of a tree.
     Streams(String),
     /// A stream of a tree. An empty tree name means the configured default tree.
@@ -101,6 +105,8 @@ impl Resource {
             "changes" => Ok(Self::Changes(tree)),
             "digest" => Ok(Self::Digest(tree)),
             "verify" => Ok(Self::Verify(tree)),
+            "export" => Ok(Self::Export(tree)),
+            "import" => Ok(Self::Import(tree)),
             "streams" => Ok(Self::Streams(tree)),
             _ if rest.starts_with("streams/") => {
                 Ok(Self::Stream(tree, stream_path(&rest["streams/".len()..])?))
@@ -124,6 +130,8 @@ impl Resource {
             | Self::Reader(tree, _)
             | Self::Digest(tree)
             | Self::Verify(tree)
+            | Self::Export(tree)
+            | Self::Import(tree)
             | Self::Streams(tree)
             | Self::Stream(tree, _)
             | Self::Snapshot(tree)
@@ -141,6 +149,7 @@ impl Resource {
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
             }
+            Self::Import(_) if !method.is_safe() => Role::Write,
             _ => Role::Read,
         }
     }
@@ -152,7 +161,7 @@ impl Resource {
             Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
-            Self::Reader(..) => "POST",
+            Self::Reader(..) | Self::Import(_) => "POST",
             Self::Admin(resource) => resource.methods(),
             _ => "GET, HEAD",
         }

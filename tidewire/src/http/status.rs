@@ -18,6 +18,7 @@ POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol
 GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
 POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
+GET             /v1/trees/{tree}/export       streams and consumers as JSON lines; POST .../import loads them
 POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
 POST            /v1/admin/backup?name=        write a backup under backup.dir
 POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result

@@ -6,6 +6,7 @@ mod digest;
 mod gc;
 mod sink_commands;
 pub(super) mod snapshot;
+mod transfer;
 mod verification;
 
 use std::collections::BTreeMap;

@@ -14,7 +14,7 @@ use tidewire_core::tree::{Batch, Committed, Condition, Operation, PutOptions, Tr
 
 use crate::http::api::Api;
 use crate::http::conditions::ConditionJson;
-use crate::http::failure::{RequestFailure, invalid};
+use crate::http::failure::{RequestFailure, in_operation, invalid};
 use crate::http::json::{bytes_of, json_answer, version_text};
 use crate::http::path::check_key;
 use crate::http::preconditions::times_packed;
@@ -159,9 +159,10 @@ pub(in crate::http) fn batch_of(operations: Vec<OperationJson>) -> Result<Batch,
 }
 
 fn steps_of(operations: Vec<OperationJson>) -> Result<Vec<BatchStep>, Error> {
-    let steps = operations.into_iter().enumerate().map(|(at, operation)| {
-        operation.check().map_err(|error| error.reworded(format!("ops[{at}]: {error}")))
-    });
+    let steps = operations
+        .into_iter()
+        .enumerate()
+        .map(|(at, operation)| operation.check().map_err(|error| in_operation(at, &error)));
     steps.collect()
 }
 
