@@ -294,7 +294,9 @@ impl Client {
             return Ok(response);
         }
         let body = self.body(&mut response)?;
-        let message = serde_json::from_slice::<Refused>(&body).map_or_else(
+        let refused = serde_json::from_slice::<Refused>(&body);
+        let operation = refused.as_ref().ok().and_then(|refused| refused.error.operation);
+        let message = refused.map_or_else(
             |_| {
                 let said = std::str::from_utf8(&body).ok().filter(|said| (1..=200).contains(&said.len()));
                 let said = said.map_or_else(String::new, |said| format!(": {}", said.trim()));
@@ -302,7 +304,7 @@ impl Client {
             },
             |refused| refused.error.message,
         );
-        Err(CommandFailure::status(status, format!("{}: {message}", self.base)))
+        Err(CommandFailure::status(status, format!("{}: {message}", self.base)).in_operation(operation))
     }
 
     fn body(&self, response: &mut Response<Body>) -> Result<Vec<u8>, CommandFailure> {
@@ -374,6 +376,7 @@ struct Refused {
 #[derive(Deserialize)]
 struct RefusedError {
     message: String,
+    operation: Option<usize>,
 }
 
 #[cfg(test)]

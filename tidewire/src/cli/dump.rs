@@ -1,17 +1,20 @@
 //! The `dump` command: exports a consistent copy of a tree as lines that `load` can import.
 //!
-//! Each page of a scan is read at a different time, so the changes made during the scan are written after the pages.
-//! Applying all lines in order gives the tree as it was when the last page was read.
+//! Each page of a scan is read at a different time. The streams and consumers are exported after the last page, and the
+//! changes to keys up to that moment come last. Applying all lines in order gives the tree as it was at that moment.
 
-use std::fs::File;
-use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+mod destination;
+mod stream_lines;
+
+use std::io::{self, Write};
+use std::path::PathBuf;
 
 use clap::Args;
 use serde_json::json;
-use tempfile::NamedTempFile;
 use tidewire_core::tree::ReadPosition;
 
+use self::destination::{Destination, is_standard_output};
+use self::stream_lines::write_streams;
 use super::CommandFailure;
 use super::client::{Client, Connection};
 use super::output::Output;
@@ -26,6 +29,9 @@ pub(crate) struct DumpArgs {
     /// The output file, or - for standard output. It is compressed if its name ends in .gz or .zst, and an existing
     /// file is replaced only when the dump is complete
     file: PathBuf,
+    /// Leave out streams and consumers
+    #[arg(long)]
+    keys_only: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -33,32 +39,21 @@ pub(crate) struct DumpArgs {
 /// Runs `dump`. `out` receives the lines unescaped.
 pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
-    if args.file.as_os_str() == "-" {
-        write_lines(&client, &args.tree, &mut BufWriter::new(out), &CommandFailure::from)?;
-        return Ok(());
+    let write = |file: &mut dyn Write, unfit: Unfit<'_>| {
+        let mut lines = Output::new(file, &args.file).map_err(unfit)?;
+        let count = write_lines(&client, args, &mut lines, unfit)?;
+        lines.finish().map_err(unfit)?;
+        Ok::<u64, CommandFailure>(count)
+    };
+    if args.file.as_os_str() == "-" || is_standard_output(&args.file) {
+        return write(out, &CommandFailure::from).map(drop);
     }
     let unfit = |error: io::Error| {
         CommandFailure::usage(format!("{}: cannot be written: {error}", args.file.display()))
     };
-    let write = |file: &mut dyn Write| {
-        let mut lines = Output::new(file, &args.file).map_err(unfit)?;
-        let count = write_lines(&client, &args.tree, &mut lines, &unfit)?;
-        lines.finish().map_err(unfit)?;
-        Ok::<u64, CommandFailure>(count)
-    };
-    let count = if std::fs::metadata(&args.file).is_ok_and(|there| !there.is_file()) {
-        // A pipe or a device.
-        #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-        let mut file = File::create(&args.file).map_err(unfit)?;
-        write(&mut file)?
-    } else {
-        let dir = args.file.parent().filter(|dir| !dir.as_os_str().is_empty());
-        let mut file = NamedTempFile::new_in(dir.unwrap_or(Path::new("."))).map_err(unfit)?;
-        let count = write(&mut file)?;
-        file.as_file().sync_all().map_err(unfit)?;
-        file.persist(&args.file).map_err(|error| unfit(error.error))?;
-        count
-    };
+    let mut destination = Destination::open(&args.file).map_err(unfit)?;
+    let count = write(destination.file(), &unfit)?;
+    destination.finish().map_err(unfit)?;
     if args.connection.json {
         writeln!(out, "{}", json!({"lines": count}))?;
     } else {
@@ -71,13 +66,14 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFa
 /// Converts a write error to the command's failure.
 type Unfit<'a> = &'a dyn Fn(io::Error) -> CommandFailure;
 
-/// Writes the rows, then the changes made during the scan. Returns the number of lines.
+/// Writes the rows, the streams and consumers, and the changes made during the scan. Returns the number of lines.
 fn write_lines(
     client: &Client,
-    tree: &str,
+    args: &DumpArgs,
     out: &mut dyn Write,
     unfit: Unfit<'_>,
 ) -> Result<u64, CommandFailure> {
+    let tree = args.tree.as_str();
     let position =
         |cursor: &str| cursor.parse::<ReadPosition>().map_err(|error| client.not_understood(&error));
     let (mut pages, mut count, mut first, mut end) = (Pages::new(client, tree, b""), 0, None, None);
@@ -92,6 +88,12 @@ fn write_lines(
         }
         end = Some(position(&page.cursor)?);
         first.get_or_insert(page.cursor);
+    }
+    if !args.keys_only {
+        let (lines, cursor) = write_streams(client, tree, out, unfit)?;
+        count += lines;
+        // The keys must be as new as the consumers, or an acknowledged item would lack its effects.
+        end = cursor.as_deref().map(position).transpose()?.or(end);
     }
     if let (Some(first), Some(end)) = (first, end)
         && !position(&first)?.reaches(&end)

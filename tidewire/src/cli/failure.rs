@@ -16,13 +16,21 @@ pub(crate) struct CommandFailure {
     too_large: bool,
     missing: bool,
     conflict: bool,
+    operation: Option<usize>,
     message: String,
 }
 
 impl CommandFailure {
     /// Escapes `message` to one line, since it may quote arbitrary names and responses.
     fn new(code: u8, message: &str) -> Self {
-        Self { code, too_large: false, missing: false, conflict: false, message: on_one_line(message) }
+        Self {
+            code,
+            too_large: false,
+            missing: false,
+            conflict: false,
+            operation: None,
+            message: on_one_line(message),
+        }
     }
 
     /// The command or its configuration is wrong.
@@ -75,6 +83,17 @@ impl CommandFailure {
         self.code == 3
     }
 
+    /// Sets the index of the operation that the server rejected.
+    #[must_use]
+    pub(crate) fn in_operation(self, operation: Option<usize>) -> Self {
+        Self { operation, ..self }
+    }
+
+    /// Returns the index of the operation that the server rejected, if it named one.
+    pub(crate) fn operation(&self) -> Option<usize> {
+        self.operation
+    }
+
     /// Appends advice to the message.
     #[must_use]
     pub(crate) fn with(mut self, advice: &str) -> Self {
@@ -114,7 +133,7 @@ impl From<Error> for CommandFailure {
 impl From<ConfigError> for CommandFailure {
     fn from(error: ConfigError) -> Self {
         let lines: Vec<String> = error.lines().map(|line| on_one_line(&line)).collect();
-        Self { code: 2, too_large: false, missing: false, conflict: false, message: lines.join("\n") }
+        Self { message: lines.join("\n"), ..Self::new(2, "") }
     }
 }
 
@@ -122,13 +141,7 @@ impl From<io::Error> for CommandFailure {
     /// Converts an error on stdin or stdout. A closed pipe is not a failure, because its reader wants no more output.
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::BrokenPipe {
-            return Self {
-                code: 0,
-                too_large: false,
-                missing: false,
-                conflict: false,
-                message: String::new(),
-            };
+            return Self::new(0, "");
         }
         Self::new(2, &format!("standard input or output: {error}"))
     }

@@ -3,6 +3,9 @@
 /// The mark that some programs write in front of text in UTF-8.
 pub(super) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
+/// The number of bytes of a line that are examined. Parsed JSON takes many times the memory of its text.
+const EXAMINED_BYTES: usize = 4 * 1024 * 1024;
+
 /// The magic bytes of each format, and advice for converting it.
 const FORMS: &[(&[u8], &str)] = &[
     (b"\xfd7zXZ", "the file is compressed with xz; decompress it: xz -dc FILE | tidewire load TREE -"),
@@ -21,7 +24,7 @@ const UNWRAP: &str = r#"jq -c '(.payload // .) | select(. and (.resolved | not))
 
 /// Returns advice for a file whose first line is not a valid entry, if its format can be recognized.
 pub(super) fn form_of(first_line: &[u8]) -> Option<String> {
-    let line = first_line.trim_ascii_start();
+    let line = first_line[..first_line.len().min(EXAMINED_BYTES)].trim_ascii_start();
     if line.trim_ascii_end() == b"{" {
         return Some(
             "the file has multi-line entries; convert it to one entry per line: jq -c . FILE".to_owned(),

@@ -10,9 +10,9 @@ use flate2::bufread::MultiGzDecoder;
 const PIECE: usize = 256 * 1024;
 
 /// Opens a file, or standard input for `-`. Also returns the length of an uncompressed regular file.
-pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
+pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead + Send>, Option<u64>)> {
     if file.as_os_str() == "-" {
-        return Ok((unpacked(io::stdin().lock())?.0, None));
+        return Ok((unpacked(BufReader::with_capacity(PIECE, io::stdin()))?.0, None));
     }
     #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
     let opened = File::open(file)?;
@@ -22,12 +22,12 @@ pub(super) fn open(file: &Path) -> io::Result<(Box<dyn BufRead>, Option<u64>)> {
 }
 
 /// Decompresses `input` if it is gzip or zstd. Also returns whether it was compressed.
-fn unpacked(mut input: impl BufRead + 'static) -> io::Result<(Box<dyn BufRead>, bool)> {
+fn unpacked(mut input: impl BufRead + Send + 'static) -> io::Result<(Box<dyn BufRead + Send>, bool)> {
     let mut start = Vec::new();
     (&mut input).take(4).read_to_end(&mut start)?;
     let (gzip, zstd) = (start.starts_with(b"\x1f\x8b"), start == b"\x28\xb5\x2f\xfd");
     let whole = Cursor::new(start).chain(input);
-    let lines: Box<dyn BufRead> = if gzip {
+    let lines: Box<dyn BufRead + Send> = if gzip {
         Box::new(BufReader::with_capacity(PIECE, MultiGzDecoder::new(whole)))
     } else if zstd {
         Box::new(BufReader::with_capacity(PIECE, zstd::Decoder::with_buffer(whole)?))

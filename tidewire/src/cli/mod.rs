@@ -7,6 +7,7 @@
 mod backup;
 pub(crate) mod certificates;
 mod client;
+mod closed_pipe;
 mod collect;
 mod command;
 mod config;
@@ -21,6 +22,7 @@ mod hyphens;
 mod input;
 mod leaving;
 mod letters;
+mod links;
 mod load;
 mod output;
 mod peers;

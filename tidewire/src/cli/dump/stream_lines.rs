@@ -1,0 +1,81 @@
+//! Copies the export of a tree's streams and consumers into a dump.
+
+use std::io::{BufRead, Write};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::Unfit;
+use crate::cli::CommandFailure;
+use crate::cli::client::{Client, tree_path};
+
+/// The fields of an exported line that the command acts on.
+#[derive(Deserialize)]
+struct ExportedLine {
+    cursor: Option<String>,
+    #[serde(default)]
+    done: bool,
+    error: Option<Value>,
+    trimmed_to: Option<u64>,
+}
+
+/// Writes the streams and consumers of a tree. Returns the number of lines, and the cursor at which they were exported
+/// if the server can export them.
+pub(super) fn write_streams(
+    client: &Client,
+    tree: &str,
+    out: &mut dyn Write,
+    unfit: Unfit<'_>,
+) -> Result<(u64, Option<String>), CommandFailure> {
+    let mut export = match client.stream(&tree_path(tree, "export"), &[]) {
+        Err(failure) if failure.is_missing() => return demand_no_streams(client, tree).map(|()| (0, None)),
+        export => export?,
+    };
+    let (mut text, mut count, mut cursor, mut trimmed) = (Vec::new(), 0, None, 0);
+    loop {
+        text.clear();
+        export.read_until(b'\n', &mut text).map_err(|error| client.lost(&error))?;
+        if !text.ends_with(b"\n") {
+            return Err(client.lost(&"the export of the streams ended early"));
+        }
+        match serde_json::from_slice(&text).map_err(|error| client.not_understood(&error))? {
+            ExportedLine { error: Some(error), .. } => {
+                let message = error["message"].as_str().unwrap_or_default();
+                return Err(CommandFailure::server(format!("cannot export the streams: {message}")));
+            }
+            ExportedLine { done: true, .. } => break,
+            ExportedLine { cursor: Some(position), .. } => cursor = Some(position),
+            ExportedLine { trimmed_to, .. } => {
+                out.write_all(&text).map_err(unfit)?;
+                count += 1;
+                trimmed += u64::from(trimmed_to.is_some());
+            }
+        }
+    }
+    if trimmed > 0 {
+        // The dump is valid, so a failure to print the notice must not end it.
+        let _unprinted = writeln!(
+            std::io::stderr(),
+            "tidewire: {trimmed} streams were trimmed or deleted during the dump, so it may lack their removed items"
+        );
+    }
+    Ok((count, cursor))
+}
+
+/// Checks that a server that cannot export streams has none, and no consumers.
+fn demand_no_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> {
+    for (resource, field) in [("streams", "streams"), ("streams/__ds/subscriptions", "subscriptions")] {
+        let listed = match client.json(&tree_path(tree, resource), &[]) {
+            // The server is older than streams.
+            Err(failure) if failure.is_missing() => continue,
+            listed => listed?,
+        };
+        if listed[field].as_array().is_some_and(|all| !all.is_empty()) {
+            return Err(CommandFailure::usage(format!(
+                "{tree} has streams or consumers, which this version of the server cannot export; upgrade the \
+                 server, or leave them out with --keys-only"
+            )));
+        }
+    }
+    Ok(())
+}
