@@ -10,6 +10,7 @@ use tidewire_core::disk::RealDisk;
 
 use super::CommandFailure;
 use super::client::{Client, Connection};
+use super::links::link_target;
 use super::table::bytes_for_people;
 use crate::cluster::{BackupList, check, restore as restore_backup};
 
@@ -43,7 +44,7 @@ enum BackupCommand {
 pub(crate) struct RestoreArgs {
     /// The directory of the backup
     path: PathBuf,
-    /// The new data directory, which must be empty or not exist
+    /// The new data directory, which must be empty or not exist; it may be a mount point or a symbolic link
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
     /// Accept writes immediately. Use this only if no other site could have writes newer than the backup
@@ -57,6 +58,9 @@ pub(crate) struct RestoreArgs {
 #[derive(Deserialize)]
 struct Answer {
     done: bool,
+    /// Whether the server treated the request as a repetition of an earlier one.
+    #[serde(default)]
+    resumed: bool,
     #[serde(default)]
     path: String,
     #[serde(default)]
@@ -72,12 +76,15 @@ pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), Comma
         return told(out, &list, path.display().to_string(), *json, "is intact");
     }
     let client = Client::new(&args.connection)?;
+    // Whether the awaited backup was requested by this command, and therefore has all writes made before it.
+    let mut is_own = false;
     loop {
         // The server responds within a minute, finished or not. Repeating the request waits for the same backup.
         let query = [("name", args.name.as_bytes())];
         let raw = client.order("POST", "/v1/admin/backup", &query, None)?;
         let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
-        if !answer.done {
+        is_own |= !answer.resumed;
+        if !answer.done || !is_own {
             continue;
         }
         if args.connection.json {
@@ -92,7 +99,9 @@ pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), Comma
 
 pub(crate) fn restore(args: &RestoreArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let restored = runtime.block_on(restore_backup(&RealDisk, &args.path, &args.data_dir, args.alone));
+    let data_dir = link_target(&args.data_dir)
+        .map_err(|error| CommandFailure::usage(format!("--data-dir {}: {error}", args.data_dir.display())))?;
+    let restored = runtime.block_on(restore_backup(&RealDisk, &args.path, &data_dir, args.alone));
     let said = if args.alone {
         "was restored; never run it at the same time as the original"
     } else {

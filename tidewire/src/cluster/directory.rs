@@ -11,6 +11,8 @@ use tidewire_core::meta::{MetaChange, MetaStore};
 
 /// The layout that this program writes.
 const VERSION: &str = "1";
+/// The file that marks a directory into which a backup has not been restored completely.
+pub(super) const RESTORING: &str = "RESTORING";
 
 /// An open data directory.
 pub(super) struct DataDirectory {
@@ -51,6 +53,13 @@ impl DataDirectory {
             ),
             _ => io("cannot be locked", root, error),
         })?;
+        if disk.exists(&root.join(RESTORING)).map_err(|error| io("cannot be read", root, error))? {
+            let message = format!(
+                "data_dir {} holds an incomplete restore; run `tidewire restore` again, or empty the directory",
+                root.display()
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
         let path = root.join("VERSION");
         let fresh = !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
         if !fresh {

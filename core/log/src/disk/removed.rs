@@ -69,6 +69,8 @@ impl<'a> Removed<'a> {
 
 /// Removes a directory and its contents, if it exists.
 ///
+/// A symbolic link to a directory is removed with the contents of its target. A mount point is emptied and stays.
+///
 /// This call blocks, but the space of large files is freed in steps in the background.
 ///
 /// # Errors
@@ -84,18 +86,30 @@ pub fn remove_all(disk: &dyn Disk, tasks: &Tasks, dir: &Path) -> io::Result<()> 
     disk.sync_dir(dir.parent().unwrap_or(Path::new("")))
 }
 
-fn remove_below(disk: &dyn Disk, removed: &mut Removed<'_>, dir: &Path) -> io::Result<()> {
+/// Returns whether `dir` is gone. It stays if it is or contains a mount point.
+fn remove_below(disk: &dyn Disk, removed: &mut Removed<'_>, dir: &Path) -> io::Result<bool> {
+    let mut is_empty = true;
     for name in disk.list(dir)? {
-        let path = dir.join(name);
-        // A file has nothing to list.
-        if disk.list(&path).is_ok() {
-            remove_below(disk, removed, &path)?;
+        let path = dir.join(&name);
+        if name == "lost+found" {
+            // It belongs to the file system, and only root can open it.
+            is_empty = false;
+        } else if disk.list(&path).is_ok() {
+            is_empty &= remove_below(disk, removed, &path)?;
         } else {
+            // A file has nothing to list.
             removed.remove(&path)?;
         }
     }
     disk.sync_dir(dir)?;
-    disk.remove_dir(dir)
+    if !is_empty {
+        return Ok(false);
+    }
+    match disk.remove_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => disk.remove(dir).map(|()| true),
+        Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Ok(false),
+        result => result.map(|()| true),
+    }
 }
 
 /// Whether anything is left to shorten.

@@ -9,9 +9,15 @@ mod catch_up;
 #[cfg(feature = "server")]
 mod chunks;
 #[cfg(feature = "server")]
+mod jobs;
+#[cfg(feature = "server")]
 mod list;
 #[cfg(feature = "server")]
+mod ownership;
+#[cfg(feature = "server")]
 mod restore;
+#[cfg(feature = "server")]
+mod target;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]
@@ -19,11 +25,11 @@ mod writer;
 
 pub(super) use catch_up::RestoreState;
 #[cfg(feature = "server")]
+pub(super) use jobs::BackupJobs;
+#[cfg(feature = "server")]
 pub(crate) use list::BackupList;
 #[cfg(feature = "server")]
 pub(crate) use restore::{check, restore};
-#[cfg(feature = "server")]
-pub(super) use writer::BackupJobs;
 
 /// The key in the metadata of a cluster that was restored and has not caught up yet.
 const RESTORED: &str = "restored";

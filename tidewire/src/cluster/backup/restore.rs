@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,6 +18,7 @@ use tidewire_core::wal::file::LogFiles;
 use super::RESTORED;
 use super::chunks::in_pieces;
 use super::list::{BackupFile, BackupList, LIST};
+use super::target::{RestoreTarget, unwritable};
 
 impl BackupList {
     /// Reads the list of a backup.
@@ -84,12 +85,12 @@ fn read(
     ))
 }
 
-/// Creates a data directory from a backup. The directory gets its final name only once it is complete.
+/// Creates a data directory from a backup. No node starts on the directory until it is complete.
 ///
 /// Unless `alone` is set, a site that starts on it accepts no writes until it has caught up with its peers.
 ///
 /// # Errors
-/// Returns `Conflict` if the directory is not empty, `Corrupt` if the backup is damaged, and `Unavailable` if a file
+/// Returns `Conflict` if the directory is not empty or is in use, `Corrupt` if the backup is damaged, and `Unavailable` if a file
 /// cannot be written.
 pub(crate) async fn restore(
     disk: &dyn Disk,
@@ -98,43 +99,34 @@ pub(crate) async fn restore(
     alone: bool,
 ) -> Result<BackupList, Error> {
     let list = BackupList::read(disk, backup)?;
-    let failed = |error: io::Error| {
-        Error::new(ErrorKind::Unavailable, format!("{} cannot be written", data_dir.display()))
-            .with_source(error)
-    };
-    let data_dir = std::path::absolute(data_dir).map_err(failed)?;
-    if disk.exists(&data_dir).map_err(failed)? && !disk.list(&data_dir).map_err(failed)?.is_empty() {
-        let said = format!("{} is not empty; restore the backup into a new directory", data_dir.display());
-        return Err(Error::new(ErrorKind::Conflict, said));
+    let target = RestoreTarget::prepare(disk, data_dir)?;
+    let copied = copy_files(disk, backup, &list, &target.dir, alone).await;
+    if let Err(error) = copied.and_then(|()| target.commit().map_err(|error| unwritable(data_dir, error))) {
+        target.abandon();
+        return Err(error);
     }
-    let made = beside(&data_dir);
-    if disk.exists(&made).map_err(failed)? {
-        // Left over from an interrupted restore.
-        std::fs::remove_dir_all(&made).map_err(failed)?;
-    }
-    disk.create_dir_all(&made).map_err(failed)?;
-    let _kept = disk.keep_strangers_out(&made);
+    Ok(list)
+}
+
+/// Writes the files of a backup into the directory `made`.
+async fn copy_files(
+    disk: &dyn Disk,
+    backup: &Path,
+    list: &BackupList,
+    made: &Path,
+    alone: bool,
+) -> Result<(), Error> {
+    let failed = |error| unwritable(made, error);
     for file in list.files.iter().filter(|file| file.place != "META") {
         let path = made.join(&file.place);
-        let folder = path.parent().unwrap_or(&made);
+        let folder = path.parent().unwrap_or(made);
         disk.create_dir_all(folder).map_err(failed)?;
         let copy = disk.open(&path, OpenMode::CreateNew).map_err(failed)?;
         read(disk, backup, file, |bytes, at| copy.write_all_at(&mut [IoSlice::new(bytes)], at))?;
         copy.sync_data().and_then(|()| disk.sync_dir(folder)).map_err(failed)?;
     }
-    let trees = settle_trees(&made, &list)?;
-    restore_meta(disk, backup, &list, (&made.join("meta.redb"), &trees), alone).await?;
-    disk.sync_dir(&made).map_err(failed)?;
-    disk.rename(&made, &data_dir).map_err(failed)?;
-    disk.sync_dir(data_dir.parent().unwrap_or(Path::new("/"))).map_err(failed)?;
-    Ok(list)
-}
-
-/// Returns the temporary directory that the restore writes to.
-fn beside(data_dir: &Path) -> PathBuf {
-    let mut name = data_dir.file_name().unwrap_or_default().to_owned();
-    name.push(".restoring");
-    data_dir.with_file_name(name)
+    let trees = settle_trees(made, list)?;
+    restore_meta(disk, backup, list, (&made.join("meta.redb"), &trees), alone).await
 }
 
 /// Finds the end of each tree's log. Sinks and readers may have positions past it, in records that the backup lacks.
@@ -167,15 +159,7 @@ async fn restore_meta(
     (path, trees): (&Path, &[(TreeName, RestoredTree)]),
     alone: bool,
 ) -> Result<(), Error> {
-    let stored = list.files.iter().find(|file| file.place == "META");
-    let stored = stored.ok_or_else(|| damaged(&backup.join(LIST), "the backup lists no metadata file"))?;
-    let mut bytes = Vec::new();
-    read(disk, backup, stored, |piece, _| {
-        bytes.extend_from_slice(piece);
-        Ok(())
-    })?;
-    let entries =
-        decode_meta(&bytes).ok_or_else(|| damaged(&stored.path(backup), "the metadata is truncated"))?;
+    let entries = read_meta(disk, backup, list)?;
     let mut changes: Vec<MetaChange> =
         entries.iter().map(|(key, value)| MetaChange::put(key.clone(), value.clone())).collect();
     for (tree, restored) in trees {
@@ -187,6 +171,22 @@ async fn restore_meta(
     let meta = RedbMeta::open(path)?;
     meta.commit(changes).await?;
     Ok(meta.close().await?)
+}
+
+/// Reads the metadata entries of a backup.
+pub(super) fn read_meta(
+    disk: &dyn Disk,
+    backup: &Path,
+    list: &BackupList,
+) -> Result<Vec<(String, Bytes)>, Error> {
+    let stored = list.files.iter().find(|file| file.place == "META");
+    let stored = stored.ok_or_else(|| damaged(&backup.join(LIST), "the backup lists no metadata file"))?;
+    let mut bytes = Vec::new();
+    read(disk, backup, stored, |piece, _| {
+        bytes.extend_from_slice(piece);
+        Ok(())
+    })?;
+    decode_meta(&bytes).ok_or_else(|| damaged(&stored.path(backup), "the metadata is truncated"))
 }
 
 pub(super) fn decode_meta(mut bytes: &[u8]) -> Option<Vec<(String, Bytes)>> {

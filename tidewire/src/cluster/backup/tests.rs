@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use tidewire_core::disk::{Disk, MemDisk, OpenMode, RealDisk, read_whole};
+use tidewire_core::error::ErrorKind;
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
@@ -20,21 +20,9 @@ use tokio::time::{Instant, sleep};
 
 use super::list::BackupList;
 use super::restore::{check, decode_meta, restore};
-use super::writer::{BackupJobs, BackupWriter};
+use super::writer::BackupWriter;
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
-
-#[tokio::test(start_paused = true)]
-async fn a_backup_that_ended_long_ago_is_no_answer() {
-    let backups = BackupJobs::default();
-    let (first, begins) = backups.join("daily");
-    assert!(begins && !backups.join("daily").1, "one at a time");
-    first.set(Some((Instant::now(), Ok(json!({"done": true})))));
-    sleep(Duration::from_secs(30)).await;
-    assert!(!backups.join("daily").1, "somebody asks again how it ended");
-    sleep(Duration::from_secs(31)).await;
-    assert!(backups.join("daily").1, "the next day has its own");
-}
 
 #[test]
 fn a_file_of_the_backup_before_is_taken_over_only_if_it_is_the_same_and_whole() {
@@ -52,6 +40,8 @@ fn a_file_of_the_backup_before_is_taken_over_only_if_it_is_the_same_and_whole() 
         writing.copy("trees/t/1.seg".to_owned(), &file).expect("copied");
         let list = BackupList { files: writing.files.clone(), ..BackupList::default() };
         writing.finish(&list).expect("whole");
+        // This happens if the sync after the rename of the list fails.
+        writing.give_up();
         check(disk.as_ref(), path, &list).expect("it reads back");
         let stored = list.files[0].path(path);
         assert_eq!(read_whole(disk.as_ref(), &stored).expect("read"), content.as_bytes());
@@ -236,4 +226,50 @@ async fn a_reader_of_one_restored_copy_misses_nothing_of_the_next() {
         drop(tree);
         cluster.shutdown().await.expect("a clean stop");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_after_an_abandoned_one_has_the_writes_in_between() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let cluster = open(folder.path(), "first").await;
+    let tree = cluster.tree("t").await.expect("created");
+    let backup = folder.path().join("backups/daily");
+    // The caller leaves after its first poll, and the backup finishes without it.
+    let _abandoned = futures::FutureExt::now_or_never(cluster.backup("daily"));
+    let begun = Instant::now();
+    while BackupList::read(&RealDisk, &backup).is_err() {
+        assert!(begun.elapsed() < Duration::from_secs(60), "the backup never finished");
+        sleep(Duration::from_millis(10)).await;
+    }
+    put(&tree, 0..1).await;
+    assert_eq!(cluster.backup("daily").await.expect("a backup")["done"], true);
+    drop(tree);
+    cluster.shutdown().await.expect("a clean stop");
+    restore(&RealDisk, &backup, &folder.path().join("second"), true).await.expect("restored");
+    let cluster = open(folder.path(), "second").await;
+    assert!(cluster.tree("t").await.expect("it is there").get("k00").is_some());
+    cluster.shutdown().await.expect("a clean stop");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_same_site_or_its_restored_copy_replaces_a_backup() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let backup = folder.path().join("backups/daily");
+    let try_backup = async |id: &str, data_dir: &str| {
+        let mut config = ClusterConfig::new(id, folder.path().join(data_dir));
+        config.backup.dir = Some(folder.path().join("backups"));
+        config.listen.replication = "127.0.0.1:0".parse().expect("an address");
+        let cluster = Cluster::open(config).await.expect("opens");
+        let result = cluster.backup("daily").await;
+        cluster.shutdown().await.expect("a clean stop");
+        result.map(drop).map_err(|error| error.kind())
+    };
+    assert_eq!(try_backup("a", "first").await, Ok(()));
+    let list = BackupList::read(&RealDisk, &backup).expect("a list");
+    assert_eq!(try_backup("b", "other site").await, Err(ErrorKind::Conflict));
+    assert_eq!(try_backup("a", "empty disk").await, Err(ErrorKind::Conflict));
+    assert_eq!(BackupList::read(&RealDisk, &backup).expect("a list"), list);
+    check(&RealDisk, &backup, &list).expect("it is intact");
+    restore(&RealDisk, &backup, &folder.path().join("restored"), true).await.expect("restored");
+    assert_eq!(try_backup("a", "restored").await, Ok(()));
 }

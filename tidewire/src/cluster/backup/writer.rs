@@ -6,19 +6,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tidewire_core::disk::{Disk, OpenMode, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::latest::Latest;
 use tidewire_core::tree::Tree;
 use tidewire_core::wal::file::CopiedFile;
 use tokio::time::Instant;
 
 use super::RESTORED;
 use super::chunks::in_pieces;
+use super::jobs::Assignment;
 use super::list::{BackupFile, BackupList, LIST, path_of};
+use super::ownership::check_owner;
 use super::restore::check_file;
 use crate::cluster::handle::Cluster;
 use crate::cluster::trees::registry::note_key;
@@ -29,51 +29,22 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// metadata is read afterwards.
 const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
 
-/// How long the result of a finished backup is kept for a caller that polls again. A later call starts a new backup.
-const KEPT: Duration = Duration::from_secs(60);
-
-/// The end time and result of a backup, or `None` while it is running.
-pub(super) type BackupOutcome = Arc<Latest<Option<(Instant, Result<Value, Error>)>>>;
-
-/// The backups that are being made, or ended a moment ago, by name.
-#[derive(Default)]
-pub(in crate::cluster) struct BackupJobs(Mutex<BTreeMap<String, BackupOutcome>>);
-
-impl BackupJobs {
-    /// Returns the outcome of a backup, and whether the caller must start it.
-    pub(super) fn join(&self, name: &str) -> (BackupOutcome, bool) {
-        let mut backups = self.0.lock();
-        backups.retain(|_, outcome| outcome.get().is_none_or(|(ended, _)| ended.elapsed() < KEPT));
-        if let Some(outcome) = backups.get(name) {
-            return (outcome.clone(), false);
-        }
-        let outcome = BackupOutcome::new(Latest::new(None));
-        backups.insert(name.to_owned(), outcome.clone());
-        (outcome, true)
-    }
-
-    /// Discards an outcome that a caller has received, so that the next call starts a new backup.
-    fn told(&self, name: &str, outcome: &BackupOutcome) {
-        let mut backups = self.0.lock();
-        if backups.get(name).is_some_and(|other| Arc::ptr_eq(other, outcome)) {
-            backups.remove(name);
-        }
-    }
-}
-
 fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
     Error::new(ErrorKind::Unavailable, format!("{}: {what}", path.display())).with_source(error)
 }
 
 impl Cluster {
-    /// Creates a backup called `name` under `backup.dir`, or waits for the one in progress.
+    /// Creates a backup called `name` under `backup.dir`. It contains every write that was acknowledged before the
+    /// call. If a backup of that name is in progress, this one starts after it.
     ///
     /// A later backup with the same name copies only new files, and replaces the earlier one once it is complete. If
     /// the backup takes longer than 20 seconds, the result contains `"done": false`; call again to keep waiting.
+    /// The result of such a repeated call contains `"resumed": true`.
     ///
     /// # Errors
-    /// Returns `Invalid` if `backup.dir` is not set or the name is invalid, and `Unavailable` if the backup cannot be
-    /// written, for example because the disk is full. The previous backup stays intact.
+    /// Returns `Invalid` if `backup.dir` is not set or the name is invalid, `Conflict` if the name is taken by a backup
+    /// of another site, and `Unavailable` if the backup cannot be written, for example because the disk is full. The
+    /// previous backup stays intact.
     #[doc(hidden)]
     pub async fn backup(&self, name: &str) -> Result<Value, Error> {
         let Some(root) = self.0.config().backup.dir.clone() else {
@@ -82,33 +53,28 @@ impl Cluster {
         };
         // Apply the rules for tree names, so that the name cannot be a path.
         let name = TreeName::new(name)?.to_string();
-        let (outcome, begins) = self.0.backups.join(&name);
-        if begins {
-            let (cluster, told, path) = (self.clone(), outcome.clone(), root.join(&name));
+        let (job, assignment) = self.0.backups.assign(&name);
+        let resumed = matches!(assignment, Assignment::Resume);
+        if let Assignment::Run(earlier) = assignment {
+            let (cluster, job, path) = (self.clone(), job.clone(), root.join(&name));
             self.0.tasks.spawn(format!("backup {name}"), async move {
-                let made = cluster.write_backup(&path).await;
-                if let Err(error) = &made {
-                    tracing::error!(path = %path.display(), %error, "backup failed; the previous backup is intact");
-                }
-                told.set(Some((Instant::now(), made)));
+                let backup = async {
+                    cluster.write_backup(&path).await.inspect_err(|error| {
+                        tracing::error!(path = %path.display(), %error, "backup failed; the previous backup is intact");
+                    })
+                };
+                job.run(earlier, backup).await;
             });
         }
-        let mut made = outcome.follow();
-        let done = async {
-            loop {
-                if let Some((_, done)) = made.get() {
-                    return done;
-                }
-                made.changed().await;
+        let mut answer = match tokio::time::timeout(ANSWER_TIMEOUT, job.result()).await {
+            Ok(result) => result?,
+            Err(_) => {
+                self.0.backups.expect_repeat(&name);
+                json!({"name": name, "done": false})
             }
         };
-        match tokio::time::timeout(ANSWER_TIMEOUT, done).await {
-            Ok(done) => {
-                self.0.backups.told(&name, &outcome);
-                done
-            }
-            Err(_) => Ok(json!({"name": name, "done": false})),
-        }
+        answer["resumed"] = resumed.into();
+        Ok(answer)
     }
 
     async fn write_backup(&self, path: &Path) -> Result<Value, Error> {
@@ -117,12 +83,20 @@ impl Cluster {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        disk.create_dir_all(&path.join("files"))
-            .map_err(|error| io_error("cannot be created", path, error))?;
+        disk.create_dir_all(&path.join("files")).map_err(|error| {
+            io_error(
+                "cannot be created; check the permissions, and that no link leads to a missing disk",
+                path,
+                error,
+            )
+        })?;
+        let _one = disk.lock(&path.join("LOCK")).map_err(|error| match error.kind() {
+            io::ErrorKind::WouldBlock => io_error("another process is writing a backup there", path, error),
+            _ => io_error("cannot be locked; check that the node may write there", path, error),
+        })?;
+        check_owner(disk.as_ref(), path, self.id().as_str(), &self.backup_mark().await?)?;
         // What is in it is as secret as the data directory.
         let _kept = disk.keep_strangers_out(path);
-        let locked = disk.lock(&path.join("LOCK"));
-        let _one = locked.map_err(|error| io_error("another backup is being written there", path, error))?;
         let mut writing = BackupWriter::begin(disk, path)?;
         let copied = self.copy_all(&mut writing).await;
         let list = BackupList {
@@ -339,8 +313,11 @@ impl BackupWriter {
     }
 
     /// Removes the new files, leaving the previous backup intact.
-    fn give_up(&self) {
-        self.remove(self.new.iter().copied());
+    pub(super) fn give_up(&self) {
+        // If only the last sync failed, the new list is already in place and needs its files.
+        let list = self.disk.as_ref().and_then(|disk| BackupList::read(disk.as_ref(), &self.path).ok());
+        let listed = list.unwrap_or_default().files;
+        self.remove(self.new.iter().copied().filter(|new| !listed.iter().any(|file| file.number == *new)));
     }
 
     /// Removes files. Any that cannot be removed are retried after the next backup.
