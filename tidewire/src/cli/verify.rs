@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::CommandFailure;
 use super::client::{Client, Connection, tree_path};
+use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
 use super::table::Table;
 
@@ -55,6 +56,7 @@ pub(crate) fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode,
     let query = [("peer", args.peer.as_bytes())];
     let raw = client.order("POST", &tree_path(&args.tree, "verify"), &query, None)?;
     let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
+    let mut out = IgnoreClosedPipe(out);
     if args.connection.json {
         writeln!(out, "{raw}")?;
     } else {
@@ -64,17 +66,24 @@ pub(crate) fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode,
     Ok(ExitCode::from(code(&answer)))
 }
 
+impl Answer {
+    /// Returns whether every key was compared.
+    fn is_complete(&self) -> bool {
+        self.left_out == 0 && self.on_their_way.is_empty()
+    }
+}
+
 fn code(answer: &Answer) -> u8 {
-    match (answer.differences.len(), answer.left_out) {
-        (0, 0) => 0,
-        (0, _) => UNKNOWN,
+    match answer.differences.len() {
+        0 if answer.is_complete() => 0,
+        0 => UNKNOWN,
         _ => 1,
     }
 }
 
 fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     let mut text = match answer.differences.len() {
-        0 if answer.left_out > 0 => {
+        0 if !answer.is_complete() => {
             format!(
                 "not everything was compared: {tree} matches {peer} in the compared part of {} keys\n",
                 answer.keys
@@ -98,7 +107,9 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     }
     if !answer.on_their_way.is_empty() {
         let count = answer.on_their_way.len();
-        text += &format!("{count} writes were still in flight and could not be compared\n");
+        text += &format!(
+            "{count} writes were still in flight and could not be compared; check the links with `tidewire status`\n"
+        );
     }
     if answer.left_out > 0 {
         text +=
@@ -152,5 +163,10 @@ mod tests {
         assert_eq!((code(&answer(0)), code(&answer(4))), (0, 3));
         assert!(text("orders", "b", &answer(0)).starts_with("orders: no difference"));
         assert!(text("orders", "b", &answer(4)).starts_with("not everything was compared"));
+        let in_flight =
+            Found { key: Some("k".into()), key_base64: None, reason: None, here: None, there: None };
+        let behind = Answer { on_their_way: vec![in_flight], ..answer(0) };
+        assert_eq!(code(&behind), 3);
+        assert!(text("orders", "b", &behind).starts_with("not everything was compared"));
     }
 }

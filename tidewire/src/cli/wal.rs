@@ -15,6 +15,7 @@ use tidewire_core::id::{Offset, PartitionId};
 use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 
 use super::CommandFailure;
+use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people};
 
@@ -55,7 +56,7 @@ struct Logs {
 pub(crate) fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
     let (WalCommand::Inspect(files) | WalCommand::Verify(files) | WalCommand::Repair { files, .. }) = command;
     let found = Logs::below(&files.dir, !matches!(command, WalCommand::Repair { cut: true, .. }))?;
-    let mut code = ExitCode::SUCCESS;
+    let (mut code, out) = (ExitCode::SUCCESS, &mut IgnoreClosedPipe(out));
     for log in &found.logs {
         let checkup = check(log)?;
         let repaired = match (command, &checkup.damage) {
@@ -112,8 +113,10 @@ impl Logs {
 /// reading from a read-only file system, where no server can run.
 fn lock(disk: &Arc<dyn Disk>, dir: &Path, reading: bool) -> Result<Option<DirLock>, CommandFailure> {
     let absolute = std::path::absolute(dir)?;
-    let above = absolute.ancestors().take(LEVELS).map(|dir| dir.join("LOCK"));
-    let Some(path) = above.into_iter().find(|path| disk.exists(path).unwrap_or(false)) else {
+    // `dir` may be a link into the data directory, or a link inside it that leads to another disk.
+    let resolved = absolute.canonicalize().unwrap_or_else(|_| absolute.clone());
+    let above = [&absolute, &resolved].into_iter().flat_map(|dir| dir.ancestors().take(LEVELS));
+    let Some(path) = above.map(|dir| dir.join("LOCK")).find(|path| disk.exists(path).unwrap_or(false)) else {
         return Ok(None);
     };
     match disk.lock(&path) {

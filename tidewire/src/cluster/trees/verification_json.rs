@@ -42,6 +42,7 @@ fn shown(tree: &Tree, peer: &str, found: &Verified) -> Value {
         "differences": keys(&found.differences),
         "on_their_way": keys(&found.on_their_way),
         "left_out": found.left_out,
+        "complete": found.left_out == 0 && found.on_their_way.is_empty(),
         "here": frontier(&found.here),
         "there": frontier(&found.there),
     })

@@ -317,7 +317,8 @@ impl Run {
 
     fn finish(mut self, ranges: KeyRanges) -> Verified {
         let unknown = self.open.difference(&self.seen).count() as u64;
-        self.result.left_out = (unknown * self.result.keys).div_ceil(ranges.count() as u64);
+        // A range that differs has at least one key, even if this site has none.
+        self.result.left_out = (unknown * self.result.keys).div_ceil(ranges.count() as u64).max(unknown);
         self.result.differences.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         self.result.on_their_way = self.waiting.into_values().map(|(_, found)| found).collect();
         self.result
