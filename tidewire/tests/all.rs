@@ -3,3 +3,4 @@
 mod command_line;
 mod load_lines;
 mod processes;
+mod results;

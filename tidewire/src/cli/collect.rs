@@ -66,6 +66,7 @@ fn text(report: &Collected) -> String {
             match holder.consumer.as_str() {
                 "checkpoint" => "the tree's own checkpoint",
                 "age" => "wal_retention (older records are trimmed)",
+                "dead_letters" => "the tree's dead letters (see `tidewire dead-letters list`)",
                 consumer => consumer,
             },
             holder.position,
@@ -161,5 +162,8 @@ mod tests {
         ] {
             assert!(said.contains(part), "{part} in\n{said}");
         }
+        let held_by = Some(HeldBy { consumer: "dead_letters".into(), position: "510".into(), bytes: 1 });
+        let said = text(&Collected { held_by, ..report });
+        assert!(said.contains("held by the tree's dead letters"), "{said}");
     }
 }

@@ -7,8 +7,8 @@ use std::ffi::OsString;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
-/// The options of the commands that take keys and values, long enough to be recognised.
-const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
+/// The options of the commands that take keys and values.
+const OPTIONS: [&str; 8] = ["url", "ca", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
@@ -29,9 +29,9 @@ fn meant(text: &str) -> Option<&'static str> {
     let (name, most) = name.strip_prefix('-').map_or((name, 0), |name| (name, usize::MAX));
     let name = name.split('=').next()?.to_lowercase().replace('_', "-");
     let near = OPTIONS.iter().map(|option| (strsim::damerau_levenshtein(&name, option), *option));
-    let (distance, option) = near.min()?;
     // Allow one wrong letter for every three letters of the option.
-    (distance <= most.min(option.len() / 3)).then_some(option)
+    let near = near.filter(|(distance, option)| *distance <= most.min(option.len() / 3));
+    near.min().map(|(_, option)| option)
 }
 
 #[cfg(test)]
@@ -46,14 +46,17 @@ mod tests {
             ("--if-mtach=5", "if-match"),
             ("-json", "json"),
             ("--jsn", "json"),
+            ("--CA=ca.crt", "ca"),
+            ("-ca", "ca"),
             ("--tll=30s", "ttl"),
             ("--token-fil", "token-file"),
         ] {
             assert_eq!(meant(text), Some(option), "{text}");
         }
-        for text in
-            ["", "-", "--", "-5", "-1.5e3", "-a", "-ur", "---", "--all", "--name=x", "- json", "a--json"]
-        {
+        for text in [
+            "", "-", "--", "-5", "-1.5e3", "-a", "-ur", "---", "--all", "--cat", "--name=x", "- json",
+            "a--json",
+        ] {
             assert_eq!(meant(text), None, "{text}");
         }
     }

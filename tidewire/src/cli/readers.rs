@@ -40,8 +40,12 @@ pub(crate) fn run(command: &ReadersCommand, out: &mut dyn Write) -> Result<(), C
         ReadersCommand::Remove(args) => {
             let path = format!("/v1/admin/readers/{}", segment(&args.name));
             let query: Vec<(&str, &[u8])> = args.tree.iter().map(|tree| ("tree", tree.as_bytes())).collect();
-            Client::new(&args.connection)?.order("DELETE", &path, &query, None)?;
-            writeln!(out, "removed {}", on_one_line(&args.name))?;
+            let answer = Client::new(&args.connection)?.order("DELETE", &path, &query, None)?;
+            if args.connection.json {
+                writeln!(out, "{answer}")?;
+            } else {
+                writeln!(out, "removed {}", on_one_line(&args.name))?;
+            }
             Ok(())
         }
     }

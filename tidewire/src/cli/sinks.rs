@@ -109,8 +109,12 @@ pub(crate) fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), C
     };
     let path = format!("/v1/admin/sinks/{}{action}", segment(&args.name));
     let query: Vec<(&str, &[u8])> = args.query().into_iter().chain(more).collect();
-    Client::new(&args.connection)?.order(method, &path, &query, None)?;
-    writeln!(out, "{done} {}", on_one_line(&args.name))?;
+    let answer = Client::new(&args.connection)?.order(method, &path, &query, None)?;
+    if args.connection.json {
+        writeln!(out, "{answer}")?;
+    } else {
+        writeln!(out, "{done} {}", on_one_line(&args.name))?;
+    }
     Ok(())
 }
 
