@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
+use super::checkpoints::start;
 use super::handle::{Consumer, check};
 use super::keys::{self, Part};
-use super::pending::start;
-use super::records::{Checkpoint, ConsumerRecord, Skipped};
+use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::tree::read::token::Token;
-use crate::tree::streams::{StreamStart, read, write};
+use crate::tree::streams::{StreamStart, write};
 use crate::tree::transfer::{ExportedRecord, StoredRow, damaged, decode, in_chunks};
 
 /// The maximum size of the rows in one record.
@@ -70,18 +70,15 @@ impl Consumer {
         rows: &mut BTreeMap<Bytes, Bytes>,
     ) -> Result<(), Error> {
         let (source, prefix_bytes) = (record.options().source, self.key().len());
-        let first = source.like().and_then(|_| self.tree.next_path(source.prefix(), None));
-        let matching = std::iter::successors(first, |path| self.tree.next_path(source.prefix(), Some(path)));
+        let matching = self.paths_near_pattern(&source);
         for path in matching.filter(|path| source.is_like(path)).chain(source.paths().iter().cloned()) {
             let suffix = keys::of_checkpoint(&self.name, &path).slice(prefix_bytes..);
             let stored = rows.get(&suffix).map(|value| read::<Checkpoint>(&self.name, value)).transpose()?;
-            let stored = stored.unwrap_or_default();
-            if stored.position().is_none()
-                && let StreamStart::Behind(position) = start(record, &self.tree.stream(path), &stored)?
+            let mut checkpoint = stored.unwrap_or_default();
+            if checkpoint.position().is_none()
+                && let StreamStart::Behind(position) = start(record, &self.tree.stream(path), &checkpoint)?
             {
-                let mut checkpoint = Checkpoint::behind(position);
-                (checkpoint.attempts, checkpoint.failures) = (stored.attempts, stored.failures);
-                (checkpoint.retry_ms, checkpoint.error) = (stored.retry_ms, stored.error);
+                checkpoint.set_position(position);
                 rows.insert(suffix, write(&checkpoint));
             }
         }
@@ -126,12 +123,9 @@ impl Consumer {
                 break;
             }
         }
-        self.slot.begin(record.options().source);
-        self.tree.0.consumers.register(&self.name, &self.slot);
-        // The same task announces leases and finds the pending streams, as it does after a restart.
-        self.tree.announce();
-        self.tree.0.consumers.stirred.modify(|stirred| *stirred += 1);
-        self.slot.stir();
+        // Reading the record brings the slot up to date and starts the background task.
+        self.record()?;
+        self.stir();
         Ok(())
     }
 
