@@ -123,7 +123,7 @@ impl Consumer {
                 break;
             }
         }
-        // Reading the record brings the slot up to date and starts the background task.
+        // Reading the record registers the consumer, as it does after a restart.
         self.record()?;
         self.stir();
         Ok(())
