@@ -7,6 +7,7 @@
 mod backup;
 pub(crate) mod certificates;
 mod client;
+mod closed_pipe;
 mod collect;
 mod command;
 mod config;
@@ -22,6 +23,7 @@ mod input;
 mod item_command;
 mod leaving;
 mod letters;
+mod links;
 mod load;
 mod output;
 mod peers;

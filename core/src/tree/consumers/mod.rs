@@ -22,6 +22,7 @@ mod registry;
 mod settling;
 mod source;
 mod upkeep;
+mod transfer;
 mod waking;
 
 #[cfg(test)]
@@ -39,3 +40,4 @@ pub(super) use metrics::ConsumerMetrics;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use source::Source;
+pub(super) use transfer::consumer_of_key;
