@@ -3,11 +3,13 @@
 //! A row has the column `key`, and either `value` or the configured columns. If the key or value is not UTF-8, its
 //! column is null and the bytes are in `key_base64` or `value_base64`. All columns except `key` are optional, so that a
 //! database can add them to an existing table.
+//!
+//! Numbers are copied as text, because parsing and printing them again would round them.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
 
-use serde_json::{Map, Value};
+use serde_json::value::RawValue;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::record::Kind;
 use tidewire_core::tree::Change;
@@ -15,6 +17,9 @@ use tidewire_core::tree::Change;
 use super::json::text_or_base64;
 use super::schema::field;
 use super::settings::ColumnType;
+
+/// A double holds every whole number of up to this many digits exactly.
+const EXACT_DIGITS: usize = 15;
 
 /// Which columns a row has: they depend on whether key and value are text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,20 +90,20 @@ impl RowWriter {
     }
 
     fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
-        let object: Map<String, Value> = match change.kind {
+        let object: BTreeMap<String, &RawValue> = match change.kind {
             Kind::Set => serde_json::from_slice(&change.value).map_err(|_| {
                 refused("its value is not a JSON object, which the columns setting requires".to_owned())
             })?,
-            _ => Map::new(),
+            _ => BTreeMap::new(),
         };
         for (name, column) in &self.columns {
             into.push(b',');
             write_json(into, name);
             into.push(b':');
-            let value = object.get(name).unwrap_or(&Value::Null);
-            column.write(into, value).ok_or_else(|| {
-                let (is, wanted) = (kind_of(value), column.name());
-                refused(format!("field {name:?} of its value is {is}, but its column is of type {wanted}"))
+            let json = object.get(name).map_or("null", |value| value.get());
+            column.write(into, json).map_err(|found| {
+                let wanted = column.setting();
+                refused(format!("field {name:?} of its value is {found}, but its column is of type {wanted}"))
             })?;
         }
         Ok(())
@@ -116,29 +121,48 @@ impl ColumnType {
         }
     }
 
-    /// Appends a value; None if it does not fit.
-    fn write(self, into: &mut Vec<u8>, value: &Value) -> Option<()> {
-        match (self, value) {
-            (_, Value::Null) | (Self::String, Value::String(_)) | (Self::Boolean, Value::Bool(_)) => {
-                write_json(into, value);
+    /// Appends the valid JSON value `json`. If it does not fit the column, returns a description of what it is.
+    fn write(self, into: &mut Vec<u8>, json: &str) -> Result<(), &'static str> {
+        match (self, json.as_bytes().first()) {
+            (_, Some(b'n')) | (Self::Boolean, Some(b't' | b'f')) => into.extend_from_slice(json.as_bytes()),
+            (Self::String, Some(b'"')) => {
+                let text: String = serde_json::from_str(json).map_err(|_| "not valid Unicode")?;
+                write_json(into, &text);
             }
-            (Self::Long, Value::Number(number)) => write_json(into, &number.as_i64()?),
-            (Self::Double, Value::Number(number)) => write_json(into, &number.as_f64()?),
-            _ => return None,
+            (_, Some(b'"')) => return Err("a string"),
+            (_, Some(b't' | b'f')) => return Err("a boolean"),
+            (_, Some(b'[')) => return Err("an array"),
+            (_, Some(b'{')) => return Err("an object"),
+            (Self::Long, _) => return write_long(into, json),
+            (Self::Double, _) => return write_double(into, json),
+            (Self::String | Self::Boolean, _) => return Err("a number"),
         }
-        Some(())
+        Ok(())
     }
 }
 
-fn kind_of(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::Bool(_) => "a boolean",
-        Value::Number(_) => "a number",
-        Value::String(_) => "a string",
-        Value::Array(_) => "an array",
-        Value::Object(_) => "an object",
+fn is_integer(number: &str) -> bool {
+    !number.contains(['.', 'e', 'E'])
+}
+
+fn write_long(into: &mut Vec<u8>, number: &str) -> Result<(), &'static str> {
+    if !is_integer(number) {
+        return Err("a number with a fraction or an exponent");
     }
+    write_json(into, &number.parse::<i64>().map_err(|_| "outside the range of a 64-bit signed integer")?);
+    Ok(())
+}
+
+fn write_double(into: &mut Vec<u8>, number: &str) -> Result<(), &'static str> {
+    if !number.parse::<f64>().is_ok_and(f64::is_finite) {
+        return Err("outside the range of a 64-bit floating-point number");
+    }
+    into.extend_from_slice(number.as_bytes());
+    // `3` becomes `3.0`, for readers that infer the type. A longer integer stays one, so that they do not round it.
+    if is_integer(number) && number.trim_start_matches('-').len() <= EXACT_DIGITS {
+        into.extend_from_slice(b".0");
+    }
+    Ok(())
 }
 
 fn refused(said: String) -> SinkError {

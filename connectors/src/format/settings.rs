@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 #[cfg(feature = "jsonl")]
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::{ChangeView, TreeIdentity};
@@ -29,7 +30,7 @@ pub enum FormatName {
 }
 
 /// The type of a column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ColumnType {
     /// A string.
@@ -40,6 +41,31 @@ pub enum ColumnType {
     Double,
     /// A boolean.
     Boolean,
+}
+
+impl ColumnType {
+    const ALL: [Self; 4] = [Self::String, Self::Long, Self::Double, Self::Boolean];
+
+    /// Returns the name of the type in the `columns` setting.
+    pub(super) const fn setting(self) -> &'static str {
+        match self {
+            Self::String => "string",
+            Self::Long => "long",
+            Self::Double => "double",
+            Self::Boolean => "boolean",
+        }
+    }
+}
+
+/// Unlike the derived implementation, this reports a value such as `5` in terms of the setting.
+impl<'de> Deserialize<'de> for ColumnType {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(from)?;
+        Self::ALL.into_iter().find(|column| column.setting() == name).ok_or_else(|| {
+            let allowed = Self::ALL.map(|column| format!("{:?}", column.setting())).join(", ");
+            D::Error::custom(format!("{name:?} is not a column type; allowed: {allowed}"))
+        })
+    }
 }
 
 /// A message header, as it is named in the `message_headers` setting.

@@ -2,10 +2,13 @@
 //!
 //! `scripts/debezium` runs Debezium's own transform on one of these files and compares the output with two others.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use proptest::{prop_assert_eq, prop_assume, proptest};
+use serde_json::value::RawValue;
 use tidewire_core::disk::{RealDisk, read_whole, write_atomically};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::{Batch, Cursor};
@@ -208,6 +211,67 @@ fn a_value_that_does_not_fit_the_columns_is_an_error_of_its_record_that_does_not
     assert!(encoder.next(&mut message).expect("a whole number is a number"));
     let value = String::from_utf8_lossy(message.value().expect("a value")).into_owned();
     assert!(value.contains(r#""status":null,"total":3.0,"#), "{value}");
+}
+
+/// Returns the text of the column `n` for a value, or the error message.
+fn column(column: ColumnType, value: &str) -> Result<String, String> {
+    let columns = [("n".to_owned(), column)].into();
+    let settings = FormatSettings { columns, ..FormatSettings::new(FormatName::Flat) };
+    let mut encoder = Encoder::new(&settings, &identity(), Arc::new(View));
+    let mut message = Message::default();
+    encoder.begin(&Change { value: value.to_owned().into(), ..change(Kind::Set, b"k", b"") });
+    encoder.next(&mut message).map_err(|error| error.to_string())?;
+    let row: BTreeMap<String, &RawValue> =
+        serde_json::from_slice(message.value().expect("a value")).expect("a JSON object");
+    Ok(row["n"].get().to_owned())
+}
+
+proptest! {
+    #[test]
+    fn a_double_arrives_bit_for_bit(bits: u64) {
+        let number = f64::from_bits(bits);
+        prop_assume!(number.is_finite());
+        for text in [format!("{number}"), format!("{number:e}")] {
+            let sent = column(ColumnType::Double, &format!(r#"{{"n":{text}}}"#)).expect("it fits");
+            prop_assert_eq!(sent.parse::<f64>().expect("a number").to_bits(), bits);
+        }
+    }
+}
+
+#[test]
+fn a_column_has_exactly_the_value_of_its_field_or_the_record_is_rejected() {
+    use ColumnType::{Boolean, Double, Long};
+    for (kind, given, expected) in [
+        (Double, "-0", Ok("-0.0")),
+        (Double, "9007199254740993", Ok("9007199254740993")),
+        (Double, "0.12345678901234567890123", Ok("0.12345678901234567890123")),
+        (Double, "1E-400", Ok("1E-400")),
+        (Double, "1e400", Err("outside the range")),
+        (Long, "-0", Ok("0")),
+        (Long, "9007199254740993", Ok("9007199254740993")),
+        (Long, "-9223372036854775808", Ok("-9223372036854775808")),
+        (Long, "9223372036854775808", Err("outside the range")),
+        (Long, "1.5", Err("a fraction or an exponent, but its column is of type long")),
+        (Long, "true", Err("a boolean")),
+        (Boolean, "false", Ok("false")),
+        (Boolean, "[]", Err("an array")),
+        (ColumnType::String, r#""\ud83e\udd80\n""#, Ok("\"\u{1f980}\\n\"")),
+        (ColumnType::String, r#""\ud83e""#, Err("not valid Unicode")),
+    ] {
+        match (column(kind, &format!("{{ \"n\" :\n{given} }}")), expected) {
+            (Ok(found), Ok(expected)) => assert_eq!(found, expected),
+            (Err(found), Err(expected)) => assert!(found.contains(expected), "{given}: {found}"),
+            (found, _) => panic!("{given}: {found:?}"),
+        }
+    }
+}
+
+#[test]
+fn fields_that_are_not_columns_may_hold_any_json() {
+    let deep = "[".repeat(1_000) + &"]".repeat(1_000);
+    for other in ["1e400", r#""\ud83e""#, &deep] {
+        assert_eq!(column(ColumnType::Long, &format!(r#"{{"other":{other},"n":7}}"#)).as_deref(), Ok("7"));
+    }
 }
 
 #[test]
