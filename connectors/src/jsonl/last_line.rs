@@ -60,8 +60,7 @@ fn is_torn(file: &dyn DiskFile, start: u64, end: u64, beginning: &[u8]) -> io::R
     let first = |start: u64, end: u64| read(file, start, end.min(start + beginning.len() as u64));
     if beginning.starts_with(&first(start, end)?) {
         let line = read(file, start, end)?;
-        let whole = serde_json::from_slice::<IgnoredAny>(&line);
-        return Ok(line.contains(&0) || whole.is_err_and(|error| error.is_eof()));
+        return Ok(line.contains(&0) || ends_early(line));
     }
     if start == 0 || read(file, start, end)?.iter().any(|byte| *byte != 0) {
         return Ok(false);
@@ -70,6 +69,17 @@ fn is_torn(file: &dyn DiskFile, start: u64, end: u64, beginning: &[u8]) -> io::R
         Some(before) => Ok(first(before, start - 1)? == beginning),
         None => Ok(false),
     }
+}
+
+/// Whether `line` is the beginning of a JSON object.
+fn ends_early(mut line: Vec<u8>) -> bool {
+    let is_eof = |line: &[u8]| serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof());
+    if is_eof(&line) {
+        return true;
+    }
+    // The parser takes a number that ends early, such as `12.` or `-`, for an invalid one. A digit completes it.
+    line.push(b'0');
+    is_eof(&line)
 }
 
 /// Returns the start of the line that ends at `end`, or `None` if it is longer than any line of a sink.
@@ -93,4 +103,19 @@ fn read(file: &dyn DiskFile, start: u64, end: u64) -> io::Result<Vec<u8>> {
     let read = file.read_at(&mut bytes, start)?;
     bytes.truncate(read);
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_is_torn_wherever_it_is_cut_even_within_a_number() {
+        let line = r#"{"key":"ä\u001b","a":-12.5e-7,"b":1E+3,"c":true,"d":null}"#.as_bytes();
+        for length in 1..line.len() {
+            assert!(ends_early(line[..length].to_vec()), "{}", line[..length].escape_ascii());
+        }
+        assert!(!ends_early(line.to_vec()));
+        assert!(!ends_early(br#"{"key":12.x"#.to_vec()));
+    }
 }
