@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use tidewire_connectors::InvalidSettings;
 use tidewire_core::sink::Sink;
 
-use super::{Delivery, SinkConfig};
+use super::{Delivery, SinkConfig, plugins};
 
 /// A type of sink.
 pub(crate) struct BuiltInSink {
@@ -112,10 +112,7 @@ fn build<C: DeserializeOwned, S: Sink + 'static>(
     table: toml::Table,
     make: impl FnOnce(C) -> Result<S, InvalidSettings>,
 ) -> Result<Box<dyn Sink>, InvalidSettings> {
-    let config = table.try_into().map_err(|error: toml::de::Error| {
-        InvalidSettings::form(error.message().lines().collect::<Vec<_>>().join(", "))
-    })?;
-    Ok(Box::new(make(config)?))
+    Ok(Box::new(make(plugins::deserialize(table)?)?))
 }
 
 #[cfg(all(test, feature = "server"))]
@@ -128,6 +125,33 @@ mod tests {
         let built: Vec<&str> = BUILT_IN.iter().map(|built| built.name).collect();
         let described: Vec<&str> = SINK_TYPES.iter().map(|(name, _)| *name).collect();
         assert_eq!(built, described);
+    }
+
+    #[test]
+    #[cfg(all(feature = "jsonl", feature = "http", feature = "kafka"))]
+    fn a_mistake_within_a_table_or_list_is_reported_with_its_line_and_key() {
+        const FILE: &str = "type = \"jsonl\"\npath = \"out\"";
+        const HOOK: &str = "type = \"http\"\nurl = \"http://127.0.0.1:1\"";
+        const KAFKA: &str = "type = \"kafka\"\nbrokers = \"127.0.0.1:1\"";
+        for (sink, mistake, line, key, part) in [
+            (FILE, "columns = { at = \"time\" }", 11, "columns.at", "allowed: \"string\", \"long\""),
+            (HOOK, "columns = { at = 5 }", 11, "columns.at", "expected a string"),
+            (KAFKA, "columns = { \"a.b\" = \"int\" }", 11, "columns.a.b", "\"int\""),
+            (FILE, "[sinks.columns]\na = \"long\"\nb = \"int\"", 13, "columns.b", "\"int\""),
+            (KAFKA, "message_headers = [\"dots\"]", 11, "message_headers", "`dots`"),
+            (KAFKA, "[sinks.security]\n\nprotocol = \"tls\"", 13, "security.protocol", "`sasl_ssl`"),
+            (KAFKA, "security = { protocol = \"ssl\", ca = \"x\" }", 11, "security", "`ca_file`"),
+            (KAFKA, "librdkafka = { \"linger.ms\" = 0.5 }", 11, "librdkafka.linger.ms", "whole number"),
+        ] {
+            let text = format!(
+                "[cluster]\nid = \"a\"\n[[trees]]\nname = \"t\"\n[[sinks]]\nname = \"s\"\ntree = \"t\"\n{sink}\n\
+                 format = \"flat\"\n{mistake}\n"
+            );
+            let error = crate::config::file::parse(&text, std::iter::empty()).expect_err(mistake);
+            let [problem] = error.problems() else { panic!("{error}") };
+            assert_eq!((problem.line, &problem.key), (Some(line), &format!("sinks[0].{key}")), "{error}");
+            assert!(problem.message.contains(part), "{error}");
+        }
     }
 
     #[test]

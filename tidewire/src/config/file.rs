@@ -204,12 +204,17 @@ impl ConfigReader<'_> {
         let known = section.keys_of(plain, self.types);
         let takes_any = known.is_none();
         let keys = known.unwrap_or_else(|| section.keys.clone());
-        let mut names: Vec<_> = table.keys().collect();
-        names.sort_by_key(|name| name.span().start);
-        for name in names {
+        let mut entries: Vec<_> = table.iter().collect();
+        entries.sort_by_key(|(name, _)| name.span().start);
+        for (name, value) in entries {
             let line = self.line_of(name.span().start);
             let name: &str = name.get_ref();
             let at = format!("{path}.{name}");
+            // A problem may name a key within a table, such as `columns.total`.
+            for inner in value.get_ref().as_table().into_iter().flat_map(DeTable::keys) {
+                let source = ValueSource::Line(self.line_of(inner.span().start));
+                self.sources.insert(format!("{at}.{}", inner.get_ref()), source);
+            }
             match keys.iter().find(|key| key.name == name) {
                 Some(key) => {
                     if let Err(message) = key.kind.check(&plain[name]) {

@@ -266,6 +266,11 @@ fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
         };
         InvalidSettings::unless_empty(strange.map(|key| (key.clone(), message(key))).collect())?;
     }
+    deserialize(table)
+}
+
+/// Deserializes settings into their struct. An error has the path of the wrong key, such as `columns.total`.
+pub(super) fn deserialize<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
     table.try_into().map_err(|error: toml::de::Error| {
         let message = error.message().lines().collect::<Vec<_>>().join(", ");
         // The key appears only in the last line of the full error text.

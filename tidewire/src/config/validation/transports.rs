@@ -103,7 +103,7 @@ mod tests {
                 "[transports.ship]\nharbor = \"a\"\n".to_owned(),
                 ["transports.ship.harbor", "did you mean \"harbour\"", "allowed"],
             ),
-            ("[transports.ship]\nharbour = \"A\"\n".to_owned(), ["line 3", "transports.ship.harbour", "A"]),
+            ("[transports.ship]\nharbour = \"A\"\n".to_owned(), ["line 4", "transports.ship.harbour", "A"]),
             ("[transports]\nship = 3\n".to_owned(), ["transports.ship", "3", "a table"]),
         ] {
             let messages = problems(&more, &types());
