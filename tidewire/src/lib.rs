@@ -45,7 +45,7 @@
 //! | `grpc` | yes | Replication over gRPC |
 //! | `server` | yes | The HTTP API, the command line and the binary |
 //! | `jsonl`, `http`, `kafka` | yes | The JSON lines, webhook and Kafka sinks |
-//! | `kafka-full`, `full` | no | TLS, SASL and zstd for Kafka, which need pkg-config and OpenSSL |
+//! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
 //! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
 
 #[cfg(all(feature = "server", feature = "grpc"))]

@@ -59,12 +59,16 @@ pub(super) fn shrink_batches(config: &mut KafkaConfig, refused: usize) {
 /// Returns the base configuration, which is enough for metadata and admin requests.
 pub(super) fn plain(config: &KafkaConfig) -> Result<ClientConfig, SinkError> {
     let mut client = ClientConfig::new();
-    client.set_log_level(RDKafkaLogLevel::Warning);
     client.set("bootstrap.servers", &config.brokers).set("client.id", "tidewire");
     secure(config, &mut client)?;
     for (key, value) in &config.librdkafka {
         client.set(key, value);
     }
+    // `ConnectionReports` needs the log entries about closed connections.
+    client
+        .set_log_level(RDKafkaLogLevel::Info)
+        .set("log.connection.close", "true")
+        .set("log.thread.name", "false");
     Ok(client)
 }
 
@@ -145,6 +149,10 @@ fn secure(config: &KafkaConfig, client: &mut ClientConfig) -> Result<(), SinkErr
         if let Some(file) = file {
             client.set(key, file.to_string_lossy());
         }
+    }
+    #[cfg(feature = "kafka-full")]
+    if security.ca_file.is_none() && security.protocol != SecurityProtocol::SaslPlaintext {
+        super::authorities::trust_system(client);
     }
     if let Some(mechanism) = &security.mechanism {
         client.set("sasl.mechanism", mechanism);

@@ -35,8 +35,10 @@ pub enum Compression {
     Lz4,
     /// Snappy.
     Snappy,
-    /// Zstandard. Requires the `kafka-full` feature.
+    /// Zstandard.
     Zstd,
+    /// Gzip.
+    Gzip,
 }
 
 impl Compression {
@@ -46,6 +48,7 @@ impl Compression {
             Self::Lz4 => "lz4",
             Self::Snappy => "snappy",
             Self::Zstd => "zstd",
+            Self::Gzip => "gzip",
         }
     }
 }
@@ -338,13 +341,8 @@ impl KafkaConfig {
 
     fn check_security(&self, problems: &mut Vec<(&str, String)>) {
         const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
-        let full = cfg!(feature = "kafka-full");
-        if !full && self.compression == Compression::Zstd {
-            let said = "this build has no zstd; build with the feature `full`, or use lz4";
-            problems.push(("compression", said.into()));
-        }
         let Some(security) = &self.security else { return };
-        if !full {
+        if !cfg!(feature = "kafka-full") {
             let said = "this build has neither TLS nor SASL for Kafka; build with the feature `full`";
             problems.push(("security", said.into()));
         }
@@ -439,8 +437,6 @@ mod tests {
         } else {
             let problem = security(whole).unwrap_err();
             assert!(problem.contains("feature `full`"), "{problem}");
-            let problem = problems(serde_json::json!({"compression": "zstd"})).unwrap_err();
-            assert!(problem.contains("lz4"), "{problem}");
         }
     }
 }

@@ -14,6 +14,7 @@ use rdkafka::producer::ProducerContext;
 use tidewire_core::error::SinkError;
 use tokio::sync::Notify;
 
+use super::connection_reports::ConnectionReports;
 use super::delivered::DeliveredSet;
 use super::faults;
 use super::topic::continuity::{Arrival, Continuity, ContinuityVerdict};
@@ -82,9 +83,8 @@ struct Deliveries {
     refused_batch: Option<usize>,
     /// The error of a message that was lost because the client failed. It is used if the client gives no cause.
     fell: Option<SinkError>,
-    /// The last thing that the client said about its connections.
-    brokers: String,
-    /// How often it has said something of them.
+    connections: ConnectionReports,
+    /// How many errors the client has reported about its connections.
     reports: u64,
     partitions: u32,
 }
@@ -107,7 +107,7 @@ impl DeliveryTracker {
             too_large: None,
             refused_batch: None,
             fell: None,
-            brokers: "no word from the brokers yet".to_owned(),
+            connections: ConnectionReports::default(),
             reports: 0,
             partitions: 0,
         };
@@ -135,9 +135,9 @@ impl DeliveryTracker {
         self.wake.notified().await;
     }
 
-    /// The last report of the client about its connections.
-    pub(super) fn brokers(&self) -> String {
-        self.state.lock().brokers.clone()
+    /// Describes what the client has reported about its connections.
+    pub(super) fn connections(&self) -> String {
+        self.state.lock().connections.describe()
     }
 
     /// How often the client had something to report about its connections.
@@ -271,18 +271,17 @@ impl Deliveries {
 pub(super) struct Callbacks(pub(super) Arc<DeliveryTracker>);
 
 impl ClientContext for Callbacks {
-    fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka client");
+        self.0.state.lock().connections.log(level, facility, message);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
         tracing::debug!(%error, reason, "kafka client");
-        {
-            let mut state = self.0.state.lock();
-            (state.brokers, state.reports) = (format!("{error}: {reason}"), state.reports + 1);
-        }
-        if let Some(refused) = faults::login(&error, reason) {
-            self.0.find(refused);
+        let mut state = self.0.state.lock();
+        state.reports += 1;
+        if let Some(refused) = state.connections.error(&error, reason) {
+            state.find(refused);
         }
     }
 }
@@ -339,7 +338,7 @@ mod tests {
         progress.refused("t", RDKafkaErrorCode::InvalidDifferentRecord, 5);
         assert!(progress.look().is_ok(), "the round goes on");
         progress.end_round(|| None);
-        progress.refused("t", RDKafkaErrorCode::Authentication, 5);
+        progress.refused("t", RDKafkaErrorCode::TopicAuthorizationFailed, 5);
         progress.end_round(|| None);
         assert_eq!(progress.look().unwrap_err().kind(), SinkErrorKind::Record, "the first round's stays");
         assert!(progress.wait(WakeCondition::Nothing).now_or_never().is_some());

@@ -25,7 +25,7 @@ pub(super) fn fault_of(code: Code) -> Fault {
 #[rustfmt::skip]
 const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::BadMessage, Destination, "a response from the brokers cannot be parsed"),
-    (Code::BadCompression, Destination, "a response from the brokers cannot be parsed"),
+    (Code::BadCompression, Destination, "a batch of messages cannot be decompressed"),
     (Code::BrokerDestroy, Transient, ""),
     (Code::Fail, Destination, ""),
     (Code::BrokerTransportFailure, Transient, ""),
@@ -42,7 +42,7 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::QueueFull, Transient, ""),
     (Code::ISRInsufficient, Destination, "too few replicas are in sync"),
     (Code::NodeUpdate, Transient, ""),
-    (Code::SSL, Destination, "the TLS handshake failed: check the certificates on both sides"),
+    (Code::SSL, Destination, "the TLS handshake failed: check `security.ca_file` and the certificates on both sides"),
     (Code::WaitingForCoordinator, Transient, ""),
     (Code::UnknownGroup, Destination, ""),
     (Code::InProgress, Transient, ""),
@@ -54,7 +54,8 @@ const CLIENT: &[(Code, SinkErrorKind, &str)] = &[
     (Code::State, Transient, "the client must be replaced"),
     (Code::UnknownProtocol, Destination, "the server at `brokers` is not a Kafka broker"),
     (Code::NotImplemented, Config, "this build of the client does not support the operation"),
-    (Code::Authentication, Config, "the brokers refuse the login: check `security`"),
+    // A broken connection causes this code too. `ConnectionReports` recognizes a refusal.
+    (Code::Authentication, Destination, "the login was refused or interrupted"),
     (Code::NoOffset, Destination, ""),
     (Code::Outdated, Transient, ""),
     (Code::TimedOutQueue, Transient, ""),
@@ -135,7 +136,7 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::InvalidReplicationFactor, Destination, "there are fewer brokers than replicas: lower `replication`, or \
         wait until all have started"),
     (Code::InvalidReplicaAssignment, Destination, ""),
-    (Code::InvalidConfig, Config, ""),
+    (Code::InvalidConfig, Config, "a setting is not allowed"),
     (Code::NotController, Transient, ""),
     (Code::InvalidRequest, Destination, ""),
     (Code::UnsupportedForMessageFormat, Config, "the topic has a message format from before Kafka 0.11"),
@@ -145,7 +146,7 @@ const BROKER: &[(Code, SinkErrorKind, &str)] = &[
     (Code::InvalidProducerEpoch, Transient, "the next client gets a new producer id"),
     (Code::InvalidTransactionalState, Transient, ""),
     (Code::InvalidProducerIdMapping, Transient, ""),
-    (Code::InvalidTransactionTimeout, Config, ""),
+    (Code::InvalidTransactionTimeout, Config, "transaction.max.timeout.ms of the brokers is too low"),
     (Code::ConcurrentTransactions, Transient, ""),
     (Code::TransactionCoordinatorFenced, Transient, ""),
     (Code::TransactionalIdAuthorizationFailed, Config, ""),

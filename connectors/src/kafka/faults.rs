@@ -13,6 +13,29 @@ pub(super) fn kind_of(code: RDKafkaErrorCode) -> SinkErrorKind {
     fault_of(code).0
 }
 
+/// Returns the code of an error. Unlike [`KafkaError::rdkafka_error_code`], this includes failed admin requests.
+pub(super) fn code_of(error: &KafkaError) -> Option<RDKafkaErrorCode> {
+    match error {
+        KafkaError::AdminOp(code) => Some(*code),
+        other => other.rdkafka_error_code(),
+    }
+}
+
+/// Whether a request failed because no broker responded to it.
+pub(super) fn is_unanswered(code: RDKafkaErrorCode) -> bool {
+    use RDKafkaErrorCode as Code;
+    matches!(
+        code,
+        Code::BrokerTransportFailure
+            | Code::AllBrokersDown
+            | Code::Resolve
+            | Code::SSL
+            | Code::Authentication
+            | Code::OperationTimedOut
+            | Code::TimedOutQueue
+    )
+}
+
 /// Whether a batch was rejected as too large. A message is at fault only if it was alone in the batch.
 pub(super) fn is_too_large(code: RDKafkaErrorCode) -> bool {
     matches!(code, RDKafkaErrorCode::MessageSizeTooLarge | RDKafkaErrorCode::MessageBatchTooLarge)
@@ -107,10 +130,7 @@ pub(super) fn fenced_again(error: &SinkError) -> SinkError {
 /// The error of a transaction that did not begin or end.
 pub(super) fn transaction(what: &str, id: &str, error: &KafkaError) -> SinkError {
     use RDKafkaErrorCode as Code;
-    let code = match error {
-        KafkaError::Transaction(error) => error.code(),
-        error => error.rdkafka_error_code().unwrap_or(Code::Unknown),
-    };
+    let code = code_of(error).unwrap_or(Code::Unknown);
     let said = format!("{what} a transaction as {id} failed ({error})");
     match code {
         Code::Fenced | Code::ProducerFenced => fenced(&said),
@@ -131,21 +151,70 @@ pub(super) fn transaction(what: &str, id: &str, error: &KafkaError) -> SinkError
     }
 }
 
-/// Returns the error for a refused login, or `None` if the client reported something else.
-pub(super) fn login(error: &KafkaError, reason: &str) -> Option<SinkError> {
-    use RDKafkaErrorCode::{Authentication, SaslAuthenticationFailed};
-    let said = format!("the brokers refuse the login ({reason}); check `security`, then restart the sink");
-    matches!(error.rdkafka_error_code(), Some(Authentication | SaslAuthenticationFailed))
-        .then(|| SinkError::new(SinkErrorKind::Config, said))
-}
-
-/// The error of a topic that the brokers did not answer for in time.
-pub(super) fn not_found(config: &KafkaConfig, topic: &str, last: &str) -> SinkError {
-    let said = format!(
-        "topic {topic} not found at {} within {} ({last}); check the brokers; retrying",
+/// Returns the error for brokers that did not respond in time. `connections` describes what the client reported.
+pub(super) fn unreachable(config: &KafkaConfig, purpose: &str, connections: &str) -> SinkError {
+    let message = format!(
+        "cannot reach the brokers at {} within {} to {purpose} ({connections}); check `brokers`, `security` and the \
+         brokers themselves; retrying",
         config.brokers, config.connect_timeout
     );
-    SinkError::new(SinkErrorKind::Destination, said)
+    SinkError::new(SinkErrorKind::Destination, message)
+}
+
+/// Returns the error for a topic lookup that kept failing, most recently with `code`.
+pub(super) fn not_found(
+    config: &KafkaConfig,
+    topic: &str,
+    code: RDKafkaErrorCode,
+    connections: &str,
+) -> SinkError {
+    if is_unanswered(code) {
+        return unreachable(config, &format!("look up topic {topic}"), connections);
+    }
+    let message = format!(
+        "topic {topic} is not available at {} within {} ({code}); {}",
+        config.brokers,
+        config.connect_timeout,
+        advice(code)
+    );
+    SinkError::new(SinkErrorKind::Destination, message)
+}
+
+/// Returns the error for a new topic that the brokers do not list yet.
+pub(super) fn not_visible(topic: &str) -> SinkError {
+    let message = format!("topic {topic} was created but is not visible yet; retrying");
+    SinkError::new(SinkErrorKind::Destination, message)
+}
+
+/// Returns the error for a topic that could not be created. `what` names and describes the topic.
+pub(super) fn not_created(what: &str, error: &KafkaError) -> SinkError {
+    let Some(code) = code_of(error) else { return refused(&format!("creating {what}"), error) };
+    let advice = match code {
+        RDKafkaErrorCode::PolicyViolation => {
+            "a policy of the brokers forbids it: set `partitions` and `replication` \
+            to values that it allows, or create the topic yourself; retrying"
+                .to_owned()
+        }
+        code => advice(code),
+    };
+    // No record is involved, whatever the code is.
+    let kind = match kind_of(code) {
+        SinkErrorKind::Record => SinkErrorKind::Destination,
+        kind => kind,
+    };
+    SinkError::new(kind, format!("cannot create {what}: {code}; {advice}"))
+}
+
+/// Returns the error for brokers that respond, but do not let the client start a transaction.
+pub(super) fn no_coordinator(config: &KafkaConfig, error: &KafkaError, connections: &str) -> SinkError {
+    let message = format!(
+        "the brokers at {} respond, but no transaction coordinator was ready within {} ({error}; {connections}); \
+         they may be starting up, or unable to create their transaction log, which by default needs three brokers: \
+         if there are fewer, lower transaction.state.log.replication.factor and transaction.state.log.min.isr on \
+         the brokers; retrying",
+        config.brokers, config.connect_timeout
+    );
+    SinkError::new(SinkErrorKind::Destination, message)
 }
 
 /// The error of a topic that the brokers do not know during a run. The next run finds out whether it is gone.
@@ -168,7 +237,7 @@ pub(super) fn replaced(topic: &str) -> SinkError {
 
 /// Returns the error for any other failed request.
 pub(super) fn refused(what: &str, error: &KafkaError) -> SinkError {
-    let Some(code) = error.rdkafka_error_code() else {
+    let Some(code) = code_of(error) else {
         // The client could not be made, unless it went away while it was asked.
         let passing = matches!(error, KafkaError::Canceled | KafkaError::NoMessageReceived);
         let (kind, code) = match passing {

@@ -20,8 +20,11 @@
 //! - The sink waits while the client's queue is full.
 //! - No call blocks a worker thread of the runtime.
 
+#[cfg(feature = "kafka-full")]
+mod authorities;
 mod client;
 mod config;
+mod connection_reports;
 mod delivered;
 mod delivery_tracker;
 mod error_codes;

@@ -189,11 +189,11 @@ impl KafkaRun {
         let (now, waiting) = (Instant::now(), self.next - arrived.total);
         if self.stall.check(now, arrived.total, waiting) {
             let said = format!(
-                "topic {}: {waiting} messages are pending and none was acknowledged for {}; the client says: {}; \
-                 check the brokers {}; retrying",
+                "topic {}: {waiting} messages are pending and none was acknowledged for {} ({}); check that the \
+                 brokers at {} are up, and that each partition has min.insync.replicas replicas in sync; retrying",
                 self.topic,
                 self.config.stall_after,
-                self.progress.brokers(),
+                self.progress.connections(),
                 self.config.brokers
             );
             return Err(SinkError::new(SinkErrorKind::Transient, said));

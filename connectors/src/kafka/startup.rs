@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rdkafka::error::RDKafkaErrorCode;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{Hlc, Version};
@@ -65,7 +66,7 @@ impl KafkaRun {
         let tasks = self.ctx.tasks.clone();
         // One that had messages of this sink would lack them if it was created again.
         let creates = self.config.create_topic && !self.delivered_before;
-        let (mut created, mut missing, mut last) = (false, false, "no response yet".to_owned());
+        let (mut created, mut missing, mut last) = (false, false, Some(RDKafkaErrorCode::OperationTimedOut));
         let end = Instant::now() + self.config.connect_timeout.get();
         while Instant::now() < end {
             let seen = self.producer().look(&tasks, &self.topic).await?;
@@ -76,15 +77,15 @@ impl KafkaRun {
                 TopicLookup::Missing if missing => {}
                 TopicLookup::Missing if !created => {
                     let (config, topic) = (self.config.clone(), self.topic.clone());
-                    let creation = tasks.blocking(move || topic::create(&config, &topic)).await;
+                    let creation = tasks.blocking(move || topic::admin::create(&config, &topic)).await;
                     creation.map_err(|error| {
                         SinkError::new(SinkErrorKind::Transient, "creating the topic did not complete")
                             .with_source(error)
                     })??;
                     created = true;
                 }
-                TopicLookup::Missing => last = "it was created but is not visible yet".to_owned(),
-                TopicLookup::Unsettled(code) => last = code.to_string(),
+                TopicLookup::Missing => last = None,
+                TopicLookup::Unsettled(code) => last = Some(code),
             }
             self.progress.look()?;
             sleep(PAUSE).await;
@@ -99,8 +100,10 @@ impl KafkaRun {
             );
             return Err(SinkError::new(SinkErrorKind::Config, said));
         }
-        let said = format!("{last}; the client says: {}", self.progress.brokers());
-        Err(faults::not_found(config, topic, &said))
+        Err(match last {
+            Some(code) => faults::not_found(config, topic, code, &self.progress.connections()),
+            None => faults::not_visible(topic),
+        })
     }
 
     /// Returns the state by which a later run recognizes the topic.

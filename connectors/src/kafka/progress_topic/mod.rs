@@ -12,13 +12,36 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use self::newest_write::NewestWrite;
 use self::record::ProgressRecord;
 use super::config::KafkaConfig;
-use super::topic;
+use super::faults;
+use super::topic::admin::{self, Retention};
 use super::topic::reader::{CallerHandle, PartitionRead, ReadFailure, TopicReader};
 
 /// The only partition. Each sink has its own topic, so that another sink's open transaction cannot hide a position.
 pub(super) const PARTITION: i32 = 0;
 /// How many offsets are read first. Every transaction takes two: the record and its mark.
 const TAIL: i64 = 100;
+
+/// Checks that the brokers never delete the last record of the progress topic `name`. If they may, this is an error if
+/// `is_required` is set, and a warning otherwise.
+pub(super) fn check_compaction(config: &KafkaConfig, name: &str, is_required: bool) -> Result<(), SinkError> {
+    let problem = format!(
+        "the progress topic {name} has \"delete\" in its cleanup.policy, so the brokers would delete the sink's \
+         position while the tree is idle; set cleanup.policy=compact on the topic"
+    );
+    match admin::retention(config, name) {
+        Some(Retention::Forever) => {}
+        Some(_) if is_required => {
+            return Err(SinkError::new(SinkErrorKind::Config, format!("{problem}, then restart the sink")));
+        }
+        Some(_) => tracing::warn!("{problem}"),
+        None => tracing::warn!(
+            topic = name,
+            "cannot check that the progress topic has cleanup.policy=compact, because the brokers do not return its \
+             settings; the user may lack the DescribeConfigs permission on it"
+        ),
+    }
+    Ok(())
+}
 
 /// Reads the progress topic of a sink.
 pub(super) struct ProgressTopic<'a> {
@@ -40,10 +63,10 @@ impl<'a> ProgressTopic<'a> {
         self.reader.partitions_of(topic)
     }
 
-    /// Creates the topic if it does not exist.
-    pub(super) fn create(&self, config: &KafkaConfig) -> Result<(), SinkError> {
+    /// Creates the topic if it does not exist, and otherwise checks that it keeps its last record.
+    pub(super) fn prepare(&self, config: &KafkaConfig) -> Result<(), SinkError> {
         if self.reader.has(PARTITION, false)? {
-            return Ok(());
+            return check_compaction(config, self.name, config.is_exactly_once());
         }
         if !config.create_topic {
             let said = format!(
@@ -53,14 +76,8 @@ impl<'a> ProgressTopic<'a> {
             );
             return Err(SinkError::new(SinkErrorKind::Config, said));
         }
-        topic::create_progress(config, self.name)?;
-        match self.reader.has(PARTITION, true)? {
-            true => Ok(()),
-            false => {
-                let said = format!("topic {} was created but is not visible yet; retrying", self.name);
-                Err(SinkError::new(SinkErrorKind::Destination, said))
-            }
-        }
+        admin::create_progress(config, self.name)?;
+        if self.reader.has(PARTITION, true)? { Ok(()) } else { Err(faults::not_visible(self.name)) }
     }
 
     /// Returns the last committed record, after waiting for the transactions below `end`. Returns `None` if the topic

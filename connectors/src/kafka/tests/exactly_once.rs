@@ -220,6 +220,21 @@ async fn needs_kafka_every_write_up_to_resolved_lies_below_the_ends() {
     sink.close().await.unwrap();
 }
 
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Kafka: scripts/test services"]
+async fn needs_kafka_a_progress_topic_with_the_default_retention_is_refused() {
+    let mut rig = Rig::new("expiring");
+    let progress = Brokers::given("expiring-progress");
+    progress.create_topic(1, &[]).await;
+    let progress_topic = Some(progress.topic.clone());
+    let mut sink = KafkaSink::new(KafkaConfig { progress_topic, ..rig.config() }).unwrap();
+    rig.put(0, 1);
+    let from = rig.begin(&mut sink).await;
+    let error = sink.write(rig.world.log.feed(from).next().await.unwrap()).await.unwrap_err();
+    assert!(error.kind() == SinkErrorKind::Config && error.to_string().contains("compact"), "{error}");
+    sink.close().await.unwrap();
+}
+
 /// A topic of its own, beside the one for its position.
 struct Topic(Brokers);
 

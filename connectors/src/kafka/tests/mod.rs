@@ -1,6 +1,10 @@
 //! Tests the Kafka sink against librdkafka's mock cluster, with the real client, real sockets and scripted faults.
 
+mod compression;
+#[cfg(feature = "kafka-full")]
+mod connecting;
 mod contract;
+mod creation;
 mod delivery;
 mod durable;
 mod exactly_once;
@@ -9,5 +13,6 @@ mod real;
 mod real_brokers;
 mod recognising;
 mod records;
+mod scripted_broker;
 mod trouble;
 mod world;

@@ -17,7 +17,12 @@ use super::real_brokers::Brokers;
 use super::world::World;
 
 /// Writes keys, and delivers everything that the log has in one run. The state that the sink has then.
-async fn deliver(world: &World, config: &KafkaConfig, keys: &str, state: Bytes) -> Result<Bytes, SinkError> {
+pub(super) async fn deliver(
+    world: &World,
+    config: &KafkaConfig,
+    keys: &str,
+    state: Bytes,
+) -> Result<Bytes, SinkError> {
     let from = world.log.end();
     for key in keys.split_whitespace() {
         world.log.push(&[Mutation::set(key.to_owned(), "v")]);

@@ -186,6 +186,7 @@ async fn brokers_that_cannot_be_reached_are_named_after_the_timeout() {
     let said = tokio::time::timeout(PATIENCE, sink.write(batch)).await.unwrap().unwrap_err();
     assert_eq!(said.kind(), SinkErrorKind::Destination);
     assert!(said.to_string().contains("127.0.0.1:1"), "{said}");
+    assert!(said.to_string().contains("Connection refused"), "{said}");
     let begun = Instant::now();
     sink.close().await.unwrap();
     assert!(begun.elapsed() < Duration::from_secs(5), "a close does not wait for brokers");

@@ -1,6 +1,7 @@
-//! The destination topic: looks up its partition count and creates it. These calls block, so they run on the
-//! blocking thread pool.
+//! The destination topic. This file looks up its partition count. The call blocks, so it runs on the blocking thread
+//! pool.
 
+pub(super) mod admin;
 pub(super) mod continuity;
 pub(super) mod key_page;
 pub(super) mod name;
@@ -10,22 +11,14 @@ pub(super) mod state;
 use std::time::Duration;
 
 use rdkafka::ClientContext;
-use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
-use rdkafka::client::{Client, DefaultClientContext};
+use rdkafka::client::Client;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 
-use super::config::KafkaConfig;
-use super::{client, faults};
+use super::faults;
 
 /// The timeout of one request to the brokers. It can be repeated, and connecting continues in the meantime.
 pub(super) const SLICE: Duration = Duration::from_secs(1);
-
-/// The segment size of the progress topic: 16 MiB, so that it is compacted soon.
-const SEGMENT_BYTES: &str = "16777216";
-
-/// How long to wait for the settings of a topic.
-const SETTINGS_TIME: Duration = Duration::from_secs(5);
 
 /// The brokers' answer about a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +29,13 @@ pub(super) enum TopicLookup {
     Missing,
     /// Not known now; asking again may help.
     Unsettled(RDKafkaErrorCode),
+}
+
+impl TopicLookup {
+    /// Whether a broker responded.
+    pub(super) fn is_answered(self) -> bool {
+        !matches!(self, Self::Unsettled(code) if faults::is_unanswered(code))
+    }
 }
 
 /// Asks for a topic, for a second at most.
@@ -72,60 +72,4 @@ pub(super) fn look<C: ClientContext>(client: &Client<C>, topic: &str) -> Result<
     }
     let partitions = u32::try_from(found.partitions().len()).unwrap_or(0);
     Ok(if partitions == 0 { TopicLookup::Missing } else { TopicLookup::Partitions(partitions) })
-}
-
-/// How long a topic keeps each message, in milliseconds; None if that is not known, or depends on how many there are.
-pub(super) fn keeps_for(config: &KafkaConfig, topic: &str) -> Option<u64> {
-    let admin: AdminClient<DefaultClientContext> = client::plain(config).ok()?.create().ok()?;
-    let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
-    let of_topic = ResourceSpecifier::Topic(topic);
-    let asked = admin.describe_configs([&of_topic], &options);
-    let settings = futures::executor::block_on(asked).ok()?.pop()?.ok()?;
-    let value = |name| settings.get(name)?.value.as_deref();
-    match (value("cleanup.policy")?.contains("delete"), value("retention.bytes")?) {
-        (false, _) => Some(u64::MAX),
-        // A negative time is for ever.
-        (true, "-1") => Some(u64::try_from(value("retention.ms")?.parse::<i64>().ok()?).unwrap_or(u64::MAX)),
-        (true, _) => None,
-    }
-}
-
-/// Creates the topic of a sink; it is no error if it exists by now.
-///
-/// # Errors
-/// When the brokers refuse or do not answer.
-pub(super) fn create(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
-    let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
-    create_new(config, NewTopic::new(topic, partitions, replication(config)))
-}
-
-/// Creates the topic for the position of a sink: one partition, of which little more than the last record is kept.
-///
-/// # Errors
-/// When the brokers refuse or do not answer.
-pub(super) fn create_progress(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
-    let new = NewTopic::new(topic, 1, replication(config));
-    create_new(config, new.set("cleanup.policy", "compact").set("segment.bytes", SEGMENT_BYTES))
-}
-
-fn replication(config: &KafkaConfig) -> TopicReplication<'static> {
-    TopicReplication::Fixed(config.replication.map_or(-1, i32::from))
-}
-
-fn create_new(config: &KafkaConfig, new: NewTopic<'_>) -> Result<(), SinkError> {
-    let what = format!("creating topic {}", new.name);
-    let refused = |error: &KafkaError| faults::refused(&what, error);
-    let admin: AdminClient<DefaultClientContext> =
-        client::plain(config)?.create().map_err(|error| refused(&error))?;
-    let patience = Some(Duration::from_secs(10));
-    let options = AdminOptions::new().request_timeout(patience).operation_timeout(patience);
-    let answers = futures::executor::block_on(admin.create_topics([&new], &options));
-    for answer in answers.map_err(|error| refused(&error))? {
-        match answer {
-            Ok(name) => tracing::info!(topic = name, "created the topic"),
-            Err((_, RDKafkaErrorCode::TopicAlreadyExists)) => {}
-            Err((_, code)) => return Err(refused(&KafkaError::AdminOp(code))),
-        }
-    }
-    Ok(())
 }

@@ -16,8 +16,10 @@ use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::tasks::Tasks;
 use tokio::time::Instant;
 
+use super::admin::{self, Retention};
 use super::state::OffsetContent;
 use crate::kafka::config::KafkaConfig;
+use crate::kafka::connection_reports::ConnectionReports;
 use crate::kafka::topic::{self, SLICE, TopicLookup};
 use crate::kafka::{client, faults, headers};
 
@@ -25,29 +27,31 @@ use crate::kafka::{client, faults, headers};
 const ROUND: Duration = Duration::from_millis(100);
 /// The pause between checks for whether transactions have ended.
 const SETTLING: Duration = Duration::from_millis(10);
+/// The maximum number of pending reports that are taken from the client at once.
+const REPORTS_AT_ONCE: usize = 100;
 
 /// Stores the client's connection errors. The client reconnects by itself where it can.
 #[derive(Default)]
-struct ConnectionReports {
-    last: Mutex<String>,
-    login: Mutex<Option<SinkError>>,
+struct ReaderCallbacks {
+    connections: Mutex<ConnectionReports>,
+    refused_login: Mutex<Option<SinkError>>,
 }
 
-impl ClientContext for ConnectionReports {
-    fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
+impl ClientContext for ReaderCallbacks {
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         tracing::debug!(facility, message, "kafka reader");
+        self.connections.lock().log(level, facility, message);
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
         tracing::debug!(%error, reason, "kafka reader");
-        *self.last.lock() = format!("{error}: {reason}");
-        if let Some(refused) = faults::login(&error, reason) {
-            *self.login.lock() = Some(refused);
+        if let Some(refused) = self.connections.lock().error(&error, reason) {
+            *self.refused_login.lock() = Some(refused);
         }
     }
 }
 
-impl ConsumerContext for ConnectionReports {}
+impl ConsumerContext for ReaderCallbacks {}
 
 /// Ends blocking work soon after its caller is gone.
 pub(in crate::kafka) struct CallerHandle(std::sync::Weak<()>);
@@ -81,7 +85,7 @@ pub(in crate::kafka) enum PartitionRead<'a> {
 
 /// A client that reads one partition at a time.
 pub(in crate::kafka) struct TopicReader<'a> {
-    consumer: BaseConsumer<ConnectionReports>,
+    consumer: BaseConsumer<ReaderCallbacks>,
     config: &'a KafkaConfig,
     topic: &'a str,
     caller: &'a CallerHandle,
@@ -114,7 +118,7 @@ impl<'a> TopicReader<'a> {
         caller: &'a CallerHandle,
     ) -> Result<Self, SinkError> {
         let consumer = client
-            .create_with_context(ConnectionReports::default())
+            .create_with_context(ReaderCallbacks::default())
             .map_err(|error| faults::refused("creating a reader", &error))?;
         Ok(Self { consumer, config, topic, caller })
     }
@@ -169,7 +173,11 @@ impl<'a> TopicReader<'a> {
     /// Whether a message cannot have expired yet.
     fn keeps(&self, written_ms: u64) -> bool {
         let age = SystemClock.now_millis().saturating_sub(written_ms);
-        topic::keeps_for(self.config, self.topic).is_some_and(|kept| age < kept)
+        match admin::retention(self.config, self.topic) {
+            Some(Retention::Forever) => true,
+            Some(Retention::Millis(kept)) => age < kept,
+            Some(Retention::BySize) | None => false,
+        }
     }
 
     /// Whether the topic holds nothing, if there is one.
@@ -196,16 +204,12 @@ impl<'a> TopicReader<'a> {
             match seen {
                 TopicLookup::Partitions(count) if i64::from(partition) < i64::from(count) => return Ok(true),
                 TopicLookup::Unsettled(code) if self.gives_up(end) => {
-                    let said = format!("{code}; the client says: {}", self.consumer.context().last.lock());
-                    return Err(faults::not_found(self.config, self.topic, &said));
+                    self.take_reports(ROUND)?;
+                    return Err(faults::not_found(self.config, self.topic, code, &self.connections()));
                 }
                 TopicLookup::Missing if !is_known => return Ok(false),
                 _ if self.gives_up(end) => return Ok(false),
-                // Takes in what the client reports.
-                _ => drop(self.consumer.poll(ROUND)),
-            }
-            if let Some(refused) = self.consumer.context().login.lock().take() {
-                return Err(refused);
+                _ => self.take_reports(ROUND)?,
             }
         }
     }
@@ -219,13 +223,11 @@ impl<'a> TopicReader<'a> {
                 Err(error) => error,
             };
             let code = error.rdkafka_error_code().unwrap_or(Code::Unknown);
+            self.take_reports(ROUND)?;
             if faults::kind_of(code) == SinkErrorKind::Config || self.gives_up(end) {
-                return Err(faults::refused(
-                    &format!("fetching the offsets of topic {}", self.topic),
-                    &error,
-                ));
+                let what = format!("fetching the offsets of topic {} ({})", self.topic, self.connections());
+                return Err(faults::refused(&what, &error));
             }
-            drop(self.consumer.poll(ROUND));
         }
     }
 
@@ -249,7 +251,7 @@ impl<'a> TopicReader<'a> {
                 );
                 return Err(SinkError::new(SinkErrorKind::Destination, said));
             }
-            drop(self.consumer.poll(SETTLING));
+            self.take_reports(SETTLING)?;
         }
     }
 
@@ -277,14 +279,35 @@ impl<'a> TopicReader<'a> {
             {
                 return Err(ReadFailure::Forbidden);
             }
+            self.check_login().map_err(ReadFailure::Failed)?;
             if self.gives_up(end) {
                 let said = format!(
-                    "topic {} returned no message within {}; check the brokers; retrying",
-                    self.topic, self.config.connect_timeout
+                    "cannot read topic {} within {} ({}); check the brokers; retrying",
+                    self.topic,
+                    self.config.connect_timeout,
+                    self.connections()
                 );
                 return Err(ReadFailure::Failed(SinkError::new(SinkErrorKind::Destination, said)));
             }
         }
+    }
+
+    /// Waits for the client's reports and processes them. Each poll returns at most one error.
+    fn take_reports(&self, mut wait: Duration) -> Result<(), SinkError> {
+        for _ in 0..REPORTS_AT_ONCE {
+            if !matches!(self.consumer.poll(std::mem::replace(&mut wait, SETTLING)), Some(Err(_))) {
+                break;
+            }
+        }
+        self.check_login()
+    }
+
+    fn check_login(&self) -> Result<(), SinkError> {
+        self.consumer.context().refused_login.lock().take().map_or(Ok(()), Err)
+    }
+
+    fn connections(&self) -> String {
+        self.consumer.context().connections.lock().describe()
     }
 
     fn deadline(&self) -> Instant {

@@ -19,7 +19,7 @@ use crate::kafka::client::SHORTEST_PATIENCE;
 use crate::kafka::delivery_tracker::WakeCondition;
 use crate::kafka::producer::{Producer, Transactions};
 use crate::kafka::progress_topic::record::ProgressRecord;
-use crate::kafka::progress_topic::{PARTITION, ProgressTopic};
+use crate::kafka::progress_topic::{PARTITION, ProgressTopic, check_compaction};
 use crate::kafka::run::KafkaRun;
 use crate::kafka::topic::reader::CallerHandle;
 use crate::kafka::topic::state::TopicState;
@@ -163,11 +163,14 @@ impl KafkaRun {
         let tasks = self.ctx.tasks.clone();
         let (config, name) = (self.config.clone(), self.progress_topic());
         let exists = self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found.is_some());
-        if self.writer.is_some() && !exists {
+        if self.writer.is_some() {
             let (config, name) = (config.clone(), name.clone());
-            let create =
-                move |caller: &CallerHandle| ProgressTopic::open(&config, &name, caller)?.create(&config);
-            CallerHandle::run(&tasks, create).await?;
+            let prepare = move |caller: &CallerHandle| match exists {
+                // Halting would not make the position safer, because new records are what keeps it from expiring.
+                true => check_compaction(&config, &name, false),
+                false => ProgressTopic::open(&config, &name, caller)?.prepare(&config),
+            };
+            CallerHandle::run(&tasks, prepare).await?;
         }
         let transactions = self.exactly_once.as_mut().map(|exactly_once| {
             let patience = exactly_once.set_patience(config.transaction_interval.get());

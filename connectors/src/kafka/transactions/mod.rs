@@ -18,8 +18,8 @@ use super::config::KafkaConfig;
 use super::delivery_tracker::DeliveryTracker;
 use super::faults;
 use super::producer::{Client, fatal};
-use super::topic::SLICE;
 use super::topic::reader::CallerHandle;
+use super::topic::{self, SLICE};
 
 /// How long one look for reports of the client takes.
 const LOOK: Duration = Duration::from_millis(1);
@@ -43,14 +43,13 @@ pub(super) fn begin(
             return Err(faults::transaction("beginning", id, &error));
         }
         if caller.is_gone() || Instant::now() >= end {
-            let said = format!(
-                "cannot begin a transaction at {} within {} ({error}; the client says: {}); check the brokers; \
-                 retrying",
-                config.brokers,
-                config.connect_timeout,
-                progress.brokers()
-            );
-            return Err(SinkError::new(SinkErrorKind::Destination, said));
+            // The client does not say what it is waiting for. A lookup shows whether the brokers respond at all.
+            let responds = !caller.is_gone() && topic::look(client.client(), id)?.is_answered();
+            let connections = progress.connections();
+            return Err(match responds {
+                true => faults::no_coordinator(config, &error, &connections),
+                false => faults::unreachable(config, "begin a transaction", &connections),
+            });
         }
     }
     client.begin_transaction().map_err(|error| faults::transaction("beginning", id, &error))
@@ -139,7 +138,7 @@ fn commit(
         let said = format!(
             "a connection broke while a transaction was being committed ({}); the next run checks whether the commit \
              succeeded",
-            progress.brokers()
+            progress.connections()
         );
         return Err(SinkError::new(SinkErrorKind::Transient, said));
     }

@@ -93,7 +93,7 @@ fn http() -> Vec<SettingSchema> {
         field!(
             HttpConfig,
             ca_file,
-            "A PEM file with the CA certificates for verifying the receiver. Default: the CAs that browsers trust."
+            "A PEM file with the CA certificates for verifying the receiver. Default: those of the system."
         ),
         field!(HttpConfig, timeout, "The time limit for a request. Default: \"30s\"."),
         SettingSchema { kind: ROW_FORMATS, ..field!(HttpConfig, format, ROW_FORMAT) },
@@ -139,13 +139,9 @@ fn kafka() -> Vec<SettingSchema> {
         field!(
             KafkaConfig,
             compression,
-            "The compression of batches: \"none\" (default), \"lz4\", \"snappy\", or \"zstd\" in a full build."
+            "The compression of batches: \"none\" (default), \"lz4\", \"snappy\", \"zstd\" or \"gzip\"."
         ),
-        field!(
-            KafkaConfig,
-            queue_bytes,
-            "The size of the client's buffer for keys and values. Default: \"32MiB\"."
-        ),
+        field!(KafkaConfig, queue_bytes, "The client's buffer for keys and values. Default: \"32MiB\"."),
         field!(
             KafkaConfig,
             stall_after,

@@ -1,0 +1,97 @@
+//! Tests the creation of topics, and the check of a progress topic that already exists.
+
+use rdkafka::types::RDKafkaApiKey as Api;
+use rdkafka::types::RDKafkaRespErr::*;
+use tidewire_core::error::SinkErrorKind::{Config, Destination, Transient};
+
+use super::super::{KafkaConfig, KafkaDelivery};
+use super::scripted_broker::{Mishap, Script, ScriptedBroker, TopicSettings, connect, impatient};
+
+fn with_progress(broker: &ScriptedBroker, delivery: KafkaDelivery) -> KafkaConfig {
+    KafkaConfig { progress_topic: Some("progress".into()), delivery, ..broker.config() }
+}
+
+fn settings(pairs: &[(&str, &str)]) -> TopicSettings {
+    pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_creation_is_classified_by_its_code() {
+    for (code, kind, part) in [
+        (RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR, Destination, "fewer brokers than replicas"),
+        (RD_KAFKA_RESP_ERR_POLICY_VIOLATION, Destination, "create the topic yourself"),
+        (RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED, Transient, "quota"),
+        (RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, Config, "permission"),
+        (RD_KAFKA_RESP_ERR_INVALID_PARTITIONS, Config, "`partitions`"),
+    ] {
+        let mishap = Some((Api::CreateTopics, Mishap::Refuse(code), u32::MAX));
+        let broker = ScriptedBroker::start(Script { mishap, ..Script::default() });
+        let error = connect(broker.config()).await.unwrap_err();
+        assert_eq!(error.kind(), kind, "{error}");
+        assert!(error.to_string().contains(part) && error.to_string().contains("orders"), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_that_breaks_during_a_creation_does_not_halt_the_sink() {
+    let mishap = Some((Api::CreateTopics, Mishap::Disconnect, 1));
+    let broker = ScriptedBroker::start(Script { mishap, ..Script::default() });
+    assert_eq!(connect(broker.config()).await.unwrap_err().kind(), Transient);
+    connect(broker.config()).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_progress_topic_gets_small_segments_only_where_they_are_allowed() {
+    let compact = ("cleanup.policy", "compact");
+    for (refusal, expected) in [
+        (None, &[compact, ("segment.bytes", "16777216")][..]),
+        (Some(RD_KAFKA_RESP_ERR_POLICY_VIOLATION), &[compact]),
+        (Some(RD_KAFKA_RESP_ERR_INVALID_CONFIG), &[compact]),
+    ] {
+        let forbidden_setting = refusal.map(|code| ("segment.bytes", code));
+        let broker = ScriptedBroker::start(Script { forbidden_setting, ..Script::default() });
+        connect(with_progress(&broker, KafkaDelivery::AtLeastOnce)).await.unwrap();
+        assert_eq!(broker.script.lock().topics["progress"], settings(expected));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_progress_topic_is_never_created_without_compaction() {
+    let forbidden_setting = Some(("cleanup.policy", RD_KAFKA_RESP_ERR_POLICY_VIOLATION));
+    let broker = ScriptedBroker::start(Script { forbidden_setting, ..Script::default() });
+    let error = connect(with_progress(&broker, KafkaDelivery::ExactlyOnce)).await.unwrap_err();
+    assert!(error.to_string().contains("cleanup.policy=compact"), "{error}");
+    assert!(broker.script.lock().topics.is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_existing_progress_topic_must_keep_the_position_for_exactly_once() {
+    let hidden = Mishap::Refuse(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
+    let cases = [
+        ("delete", "604800000", "-1", None, false),
+        ("compact,delete", "604800000", "-1", None, false),
+        ("delete", "-1", "1000000", None, false),
+        ("compact", "604800000", "1000000", None, true),
+        ("delete", "-1", "-1", None, true),
+        ("delete", "604800000", "-1", Some((Api::DescribeConfigs, hidden, u32::MAX)), true),
+    ];
+    let checks = cases.map(|(policy, millis, bytes, mishap, is_accepted)| async move {
+        let topic =
+            settings(&[("cleanup.policy", policy), ("retention.ms", millis), ("retention.bytes", bytes)]);
+        let topics = [("progress".to_owned(), topic)].into();
+        let broker = ScriptedBroker::start(Script { topics, mishap, ..Script::default() });
+        connect(with_progress(&broker, KafkaDelivery::AtLeastOnce)).await.unwrap();
+        // This broker has no transaction coordinator, which a sink that accepts the topic finds out next.
+        let config = impatient(with_progress(&broker, KafkaDelivery::ExactlyOnce));
+        let error = connect(config).await.unwrap_err();
+        let (kind, part) = match is_accepted {
+            true => (Destination, "transaction.state.log.replication.factor"),
+            false => (Config, "set cleanup.policy=compact"),
+        };
+        assert!(
+            error.kind() == kind && error.to_string().contains(part),
+            "{policy} {millis} {bytes}: {error}"
+        );
+    });
+    futures::future::join_all(checks).await;
+}

@@ -1,0 +1,106 @@
+//! Admin requests, which create topics and read their settings. These calls block, so they run on the blocking thread
+//! pool.
+
+use std::time::Duration;
+
+use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::client::DefaultClientContext;
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
+use tidewire_core::error::SinkError;
+
+use crate::kafka::config::KafkaConfig;
+use crate::kafka::{client, faults};
+
+/// The setting that the progress topic needs, so that its last record never expires.
+const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+/// Segments of 16 MiB, so that the progress topic is compacted soon. This only saves disk space.
+const SMALL_SEGMENTS: (&str, &str) = ("segment.bytes", "16777216");
+
+/// How long to wait for the settings of a topic.
+const SETTINGS_TIME: Duration = Duration::from_secs(5);
+/// How long to wait for a topic to be created.
+const CREATION_TIME: Duration = Duration::from_secs(10);
+
+type Admin = AdminClient<DefaultClientContext>;
+
+/// When the brokers delete the messages of a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::kafka) enum Retention {
+    /// The last message of each key is kept forever.
+    Forever,
+    /// Messages expire after this many milliseconds.
+    Millis(u64),
+    /// Messages are deleted when a partition exceeds a size.
+    BySize,
+}
+
+/// Returns the retention of a topic, or `None` if the brokers do not reveal it.
+pub(in crate::kafka) fn retention(config: &KafkaConfig, topic: &str) -> Option<Retention> {
+    let options = AdminOptions::new().request_timeout(Some(SETTINGS_TIME));
+    let (admin, resource) = (connect(config).ok()?, ResourceSpecifier::Topic(topic));
+    let request = admin.describe_configs([&resource], &options);
+    let settings = futures::executor::block_on(request).ok()?.pop()?.ok()?;
+    let value = |name| settings.get(name)?.value.as_deref();
+    if !value("cleanup.policy")?.contains("delete") {
+        return Some(Retention::Forever);
+    }
+    // A negative value means that there is no limit.
+    let limit = |name| Some(u64::try_from(value(name)?.parse::<i64>().ok()?).ok());
+    Some(match (limit("retention.bytes"), limit("retention.ms")) {
+        (Some(None), Some(None)) => Retention::Forever,
+        (Some(None), Some(Some(millis))) => Retention::Millis(millis),
+        // A limit that the brokers leave out may still exist.
+        _ => Retention::BySize,
+    })
+}
+
+/// Creates the topic of a sink, unless it exists by now.
+///
+/// # Errors
+/// Fails if the brokers refuse or do not respond.
+pub(in crate::kafka) fn create(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
+    let partitions = config.partitions.map_or(-1, |count| i32::try_from(count).unwrap_or(i32::MAX));
+    request(&connect(config)?, &NewTopic::new(topic, partitions, replication(config)))
+        .map_err(|error| faults::not_created(&format!("topic {topic}"), &error))
+}
+
+/// Creates the compacted topic for the position of a sink, unless it exists by now.
+///
+/// # Errors
+/// Fails if the brokers refuse or do not respond.
+pub(in crate::kafka) fn create_progress(config: &KafkaConfig, topic: &str) -> Result<(), SinkError> {
+    let admin = connect(config)?;
+    let compacted = || NewTopic::new(topic, 1, replication(config)).set(COMPACT.0, COMPACT.1);
+    let created = match request(&admin, &compacted().set(SMALL_SEGMENTS.0, SMALL_SEGMENTS.1)) {
+        // Hosted brokers often limit the segment size, or do not let clients set it.
+        Err(KafkaError::AdminOp(Code::PolicyViolation | Code::InvalidConfig | Code::InvalidRequest)) => {
+            request(&admin, &compacted())
+        }
+        other => other,
+    };
+    created.map_err(|error| {
+        let what = format!("the progress topic {topic} with one partition and cleanup.policy=compact");
+        faults::not_created(&what, &error)
+    })
+}
+
+fn replication(config: &KafkaConfig) -> TopicReplication<'static> {
+    TopicReplication::Fixed(config.replication.map_or(-1, i32::from))
+}
+
+fn connect(config: &KafkaConfig) -> Result<Admin, SinkError> {
+    client::plain(config)?.create().map_err(|error| faults::refused("creating the admin client", &error))
+}
+
+fn request(admin: &Admin, new: &NewTopic<'_>) -> KafkaResult<()> {
+    let timeout = Some(CREATION_TIME);
+    let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
+    for result in futures::executor::block_on(admin.create_topics([new], &options))? {
+        match result {
+            Ok(name) => tracing::info!(topic = name, "created the topic"),
+            Err((_, Code::TopicAlreadyExists)) => {}
+            Err((_, code)) => return Err(KafkaError::AdminOp(code)),
+        }
+    }
+    Ok(())
+}
