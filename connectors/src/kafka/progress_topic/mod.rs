@@ -63,11 +63,16 @@ impl<'a> ProgressTopic<'a> {
         self.reader.partitions_of(topic)
     }
 
-    /// Creates the topic if it does not exist, and otherwise checks that it keeps its last record.
+    /// Creates the topic if it does not exist, and checks that it keeps its last record.
     pub(super) fn prepare(&self, config: &KafkaConfig) -> Result<(), SinkError> {
-        if self.reader.has(PARTITION, false)? {
-            return check_compaction(config, self.name, config.is_exactly_once());
+        if !self.reader.has(PARTITION, false)? {
+            self.create(config)?;
         }
+        // A topic that seemed to be missing is checked too, because somebody else may have just created it.
+        check_compaction(config, self.name, config.is_exactly_once())
+    }
+
+    fn create(&self, config: &KafkaConfig) -> Result<(), SinkError> {
         if !config.create_topic {
             let said = format!(
                 "the progress topic {} does not exist and create_topic is false; create it with one \

@@ -65,6 +65,14 @@ async fn the_progress_topic_is_never_created_without_compaction() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_progress_topic_that_appears_with_other_settings_than_requested_is_checked() {
+    let imposed_settings = Some(settings(&[("cleanup.policy", "delete")]));
+    let broker = ScriptedBroker::start(Script { imposed_settings, ..Script::default() });
+    let error = connect(with_progress(&broker, KafkaDelivery::ExactlyOnce)).await.unwrap_err();
+    assert!(error.kind() == Config && error.to_string().contains("set cleanup.policy=compact"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_existing_progress_topic_must_keep_the_position_for_exactly_once() {
     let hidden = Mishap::Refuse(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED);
     let cases = [

@@ -52,6 +52,8 @@ pub(super) struct Script {
     pub(super) topics: BTreeMap<String, TopicSettings>,
     /// A topic with this setting is refused with this code.
     pub(super) forbidden_setting: Option<(&'static str, Code)>,
+    /// Every new topic gets these settings instead of the requested ones.
+    pub(super) imposed_settings: Option<TopicSettings>,
     /// What happens to the next requests of a type, and to how many of them.
     pub(super) mishap: Option<(Api, Mishap, u32)>,
 }
@@ -200,7 +202,7 @@ impl Script {
         response.put_i16(code);
         put_text(response, "");
         if code == OK {
-            self.topics.insert(name, settings);
+            self.topics.insert(name, self.imposed_settings.clone().unwrap_or(settings));
         }
     }
 
