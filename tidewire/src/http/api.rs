@@ -22,10 +22,9 @@ use super::compression::PACKED_AT_ONCE;
 use super::config::HttpConfig;
 use super::cors;
 use super::failure::{RequestFailure, allowed, invalid};
-use super::keys::check_expiry;
 use super::openapi::description;
 use super::path::Resource;
-use super::preconditions::{check_write, host_of, special};
+use super::preconditions::{check_guarantees, check_write, host_of, special};
 use super::query::Query;
 use super::server::request_line::TruncatedTarget;
 use super::ui::{Ui, check_page};
@@ -160,7 +159,7 @@ impl Api {
         }
         if !parts.method.is_safe() {
             check_write(special, &resource)?;
-            check_expiry(special, matches!((&resource, &parts.method), (Resource::Key(..), &Method::PUT)))?;
+            check_guarantees(special, &resource, &parts.method)?;
         }
         if matches!(resource, Resource::Key(..)) && query == Some("") {
             return Err(invalid("a '?' ends the key; encode a '?' in a key as %3F").into());
@@ -184,6 +183,15 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
+        // Reads of keys wait for their token themselves. Writes with a token have been refused.
+        if !special.is_empty()
+            && let Resource::Changes(tree)
+            | Resource::Digest(tree)
+            | Resource::Streams(tree)
+            | Resource::Stream(tree, _) = &resource
+        {
+            self.await_token(&self.tree(tree)?, special).await?;
+        }
         // HEAD is handled like GET, and the connection omits the body.
         Ok(match (resource, &parts.method) {
             (Resource::Root, _) => self.page(headers),

@@ -12,14 +12,26 @@ use axum::http::header::{
 };
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, StatusCode, Version};
+use axum::http::{HeaderMap, Method, StatusCode, Version};
+use tidewire_core::error::Error;
 
 use super::failure::{RequestFailure, invalid};
+use super::keys::{DEADLINE, TOKEN, TTL, WAIT};
 use super::path::Resource;
 
 /// The date conditions, which are unsupported because a second is too coarse to identify a version.
 const DATES: [HeaderName; 2] = [IF_MODIFIED_SINCE, IF_UNMODIFIED_SINCE];
 const TAGS: [HeaderName; 2] = [IF_MATCH, IF_NONE_MATCH];
+/// The headers of the stream protocol that promise something about a write.
+const STREAM_GUARANTEES: [&str; 7] = [
+    "producer-id",
+    "producer-epoch",
+    "producer-seq",
+    "stream-seq",
+    "stream-ttl",
+    "stream-expires-at",
+    "stream-closed",
+];
 
 /// Headers that change nothing about a request of a key.
 static ORDINARY: [HeaderName; 8] =
@@ -86,6 +98,37 @@ pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<()
     if let Some(coding) = other_coding(headers, &TRANSFER_ENCODING, &["chunked"]) {
         let said = format!("the transfer coding {coding:?} is not supported; use chunked");
         return Err(RequestFailure::Status(StatusCode::NOT_IMPLEMENTED, invalid(said), None));
+    }
+    Ok(())
+}
+
+/// Refuses a write with a header that asks for a guarantee which this request does not provide. Every unknown
+/// `Tidewire-` header counts, because it may be misspelled or belong to a later release.
+///
+/// # Errors
+/// Returns `Invalid`, naming the header.
+pub(super) fn check_guarantees(
+    headers: &HeaderMap,
+    resource: &Resource,
+    method: &Method,
+) -> Result<(), Error> {
+    let sets_key = matches!(resource, Resource::Key(..)) && method == Method::PUT;
+    for name in headers.keys() {
+        let reason = if name == TTL || name == DEADLINE {
+            if sets_key {
+                continue;
+            }
+            "applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the operation"
+        } else if name == TOKEN || name == WAIT {
+            "applies only to reads; to write after another write has arrived, read with its token first"
+        } else if name.as_str().starts_with("tidewire-") {
+            "is unknown; correct or remove it (the PUT of a key accepts Tidewire-TTL and Tidewire-Deadline-Ms)"
+        } else if STREAM_GUARANTEES.contains(&name.as_str()) && !matches!(resource, Resource::Stream(..)) {
+            "applies only to requests to the URL of a stream; remove it"
+        } else {
+            continue;
+        };
+        return Err(invalid(format!("nothing was written, because the header {name} {reason}")));
     }
     Ok(())
 }

@@ -21,10 +21,10 @@ use super::failure::{RequestFailure, invalid};
 use super::query::Query;
 
 const VERSION: HeaderName = HeaderName::from_static("tidewire-version");
-const TOKEN: HeaderName = HeaderName::from_static("tidewire-token");
-const WAIT: HeaderName = HeaderName::from_static("tidewire-wait");
-const TTL: HeaderName = HeaderName::from_static("tidewire-ttl");
-const DEADLINE: HeaderName = HeaderName::from_static("tidewire-deadline-ms");
+pub(super) const TOKEN: HeaderName = HeaderName::from_static("tidewire-token");
+pub(super) const WAIT: HeaderName = HeaderName::from_static("tidewire-wait");
+pub(super) const TTL: HeaderName = HeaderName::from_static("tidewire-ttl");
+pub(super) const DEADLINE: HeaderName = HeaderName::from_static("tidewire-deadline-ms");
 /// How long a read waits for its token by default.
 const DEFAULT_WAIT: Duration = Duration::from_secs(5);
 /// How long a read may wait.
@@ -140,17 +140,6 @@ async fn write_one(
             Err(RequestFailure::Condition(error, current().await?.map(|(_, tag)| tag)))
         }
         written => Ok(written?),
-    }
-}
-
-/// Refuses expiry headers on a request that would ignore them.
-pub(super) fn check_expiry(headers: &HeaderMap, sets_one_key: bool) -> Result<(), Error> {
-    match [TTL, DEADLINE].iter().find(|name| !sets_one_key && headers.contains_key(*name)) {
-        Some(name) => Err(invalid(format!(
-            "{name} applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the \
-             operation"
-        ))),
-        None => Ok(()),
     }
 }
 

@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use super::harness::{Served, raw};
+use super::openapi::{description, operations, sample};
 
 /// Sends a request in pieces on a connection that stays open, and reads its answer.
 fn exchange(stream: &mut TcpStream, pieces: &[&str]) -> String {
@@ -174,5 +175,53 @@ async fn headers_about_expiry_and_tokens_are_obeyed_or_refused() {
     let token = server.put("k", b"v").header("Tidewire-Token").expect("a token").to_owned();
     let twice = [("Tidewire-Token", &*token), ("Tidewire-Token", &*token)];
     server.send("GET /v1/trees/orders/keys/k", &twice, b"").refused(400, "invalid");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_write_refuses_a_header_whose_guarantee_it_does_not_provide() {
+    let (server, description) = (Served::start().await, description());
+    let token = server.put("order-17", b"before").header("Tidewire-Token").expect("a token").to_owned();
+    let end = server.parts.tree.size().log.next;
+    let mut writes = 0;
+    for (template, path) in description["paths"].as_object().expect("paths") {
+        for method in operations(path).into_keys().filter(|method| *method != "get") {
+            let request = format!("{} {}", method.to_uppercase(), sample(&description, template, path));
+            let mut headers =
+                vec![("Tidewire-TLL", "30"), ("TIDEWIRE-VERSION", "1@a"), ("Tidewire-Wait", "5")];
+            headers.push(("Tidewire-Token", &token));
+            if !(method == "put" && template.ends_with("{key}")) {
+                headers.extend([("Tidewire-TTL", "30"), ("Tidewire-Deadline-Ms", "99999999999999")]);
+            }
+            if !template.contains("/stream") {
+                headers.extend([("Producer-Id", "p"), ("Stream-TTL", "30")]);
+            }
+            for header in headers {
+                let message = server.send(&request, &[header], b"").refused(400, "invalid");
+                assert!(message.contains(&header.0.to_lowercase()), "{request}: {message}");
+            }
+            writes += 1;
+        }
+    }
+    assert!(writes > 40, "{writes}");
+    assert_eq!(server.parts.tree.size().log.next, end);
+    let read = server.send("GET /v1/trees/orders/keys/order-17", &[("Tidewire-TLL", "30")], b"");
+    assert_eq!(read.text(), "before");
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_read_of_a_tree_waits_for_its_token() {
+    let server = Served::start().await;
+    assert_eq!(server.send("PUT /v1/stream/mail", &[], b"").status, 201);
+    let arrived = server.put("k", b"v").header("Tidewire-Token").expect("a token").to_owned();
+    let of_another_site = "t1.0000000000000001-0000000000000001";
+    for path in ["keys/k", "keys", "changes", "digest", "streams", "streams/mail"] {
+        let request = format!("HEAD /v1/trees/orders/{path}");
+        for (token, status) in [(arrived.as_str(), 200), (of_another_site, 409)] {
+            let answer = server.send(&request, &[("Tidewire-Token", token), ("Tidewire-Wait", "1")], b"");
+            assert_eq!(answer.status, status, "{path}");
+        }
+    }
     server.stop().await;
 }

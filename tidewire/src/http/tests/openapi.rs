@@ -13,7 +13,7 @@ const PATH: &str = include_str!("../path.rs");
 /// HEAD and OPTIONS work on every path, so the description leaves them out.
 const EVERYWHERE: [&str; 2] = ["head", "options"];
 
-fn description() -> Value {
+pub(super) fn description() -> Value {
     serde_json::from_str(include_str!("../openapi.json")).expect("JSON")
 }
 
@@ -32,7 +32,7 @@ fn parameters<'d>(description: &'d Value, path: &'d Value, operation: &'d Value)
 }
 
 /// A path with an example in the place of each name.
-fn sample(description: &Value, template: &str, path: &Value) -> String {
+pub(super) fn sample(description: &Value, template: &str, path: &Value) -> String {
     let mut sample = template.to_owned();
     for parameter in parameters(description, path, &Value::Null) {
         let example = match &parameter["example"] {
@@ -46,7 +46,7 @@ fn sample(description: &Value, template: &str, path: &Value) -> String {
 }
 
 /// The operations of a path, by method.
-fn operations(path: &Value) -> BTreeMap<&str, &Value> {
+pub(super) fn operations(path: &Value) -> BTreeMap<&str, &Value> {
     let all = path.as_object().expect("an object").iter();
     all.map(|(name, value)| (name.as_str(), value)).filter(|(name, _)| *name != "parameters").collect()
 }
