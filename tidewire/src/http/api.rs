@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
-use axum::http::header::{ALLOW, CACHE_CONTROL, EXPECT, HeaderName, X_CONTENT_TYPE_OPTIONS};
+use axum::http::header::{
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, EXPECT, HeaderName, X_CONTENT_TYPE_OPTIONS,
+};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -33,6 +35,9 @@ use crate::frontend::site::Site;
 
 /// The header that controls which pages may embed a response.
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+/// The policy of every response except the dashboard's files. A browser that displays the response runs no scripts,
+/// loads nothing, and does not give it this server's origin.
+const INERT: HeaderValue = HeaderValue::from_static("default-src 'none'; sandbox");
 /// The maximum total size of the request bodies being read or processed.
 const BODY_BUDGET: usize = 64 * 1024 * 1024;
 /// The maximum total size of the scan pages that clients have not read yet.
@@ -118,6 +123,7 @@ impl Api {
         if !says_nothing {
             headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
             headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
+            headers.entry(CONTENT_SECURITY_POLICY).or_insert(INERT);
         }
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         cors::show(&mut response, &parts.headers, &self.config);

@@ -150,3 +150,18 @@ async fn a_star_admits_every_page_and_still_no_other_name() {
     ask(&server, "evil.example", "/v1/status").refused(403, "refused");
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stored_data_never_runs_as_a_page_of_this_server() {
+    let server = Served::start().await;
+    let (html, page) = ([("Content-Type", "text/html")], b"<script>document.title = 1</script>");
+    assert_eq!(server.send("PUT /v1/trees/orders/keys/a.html", &html, page).status, 200);
+    assert_eq!(server.send("PUT /v1/stream/a.html", &html, page).status, 201);
+    for path in ["keys/a.html", "keys", "streams/a.html", "keys/missing.html"] {
+        let answer = server.send(&format!("GET /v1/trees/orders/{path}"), &[("Accept", "text/html")], b"");
+        let policy = answer.header("Content-Security-Policy").expect("a policy");
+        assert!(policy.contains("sandbox") && !policy.contains("allow-"), "{path}: {policy}");
+        assert_eq!(answer.header("X-Content-Type-Options"), Some("nosniff"), "{path}");
+    }
+    server.stop().await;
+}
