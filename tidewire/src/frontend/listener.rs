@@ -25,7 +25,7 @@ const MAX_LATE_CONNECTIONS: usize = 128;
 /// Binds the address of a protocol.
 ///
 /// # Errors
-/// `Invalid` if the address cannot be bound. The message says how to fix the setting.
+/// `Unavailable` if the address cannot be bound yet, or `Invalid` if the process may not bind it.
 pub(crate) async fn bind(protocol: &str, address: SocketAddr) -> Result<TcpListener, Error> {
     TcpListener::bind(address).await.map_err(|error| bind_error(protocol, address, error))
 }
@@ -45,8 +45,10 @@ pub(crate) fn bind_error(protocol: &str, address: SocketAddr, error: io::Error) 
         }
         _ => format!("check {setting}"),
     };
-    Error::new(ErrorKind::Invalid, format!("cannot serve {protocol} on {address}: {advice}"))
-        .with_source(error)
+    // Another process may release the port, and an interface may come up later, so a supervisor should retry.
+    let is_permanent = error.kind() == io::ErrorKind::PermissionDenied;
+    let kind = if is_permanent { ErrorKind::Invalid } else { ErrorKind::Unavailable };
+    Error::new(kind, format!("cannot serve {protocol} on {address}: {advice}")).with_source(error)
 }
 
 /// A bound socket with a connection budget.

@@ -114,7 +114,7 @@ fn a_port_that_is_taken_is_named_with_its_setting() {
         std::fs::write(file.path(), text).expect("written");
         let output = serve(file.path());
         let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(2), "{said}");
+        assert_eq!(output.status.code(), Some(3), "systemd does not retry after 2: {said}");
         assert!(said.contains(&format!("set listen.{key} to a free port")), "{said}");
     }
 }

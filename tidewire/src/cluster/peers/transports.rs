@@ -53,7 +53,7 @@ impl Transports {
     /// Starts to accept links, over all of them.
     pub(in crate::cluster) async fn listen(&self) -> Result<Option<Box<dyn Listener>>, Error> {
         let Some(own) = &self.own else { return Ok(None) };
-        let listener = own.listen().await?;
+        let listener = own.listen().await.map_err(listen_error)?;
         if !self.can_join {
             return Ok(Some(listener));
         }
@@ -134,9 +134,19 @@ impl Links {
     }
 }
 
+/// Converts a failure to listen. Transports report an address in use as a configuration error, but it may be free at
+/// the next attempt, so a supervisor should retry. Only a missing permission is known to be permanent.
+fn listen_error(error: LinkError) -> Error {
+    let cause = std::error::Error::source(&error).and_then(|cause| cause.downcast_ref::<std::io::Error>());
+    if cause.is_some_and(|cause| cause.kind() == std::io::ErrorKind::PermissionDenied) {
+        return error.into();
+    }
+    Error::new(ErrorKind::Unavailable, error.to_string())
+}
+
 async fn listen(name: &str, transport: &dyn Transport) -> Result<Box<dyn Listener>, Error> {
     let refused = |error: LinkError| {
-        let error = Error::from(error);
+        let error = listen_error(error);
         Error::new(error.kind(), format!("the transport {name:?} cannot listen: {error}"))
     };
     let listener = transport.listen().await.map_err(refused)?;

@@ -268,5 +268,6 @@ async fn a_cluster_does_not_open_without_the_transport_that_it_names() {
     let listener = taken.listen().await.expect("free");
     let refused = sea.builder(with_ship("a", &[])).open().await.expect_err("its address is taken");
     assert!(refused.to_string().contains("the transport \"ship\" cannot listen"), "{refused}");
+    assert_eq!(refused.exit_code(), 3, "a supervisor should retry");
     drop(listener);
 }

@@ -89,7 +89,8 @@ impl HttpServer {
     /// Binds the configured address and serves requests on `tasks` until the site's stop token is cancelled.
     ///
     /// # Errors
-    /// Returns `Invalid` if the address cannot be bound or the token is empty.
+    /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
+    /// the process may not bind it, or the token is empty.
     pub async fn start(config: HttpConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
         let listener = bind(PROTOCOL, config.address).await?;
         Self::start_on((listener, Vec::new()), config, site, tasks)

@@ -59,7 +59,7 @@ impl StartupListener {
     /// Binds the address.
     ///
     /// # Errors
-    /// `Invalid` when it cannot be bound; the message says what to do.
+    /// `Unavailable` if it cannot be bound yet, or `Invalid` if the process may not bind it.
     pub(crate) async fn bind(
         address: SocketAddr,
         certificate: Option<Arc<ServerCertificate>>,
@@ -219,6 +219,16 @@ mod tests {
         let mut answer = String::new();
         stream.read_to_string(&mut answer).expect("it answers and closes");
         answer
+    }
+
+    #[test]
+    fn only_a_forbidden_port_tells_a_supervisor_to_give_up() {
+        use std::io::ErrorKind::{AddrInUse, AddrNotAvailable, PermissionDenied};
+        let address = "127.0.0.1:80".parse().expect("an address");
+        for (cause, exit_code) in [(AddrInUse, 3), (AddrNotAvailable, 3), (PermissionDenied, 2)] {
+            let error = crate::frontend::listener::bind_error(PROTOCOL, address, cause.into());
+            assert_eq!(error.exit_code(), exit_code, "{error}");
+        }
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
