@@ -9,26 +9,33 @@ use tidewire_core::metrics::Metrics;
 /// known.
 #[cfg(any(test, all(feature = "server", feature = "grpc")))]
 pub(crate) fn share_of_what_there_is() -> Option<u64> {
-    let groups = read("/proc/self/cgroup").unwrap_or_default();
-    let groups = groups.lines().filter_map(limit_file).flat_map(|(root, group, file)| {
-        // A group is also limited by its ancestors. In a container, the process's own group is the root.
-        let within = Path::new(group.trim_start_matches('/')).ancestors();
-        within
-            .filter_map(move |group| read(Path::new(root).join(group).join(file))?.trim().parse::<u64>().ok())
-    });
-    let most = groups.chain(field("/proc/meminfo", "MemTotal:")).min()?;
+    let group = group_limit(&read("/proc/self/cgroup").unwrap_or_default(), |file| read(file));
+    let most = group.into_iter().chain(field("/proc/meminfo", "MemTotal:")).min()?;
     Some(most / 10 * 9)
 }
 
-/// Parses a memory line of `/proc/self/cgroup` into the mount point, the group, and the name of its limit file.
+/// Returns the lowest memory limit of the control groups in `groups`, which is the text of `/proc/self/cgroup`.
 #[cfg(any(test, all(feature = "server", feature = "grpc")))]
-fn limit_file(line: &str) -> Option<(&'static str, &str, &'static str)> {
+fn group_limit(groups: &str, read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let files = groups.lines().filter_map(limit_files).flat_map(|(root, group, names)| {
+        // A group is also limited by its ancestors. In a container, the process's own group is the root.
+        let within = Path::new(group.trim_start_matches('/')).ancestors();
+        within.flat_map(move |group| names.iter().map(move |name| Path::new(root).join(group).join(name)))
+    });
+    // A file without a limit contains "max".
+    files.filter_map(|file| read(&file)?.trim().parse().ok()).min()
+}
+
+/// Parses a memory line of `/proc/self/cgroup` into the mount point, the group, and the names of its limit files.
+#[cfg(any(test, all(feature = "server", feature = "grpc")))]
+fn limit_files(line: &str) -> Option<(&'static str, &str, &'static [&'static str])> {
     let mut fields = line.splitn(3, ':').skip(1);
     let (controllers, group) = (fields.next()?, fields.next()?);
     match controllers {
-        "" => Some(("/sys/fs/cgroup", group, "memory.max")),
+        // Above `memory.high` the kernel does not kill the process, but throttles it until it barely runs.
+        "" => Some(("/sys/fs/cgroup", group, &["memory.max", "memory.high"])),
         _ if controllers.split(',').any(|name| name == "memory") => {
-            Some(("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"))
+            Some(("/sys/fs/cgroup/memory", group, &["memory.limit_in_bytes"]))
         }
         _ => None,
     }
@@ -79,10 +86,21 @@ mod tests {
 
     #[test]
     fn the_limit_of_the_own_control_group_is_found() {
-        let service = "/system.slice/tidewire.service";
-        let (second, first) = (format!("0::{service}"), format!("5:cpuset,memory:{service}"));
-        assert_eq!(limit_file(&second), Some(("/sys/fs/cgroup", service, "memory.max")));
-        assert_eq!(limit_file(&first), Some(("/sys/fs/cgroup/memory", service, "memory.limit_in_bytes")));
-        assert_eq!(limit_file("3:cpu:/"), None);
+        let limit = |groups: &str, files: &[(&str, &str)]| {
+            group_limit(groups, |path| {
+                let found = files.iter().find(|(name, _)| Path::new("/sys/fs/cgroup").join(name) == path);
+                found.map(|(_, text)| format!("{text}\n"))
+            })
+        };
+        let (max, high) = ("slice/unit/memory.max", "slice/unit/memory.high");
+        assert_eq!(limit("0::/slice/unit", &[(max, "900"), (high, "max")]), Some(900));
+        assert_eq!(limit("0::/slice/unit", &[(max, "max"), (high, "700")]), Some(700));
+        assert_eq!(limit("0::/slice/unit", &[(max, "600"), (high, "700")]), Some(600));
+        assert_eq!(limit("0::/slice/unit", &[(max, "900"), ("slice/memory.high", "500")]), Some(500));
+        assert_eq!(limit("0::/", &[("memory.high", "400")]), Some(400));
+        assert_eq!(limit("0::/slice/unit", &[(max, "max"), (high, "max")]), None);
+        let version_1 = [("memory/slice/unit/memory.limit_in_bytes", "300")];
+        assert_eq!(limit("5:cpuset,memory:/slice/unit", &version_1), Some(300));
+        assert_eq!(limit("3:cpu:/slice/unit", &version_1), None);
     }
 }
