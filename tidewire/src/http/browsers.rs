@@ -34,20 +34,28 @@ pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpC
                 .into(),
         );
     }
-    // `/healthz` is exempt, because it only reveals that the process is alive.
-    let open = config.asks_for_token() || !config.address.ip().to_canonical().is_loopback();
-    if open || parts.uri.path() == "/healthz" {
-        return Ok(());
-    }
     match host.map(Authority::host) {
-        Some(host) if !is_loopback(host) && !config.names.iter().any(|name| same_name(name, host)) => {
-            refused(format!(
-                "without a token, this server accepts requests for localhost but not for {host:?}; if that \
-                 is a name of this server, add it to listen.names"
-            ))
-        }
+        // `/healthz` is exempt, because it only reveals that the process is alive.
+        Some(host) if parts.uri.path() != "/healthz" => check_name(host, config),
         _ => Ok(()),
     }
+}
+
+/// Refuses a host name that a foreign page may have pointed at this server.
+fn check_name(host: &str, config: &HttpConfig) -> Result<(), Error> {
+    // On other addresses, the server knows its names only if they are listed. Clients may also use any IP address
+    // there, because DNS rebinding needs a name.
+    let is_exempt = !config.address.ip().to_canonical().is_loopback()
+        && (config.names.is_empty() || bare(host).parse::<IpAddr>().is_ok());
+    let is_known = is_loopback(host) || config.names.iter().any(|name| same_name(name, host));
+    if config.asks_for_token() || is_exempt || is_known {
+        return Ok(());
+    }
+    let message = format!(
+        "without a token, this server accepts requests for localhost but not for {host:?}; if that is a name \
+         of this server, add it to listen.names"
+    );
+    Err(Error::new(ErrorKind::Refused, message))
 }
 
 /// Caches the `Host` of a request that passed [`check_page`]. Nearly all requests use the same host and do not come
@@ -138,6 +146,19 @@ mod tests {
         {
             assert!(!is_loopback(host), "{host}");
         }
+    }
+
+    #[test]
+    fn listed_names_turn_on_the_check_for_other_addresses() {
+        let mut config = HttpConfig::new("0.0.0.0:7401".parse().unwrap(), &crate::Limits::default());
+        assert!(check_name("other.example", &config).is_ok());
+        config.names = vec!["eu-west".to_owned()];
+        for host in ["eu-west", "localhost", "127.0.0.1", "172.18.0.2", "[fd00::2]"] {
+            assert!(check_name(host, &config).is_ok(), "{host}");
+        }
+        assert_eq!(check_name("other.example", &config).unwrap_err().kind(), ErrorKind::Refused);
+        config.token = Some("s3cret".to_owned());
+        assert!(check_name("other.example", &config).is_ok());
     }
 
     #[test]

@@ -38,7 +38,7 @@ pub struct HttpConfig {
     /// Whether `/metrics` also requires a token.
     pub metrics_token: bool,
     /// The host names accepted in the `Host` header, in addition to `localhost` and loopback addresses. The header is
-    /// only checked if the server listens on a loopback address and requires no token.
+    /// checked only if the server requires no token, and either listens on a loopback address or has names.
     pub names: Vec<String>,
     /// The origins whose web pages may use the API from a browser, in addition to the server's own. `*` allows all
     /// origins.

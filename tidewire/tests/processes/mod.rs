@@ -12,6 +12,7 @@ mod certificates;
 mod conditions;
 mod connections;
 mod consumers;
+mod container;
 mod copies;
 mod demo;
 mod dumps;

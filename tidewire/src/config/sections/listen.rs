@@ -33,7 +33,7 @@ settings! {
         pub metrics_token: bool = false,
         /// Host names, without a port, that HTTP clients may use in addition to localhost.
         ///
-        /// They apply to a server that listens on a loopback address and has no token.
+        /// They apply to a server without a token. On a non-loopback address, an empty list allows every name.
         pub names: Vec<String> = Vec::new(),
         /// The origins of web pages that may use the API (CORS). ["*"] allows every page.
         pub cors_origins: Vec<String> = Vec::new(),
