@@ -5,7 +5,7 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { Site, openBrowser, openPage, picture, until } from './servers.js';
+import { NGINX, Site, openBrowser, openPage, picture, startNginx, until } from './servers.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const PARTS = ['', 'trees', 'records/orders', 'records/orders?live=1', 'delivery', 'disk'];
@@ -287,6 +287,39 @@ test('where the server asks for a token, so does the page, and keeps it in its t
     await context.close();
   } finally {
     await guarded.kill();
+  }
+});
+
+test('the dashboard works behind nginx, also under a sub-path and a host name', { skip: !NGINX && 'nginx is missing' }, async (t) => {
+  const node = await Site.new('proxied');
+  t.after(() => node.kill());
+  await node.start('[[trees]]\nname = "orders"\n', 'names = ["dashboard.test"]');
+  const nginx = await startNginx(`location / { proxy_pass ${node.url}; }`);
+  t.after(nginx.stop);
+  const nested = await startNginx(`location / { return 404; } location /a/b/ { proxy_pass ${node.url}/; proxy_set_header Host $host; }`);
+  t.after(nested.stop);
+  // Over plain HTTP, a browser sends Sec-Fetch-Site to the address but not to the name.
+  const urls = ['127.0.0.1', 'dashboard.test'].flatMap((host) => [`http://${host}:${nginx.port}`, `http://${host}:${nested.port}/a/b`]);
+  for (const [number, url] of urls.entries()) {
+    const { page, context } = await openPage(browser, 'about:blank');
+    const failed = [];
+    page.on('response', (response) => { if (!response.ok()) failed.push(response.url()); });
+    const follows = page.waitForResponse(/changes/);
+    await page.goto(`${url}/#/records/orders?live=1`);
+    await follows;
+    await node.put('orders', `order-${number}`, 'paid');
+    await page.getByRole('row', { name: `order-${number} ` }).waitFor();
+    await page.getByRole('link', { name: 'Disk' }).click();
+    await page.getByRole('button', { name: 'Trim log' }).click();
+    await page.getByText(`tidewire gc orders --url ${url}`, { exact: true }).waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Trim log' }).click();
+    await page.getByText('Done.').waitFor();
+    assert.deepEqual(failed, []);
+    if (url === urls.at(-1)) {
+      await node.kill();
+      await page.locator('#stale').getByText('The node is not responding.').waitFor();
+    }
+    await context.close();
   }
 });
 

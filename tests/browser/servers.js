@@ -110,10 +110,24 @@ export class Wire {
   }
 }
 
-function findChromium() {
-  const names = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
-  const all = (process.env.PATH ?? '').split(delimiter).flatMap((dir) => names.map((name) => join(dir, name)));
-  return CHROMIUM ?? all.find((path) => {
+/** The path of nginx, if it is installed. */
+export const NGINX = findProgram(['nginx']);
+
+/** Starts nginx with its default settings and the given `location` blocks. */
+export async function startNginx(locations) {
+  const [dir, port] = [mkdtempSync(join(BROWSER_SCRATCH, 'nginx-')), await freePort()];
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${dir}/${kind};`).join(' ');
+  writeFileSync(join(dir, 'nginx.conf'), `daemon off; master_process off; pid ${dir}/pid; events {}
+    http { access_log off; ${temporary} server { listen ${HOST}:${port}; ${locations} } }`);
+  const child = spawn(NGINX, ['-e', join(dir, 'log'), '-c', join(dir, 'nginx.conf')], { stdio: 'ignore' });
+  const ended = new Promise((done) => { child.once('exit', done); });
+  await until('nginx listens', () => fetch(`http://${HOST}:${port}/healthz`).then(() => true, () => false));
+  return { port, stop: () => { child.kill('SIGKILL'); return ended; } };
+}
+
+function findProgram(names) {
+  const all = [...(process.env.PATH ?? '').split(delimiter), '/usr/sbin'].flatMap((dir) => names.map((name) => join(dir, name)));
+  return all.find((path) => {
     try {
       accessSync(path, constants.X_OK);
       return true;
@@ -125,9 +139,10 @@ function findChromium() {
 
 /** A browser that asks nobody but the servers here. */
 export const openBrowser = () => chromium.launch({
-  executablePath: findChromium(),
+  executablePath: CHROMIUM ?? findProgram(['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable']),
   chromiumSandbox: process.getuid?.() !== 0,
-  args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
+  args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync',
+    '--no-proxy-server', `--host-resolver-rules=MAP dashboard.test ${HOST}`],
 });
 
 /** A page of a new tab, and everything that the browser complains about there. */

@@ -25,13 +25,16 @@ const ASK_FIRST: usize = 1024 * 1024;
 /// How long a server may be silent: streams carry a keep-alive line every 15 s, a commit takes at most minutes.
 const SILENCE: Duration = Duration::from_secs(60);
 
-/// Returns whether `uri` consists of only a host and, optionally, a valid port.
+/// Returns whether `uri` consists of a host and, optionally, a valid port and the path under which a proxy serves the API.
 fn is_address(uri: &Uri) -> bool {
     let port = |authority: &Authority| {
         let behind = authority.as_str().rsplit(']').next().unwrap_or_default();
         !behind.contains(':') || authority.port_u16().is_some_and(|port| port > 0)
     };
-    uri.path() == "/" && uri.query().is_none() && uri.authority().is_some_and(port)
+    // Commands add `/v1` themselves.
+    !uri.path().split('/').any(|segment| segment == "v1")
+        && uri.query().is_none()
+        && uri.authority().is_some_and(port)
 }
 
 /// How to reach the server.
@@ -74,7 +77,7 @@ impl Client {
         let fits = has_scheme && base.parse::<Uri>().is_ok_and(|uri| is_address(&uri));
         if !fits {
             return Err(CommandFailure::usage(format!(
-                "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT"
+                "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT, without /v1"
             )));
         }
         let authorization = match &connection.token_file {

@@ -35,6 +35,8 @@ use crate::frontend::site::Site;
 
 /// The header that controls which pages may embed a response.
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+/// The header that tells nginx whether it may hold back a response until its buffer is full.
+const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 /// The policy of every response except the dashboard's files. A browser that displays the response runs no scripts,
 /// loads nothing, and does not give it this server's origin.
 const INERT: HeaderValue = HeaderValue::from_static("default-src 'none'; sandbox");
@@ -119,7 +121,11 @@ impl Api {
         // A successful write without a body has nothing that a browser could keep or show.
         let says_nothing =
             !parts.method.is_safe() && response.status().is_success() && response.body().is_end_stream();
+        let is_live = response.body().size_hint().exact().is_none();
         let headers = response.headers_mut();
+        if is_live {
+            headers.insert(PROXY_BUFFERING, HeaderValue::from_static("no"));
+        }
         if !says_nothing {
             headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
             headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));

@@ -17,28 +17,54 @@ use super::config::HttpConfig;
 use super::cors::admitted;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+/// The header that the dashboard sends with its requests.
+const REQUESTED_WITH: HeaderName = HeaderName::from_static("x-requested-with");
 
 /// Refuses cross-origin requests, and requests for a host name that is not this server's.
 ///
 /// # Errors
 /// Returns `Refused` with a message that names the setting to change.
 pub(super) fn check_page(parts: &Parts, host: Option<&Authority>, config: &HttpConfig) -> Result<(), Error> {
-    let refused = |said: String| Err(Error::new(ErrorKind::Refused, said));
     let all = |name| parts.headers.get_all(name).iter().map(|value| value.as_bytes());
     let foreign_site = all(SEC_FETCH_SITE).any(|site| !matches!(site, b"none" | b"same-origin"));
-    let is_foreign = foreign_site || all(ORIGIN).any(|origin| !is_own(origin, host));
-    if is_foreign && admitted(&parts.headers, config).is_none() {
-        return refused(
-            "this request came from a web page of another origin; only this server's pages and the origins \
-             in listen.cors_origins are allowed"
-                .into(),
-        );
+    let other_origin = all(ORIGIN).find(|origin| !is_own(origin, host));
+    if (foreign_site || other_origin.is_some()) && admitted(&parts.headers, config).is_none() {
+        let origin = other_origin.filter(|_| !foreign_site).and_then(parse_origin);
+        let (origin, _) = origin.ok_or_else(foreign_page)?;
+        check_proxied(parts, &origin, config)?;
     }
     match host.map(Authority::host) {
         // `/healthz` is exempt, because it only reveals that the process is alive.
         Some(host) if parts.uri.path() != "/healthz" => check_name(host, config),
         _ => Ok(()),
     }
+}
+
+fn foreign_page() -> Error {
+    Error::new(
+        ErrorKind::Refused,
+        "this request came from a web page of another origin; only this server's pages and the origins in \
+         listen.cors_origins are allowed",
+    )
+}
+
+/// Checks a request whose `Origin` differs from its `Host`. That is normal behind a proxy, which replaces the host or
+/// drops its port, so the request passes if something else shows that the page is this server's.
+fn check_proxied(parts: &Parts, origin: &Authority, config: &HttpConfig) -> Result<(), Error> {
+    // Pages cannot set this header. Browsers send it only over HTTPS and to localhost, where DNS rebinding fails.
+    if parts.headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "same-origin") {
+        return Ok(());
+    }
+    // The dashboard's files contain no data.
+    if parts.method.is_safe() && parts.uri.path().starts_with("/ui/") {
+        return Ok(());
+    }
+    // A page of another origin can add a header only after a preflight, which this server does not grant. A page that
+    // uses DNS rebinding can add one, but its origin then reveals the name that the proxy has replaced.
+    if parts.headers.contains_key(REQUESTED_WITH) {
+        return check_name(origin.host(), config);
+    }
+    Err(foreign_page())
 }
 
 /// Refuses a host name that a foreign page may have pointed at this server.
@@ -90,19 +116,23 @@ impl UsualHost {
     }
 }
 
+/// Parses an origin into its host and the default port of its scheme.
+fn parse_origin(origin: &[u8]) -> Option<(Authority, u16)> {
+    let (scheme, host) = std::str::from_utf8(origin).ok()?.split_once("://")?;
+    let default_port = match scheme {
+        "http" => 80,
+        "https" => 443,
+        _ => return None,
+    };
+    Some((host.parse().ok()?, default_port))
+}
+
 /// Whether an origin is the host that was asked.
 fn is_own(origin: &[u8], host: Option<&Authority>) -> bool {
-    let origin = std::str::from_utf8(origin).ok().and_then(|origin| origin.split_once("://"));
-    let default = match origin {
-        Some(("http", _)) => 80,
-        Some(("https", _)) => 443,
-        _ => return false,
-    };
-    let origin = origin.and_then(|(_, origin)| origin.parse::<Authority>().ok());
-    let port = |of: &Authority| of.port_u16().unwrap_or(default);
-    origin
-        .zip(host)
-        .is_some_and(|(origin, host)| same_name(origin.host(), host.host()) && port(&origin) == port(host))
+    parse_origin(origin).zip(host).is_some_and(|((origin, default_port), host)| {
+        let port = |of: &Authority| of.port_u16().unwrap_or(default_port);
+        same_name(origin.host(), host.host()) && port(&origin) == port(host)
+    })
 }
 
 /// Normalizes a host by removing the brackets of an address or the trailing dot of a name.

@@ -28,6 +28,7 @@ mod letters;
 mod load;
 mod memory;
 mod mistakes;
+mod nginx;
 mod peers;
 mod readers;
 mod released;

@@ -165,3 +165,34 @@ async fn stored_data_never_runs_as_a_page_of_this_server() {
     }
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn behind_a_proxy_the_own_page_is_told_from_others() {
+    let mut parts = Parts::new(Threads::Spawn).await;
+    parts.config.names = vec!["data.example".to_owned()];
+    let server = parts.serve().await;
+    let (write, script) = ("PUT /v1/trees/orders/keys/k", "GET /ui/main.js");
+    let (named, dashboard) = (("Origin", "http://data.example:8080"), ("X-Requested-With", "tidewire"));
+    let site = |value| ("Sec-Fetch-Site", value);
+    // `Host` is always "localhost" here, which matches none of the origins.
+    for (request, headers, status) in [
+        (write, &[("Origin", "http://localhost:8080"), site("same-origin")][..], 200),
+        (write, &[("Origin", "https://proxy.example"), site("same-origin")], 200),
+        (script, &[named], 200),
+        (write, &[named, dashboard], 200),
+        (write, &[named], 403),
+        (write, &[named, site("none")], 403),
+        (write, &[named, dashboard, site("same-site")], 403),
+        (write, &[("Origin", "http://other.example:8080"), dashboard], 403),
+        (write, &[("Origin", "null"), site("same-origin")], 403),
+        (script, &[named, site("cross-site")], 403),
+    ] {
+        assert_eq!(server.send(request, headers, b"").status, status, "{request} {headers:?}");
+    }
+    for path in ["/v1/trees/orders/keys/k", "/v1/stream/s"] {
+        let preflight = [named, ("Access-Control-Request-Method", "PUT")];
+        let answer = server.send(&format!("OPTIONS {path}"), &preflight, b"");
+        assert_eq!(answer.header("Access-Control-Allow-Origin"), None, "{path}");
+    }
+    server.stop().await;
+}

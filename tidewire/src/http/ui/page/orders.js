@@ -5,9 +5,9 @@ import { quoted } from './words.js';
 const part = encodeURIComponent;
 
 /** Builds a command line for this node. Adds `--url` unless the node has the default address. */
-export function command(words, origin = globalThis.location?.origin) {
-  const isDefault = !origin || origin === 'http://127.0.0.1:7401';
-  return ['tidewire', ...words, ...(isDefault ? [] : ['--url', origin])].map(quoted).join(' ');
+export function command(words, url = new URL('.', location.href).href.slice(0, -1)) {
+  const isDefault = url === 'http://127.0.0.1:7401';
+  return ['tidewire', ...words, ...(isDefault ? [] : ['--url', url])].map(quoted).join(' ');
 }
 
 const sinkOrder = (verb, title, effect) => ({ name, tree }) => ({

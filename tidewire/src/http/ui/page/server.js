@@ -1,6 +1,7 @@
 // The server's answers, and the token that it may ask for. The token stays in the session of this tab.
 
-const TOKEN = 'tidewire-token';
+// A proxy may serve several nodes under different paths of one origin, and each has its own token.
+const TOKEN = `tidewire-token ${location.pathname}`;
 
 /** What the server said when it did not do something. */
 export class Refusal extends Error {
@@ -19,13 +20,17 @@ export const forgetToken = () => sessionStorage.removeItem(TOKEN);
 export async function ask(path, { method = 'GET', signal, headers = {}, body } = {}) {
   const token = sessionStorage.getItem(TOKEN);
   if (token !== null) headers = { ...headers, Authorization: `Bearer ${token}` };
-  const answer = await fetch(path, { method, headers, body, signal, cache: 'no-store', redirect: 'error' });
+  // This header shows the node that the request comes from its own page, even if a proxy has changed `Host`.
+  headers = { ...headers, 'X-Requested-With': 'tidewire' };
+  // The path is relative to the page, which a proxy may serve under a sub-path.
+  const answer = await fetch(`.${path}`, { method, headers, body, signal, cache: 'no-store', redirect: 'error' });
   if (answer.ok) return answer;
   let said;
   try {
     said = await answer.json();
   } catch {
-    said = undefined;
+    // A proxy responds with these statuses when it cannot reach the node.
+    if ([502, 503, 504].includes(answer.status)) throw new Error(`The proxy cannot reach the node (HTTP ${answer.status})`);
   }
   throw new Refusal(answer.status, said?.error?.kind, said?.error?.message ?? said?.reasons?.join('; ') ?? `HTTP ${answer.status}`);
 }
