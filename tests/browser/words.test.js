@@ -30,6 +30,17 @@ test('JSON keeps every digit and escape', () => {
   assert.equal(indented('paid'), undefined);
 });
 
+test('indenting JSON of any shape makes it only a bounded factor longer, and can stop early', () => {
+  const deep = (levels, inner) => '['.repeat(levels) + inner + ']'.repeat(levels);
+  for (const text of [deep(200_000, ''), deep(20_000, `${'1,'.repeat(20_000)}1`), `"${'\\n'.repeat(2_000_000)}"`]) {
+    const shown = indented(text);
+    assert.ok(shown.length < text.length + 1_000, `${shown.length} characters from ${text.length}`);
+    assert.ok(shown.replace(/\s/g, '') === text);
+    assert.ok(indented(text, 640).length < 700);
+  }
+  assert.equal(indented(' { "a b" : [ ] } '), '{\n  "a b": []\n}');
+});
+
 test('figures have the unit that people would choose', () => {
   assert.deepEqual([bytes(5), bytes(4710), bytes(53 * 2 ** 30)], ['5 B', '4.6 KiB', '53 GiB']);
   assert.deepEqual([span(0.01), span(0.25), span(90), span(150), span(90_000), span(864_000)], ['0 s', '0.3 s', '90 s', '3 min', '25 h', '10 days']);

@@ -183,9 +183,11 @@ function value(entry) {
   const key = keyOf(entry);
   const isText = entry.value !== undefined && entry.value !== null;
   if (view.form !== 'bytes' && isText) {
-    const pretty = view.form === 'JSON' ? indented(entry.value) : undefined;
+    // Only the part that is shown is formatted, because this runs for every row at every redraw.
+    const most = view.whole.has(key) ? Infinity : SHOWN;
+    const pretty = view.form === 'JSON' ? indented(entry.value, most) : undefined;
     const note = view.form === 'JSON' && pretty === undefined && 'not JSON';
-    return long(key, visible(pretty ?? entry.value, true), `${count(entry.value.length)} characters`, note);
+    return long(key, visible((pretty ?? entry.value).slice(0, most + 1), true), `${count(entry.value.length)} characters`, note);
   }
   const data = isText ? new TextEncoder().encode(entry.value) : fromBase64(entry.value_base64 ?? '');
   const shown = view.whole.has(key) ? data : data.subarray(0, SHOWN / 4);

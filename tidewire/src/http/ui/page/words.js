@@ -88,31 +88,38 @@ export function dump(data) {
   return rows.join('\n');
 }
 
-/** Indents JSON and preserves every digit and escape. Returns undefined if the text is not valid JSON. */
-export function indented(text) {
+/** JSON below this depth is not indented, because indenting makes a text grow with the square of its depth. */
+const INDENTED_DEPTH = 16;
+
+/**
+ * Indents JSON and preserves every digit and escape. Returns undefined if the text is not valid JSON. Stops once the
+ * result is longer than `most` characters.
+ */
+export function indented(text, most = Infinity) {
   try {
     JSON.parse(text);
   } catch {
     return undefined;
   }
-  const pieces = text.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
-  let depth = 0;
-  let shown = '';
-  const line = () => `\n${'  '.repeat(depth)}`;
-  pieces.forEach((piece, at) => {
-    const next = pieces[at + 1];
-    if (piece === '{' || piece === '[') {
-      depth += 1;
-      shown += next === '}' || next === ']' ? piece : piece + line();
-    } else if (piece === '}' || piece === ']') {
-      depth -= 1;
-      shown += pieces[at - 1] === '{' || pieces[at - 1] === '[' ? piece : line() + piece;
-    } else if (piece === ',') {
-      shown += piece + line();
-    } else {
-      shown += piece === ':' ? ': ' : piece;
+  let [shown, depth, previous, inString] = ['', 0, '', false];
+  const line = (level) => (depth > INDENTED_DEPTH ? '' : `\n${'  '.repeat(level)}`);
+  const opens = (mark) => mark === '{' || mark === '[';
+  for (let at = 0; at < text.length && shown.length <= most; at += 1) {
+    const mark = text[at];
+    if (inString) {
+      inString = mark !== '"';
+      shown += mark;
+      if (mark === '\\') shown += text[at += 1];
+    } else if (mark > ' ') {
+      const closes = mark === '}' || mark === ']';
+      // An empty object or array stays on one line.
+      if (closes && !opens(previous)) shown += line(depth - 1);
+      if (!closes && (opens(previous) || previous === ',')) shown += line(depth);
+      shown += mark === ':' ? ': ' : mark;
+      depth += Number(opens(mark)) - Number(closes);
+      [previous, inString] = [mark, mark === '"'];
     }
-  });
+  }
   return shown;
 }
 
