@@ -290,6 +290,43 @@ test('where the server asks for a token, so does the page, and keeps it in its t
   }
 });
 
+test('counts are exact, and a list that is cut short says so', async (t) => {
+  const node = await Site.new('many');
+  t.after(() => node.kill());
+  await node.start(Array.from({ length: 11 }, (_, at) => `[[trees]]\nname = "t${10 + at}"\n`).join(''));
+  const send = async (method, path, body) => {
+    const answer = await fetch(`${node.url}/v1/trees/t20/${path}`, { method, body: JSON.stringify(body) });
+    assert.ok(answer.ok, await answer.text());
+  };
+  const { page, context } = await openPage(browser, 'about:blank');
+  const follows = page.waitForResponse(/changes/);
+  await page.goto(`${node.url}/#/records/t20?live=1`);
+  await follows;
+  await send('POST', 'batch', { ops: Array.from({ length: 500 }, (_, at) => ({ op: 'set', key: `k${at}`, value: 'v' })) });
+  await page.getByText('500 changes since the live tail started. The newest 200 are shown').waitFor();
+
+  await page.goto(`${node.url}/#/records/t20`);
+  await page.getByRole('button', { name: 'Load more' }).evaluate((button) => { button.click(); button.click(); });
+  await page.getByText('First 100 keys').waitFor();
+  await page.getByRole('button', { name: 'Load more' }).click();
+  await page.getByText('First 150 keys').waitFor();
+  assert.equal(new Set(await page.locator('.key').allTextContents()).size, 150);
+
+  await send('PUT', 'streams/__ds/subscriptions/mailer', { type: 'pull-wake', streams: [...'abcdefg'] });
+  await page.goto(`${node.url}/#/delivery`);
+  await page.getByText('Consumers and streams are shown for 10 of 11 trees.').waitFor();
+  await page.getByLabel('Add a tree').selectOption('t20');
+  await page.getByRole('row', { name: /^mailer/ }).getByText('and 2 more streams').waitFor();
+
+  const digests = { here: '1', there: '2' };
+  await page.route('**/verify?*', (route) => route.fulfill({ json: { keys: 9, differences: [], left_out: 4, digests } }));
+  await page.goto(`${site.url}/#/trees/carts`);
+  await page.getByText('Compare with another site').click();
+  await page.getByRole('button', { name: 'Compare with us-east' }).click();
+  await page.getByText('About 4 keys could not be compared').waitFor();
+  await context.close();
+});
+
 test('the dashboard works behind nginx, also under a sub-path and a host name', { skip: !NGINX && 'nginx is missing' }, async (t) => {
   const node = await Site.new('proxied');
   t.after(() => node.kill());

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 const from = (name) => import(`${process.env.PAGE_FILES}/${name}`);
-const { bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
+const { affects, bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
 const { causes } = await from('causes.js');
 const { command, dropSinkLetter } = await from('orders.js');
 
@@ -116,4 +116,23 @@ test('a running sink that reports a reason is listed after a few seconds of lag'
   assert.deepEqual([at(12, 'any reason'), at(1, 'any reason'), at(12, null)], [['Sink to-kafka is 12 s behind'], [], []]);
   const silent = sink({ state: 'running', reason: 'nothing from kafka:9092', destination: 'kafka:9092' });
   assert.deepEqual(titles(status({ sinks: [silent] })), ['Sink to-kafka is not delivering']);
+});
+
+test('the live tail selects changes by the bytes of their keys', () => {
+  const range = (key, end) => ({ op: 'delete_range', key, end_key: end });
+  for (const change of [{ op: 'set', key: 'm1' }, { op: 'set', key_base64: btoa('m\xff') }, range('a', 'z'), range('m5', 'm6')]) {
+    assert.ok(affects(change, 'm'), JSON.stringify(change));
+  }
+  for (const change of [{ op: 'set', key: 'a' }, range('a', 'm'), range('n', 'z')]) assert.ok(!affects(change, 'm'), JSON.stringify(change));
+});
+
+test('a problem is named although it has no link or its reason is withheld', () => {
+  const trees = [{ ...tree(), dead_letters: { relayed: 2 } }, { ...tree(), name: 'carts', dead_letters: { relayed: 1 } }];
+  assert.deepEqual(titles(status({ trees })), ['3 records from relayed could not be applied']);
+  assert.deepEqual(titles(status({ health: { state: 'failing', reasons: [] } })), ['The node is failing']);
+});
+
+test('a sink is not blamed for the log that its namesake in another tree retains', () => {
+  const trees = [{ ...tree({ consumer: 'sink to-kafka', bytes: 98 << 20, since: '1' }), name: 'carts' }];
+  assert.deepEqual(causes(status({ trees, sinks: [sink({ state: 'halted' })] }))[0].facts, []);
 });

@@ -192,6 +192,9 @@ pub struct TreeStatus {
     /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,
+    /// The number of dead letters from each origin that has any, whether or not it is a peer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dead_letters: BTreeMap<String, u64>,
 }
 
 /// The status of a named reader, and the amount of log retained for it.

@@ -108,9 +108,11 @@ fn replay(args: &ReplayArgs, out: &mut dyn Write) -> Result<(), CommandFailure> 
         Some(dot) => vec![dot.clone()],
         None => letters(&client, &args.tree, None)?.iter().filter_map(|letter| text(letter, "dot")).collect(),
     };
-    for dot in &dots {
+    for (done, dot) in dots.iter().enumerate() {
         let path = format!("{}/replay", path(&args.tree, sink, dot)?);
-        client.order("POST", &path, &query(&args.tree, sink), None)?;
+        let replayed = client.order("POST", &path, &query(&args.tree, sink), None);
+        let progress = || format!("{done} of {} dead letters were replayed before {dot}", dots.len());
+        replayed.map_err(|failure| if args.all { failure.with(&progress()) } else { failure })?;
     }
     let said = match dots.as_slice() {
         [] => "no dead letters".to_owned(),
@@ -145,6 +147,11 @@ fn list(args: &ListArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let mut table = Table::new(["DOT", "OP", "KEY", "BYTES", "REASON"]);
     for letter in &letters {
         let key = text(letter, "key").or_else(|| Some(format!("base64:{}", text(letter, "key_base64")?)));
+        // The dead letter of an atomic batch holds all its records, and shows the first key.
+        let key = match letter["records"].as_u64() {
+            Some(records @ 2..) => key.map(|key| format!("{key} and {} more", records - 1)),
+            _ => key,
+        };
         let bytes = letter.get("bytes").or_else(|| letter.get("value_bytes")).map(Value::to_string);
         let reason = text(letter, "reason").or_else(|| text(letter, "error"));
         let row = [text(letter, "dot"), text(letter, "op"), key, bytes, reason];
@@ -161,7 +168,10 @@ fn letters(client: &Client, tree: &str, sink: Option<&str>) -> Result<Vec<Value>
         }
         None => client.json(&format!("/v1/admin/trees/{}/dead-letters", segment(tree)), &[])?,
     };
-    Ok(raw.get("dead_letters").and_then(Value::as_array).cloned().unwrap_or_default())
+    raw["dead_letters"]
+        .as_array()
+        .cloned()
+        .ok_or_else(|| client.not_understood(&"it has no list of dead letters"))
 }
 
 fn text(letter: &Value, name: &str) -> Option<String> {

@@ -8,7 +8,7 @@ use super::client::{Client, Connection};
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people, seconds_for_people};
 use super::{CommandFailure, sinks};
-use crate::status::{Direction, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus};
+use crate::status::{Direction, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus};
 
 pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (raw, status) = fetch(connection)?;
@@ -39,6 +39,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     }
     for reason in &status.health.reasons {
         writeln!(out, "! {}", on_one_line(reason))?;
+    }
+    if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
+        writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
     writeln!(out)?;
     write!(out, "{}", trees_table(&status.trees))?;
@@ -75,6 +78,7 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
         "ON DISK",
         "PINNED BY",
         "SNAPSHOT",
+        "DEAD LETTERS",
     ]);
     for tree in trees {
         let log = &tree.log;
@@ -97,6 +101,7 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
                     format!("..{} ({bytes}, {age} old)", last.covered)
                 },
             ),
+            tree.dead_letters.values().sum::<u64>().to_string(),
         ]);
     }
     table

@@ -250,6 +250,7 @@ impl Cluster {
         for tree in self.trees() {
             tree.size();
             tree.show_consumers();
+            self.show_dead_letters(&tree);
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, self.0.clock.wall_millis());
         }

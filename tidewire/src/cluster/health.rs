@@ -5,6 +5,7 @@ use tidewire_core::wal::LogState;
 
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
+use super::trees::gauges::dead_letters_by_origin;
 use crate::status::{
     DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SnapshotStatus, Status,
     TreeStatus, WaitsFor,
@@ -173,6 +174,7 @@ impl Cluster {
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
             readers: self.reader_statuses(tree),
+            dead_letters: dead_letters_by_origin(tree),
         }
     }
 

@@ -4,6 +4,7 @@
 //! random choice is printed and can be given as `TIDEWIRE_SEED`; how processes interleave is the machine's business.
 #![expect(clippy::print_stdout, reason = "a test that fails shows its seed and figures")]
 
+mod accounting;
 mod api;
 mod at_rest;
 mod backups;

@@ -83,7 +83,9 @@ impl Cluster {
             let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
             let collecting = cluster.collecting(&tree);
             let _turn = collecting.lock().await;
-            cluster.0.sinks.remove(&tree, &name, &cursors).await
+            let freed = cluster.0.sinks.remove(&tree, &name, &cursors).await?;
+            cluster.forget_sink_gauges(&tree.identity().tree, &name);
+            Ok(freed)
         })
         .await
     }

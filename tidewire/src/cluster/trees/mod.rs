@@ -3,6 +3,7 @@
 mod api;
 #[cfg(feature = "server")]
 mod dead_letters;
+pub(super) mod gauges;
 pub(super) mod gc;
 mod interest;
 pub(super) mod log_maintenance;

@@ -64,8 +64,8 @@ export function growth(history) {
 }
 
 /** Describes how much of each log a peer or sink retains: "14 MiB of the orders log (98%)". */
-function heldBy(status, consumer) {
-  const held = status.trees.filter((tree) => tree.log.pinned_by?.consumer === consumer && tree.log.pinned_by.bytes >= SOME);
+function heldBy(trees, consumer) {
+  const held = trees.filter((tree) => tree.log.pinned_by?.consumer === consumer && tree.log.pinned_by.bytes >= SOME);
   if (!held.length) return { words: '', isMuch: false };
   const parts = held.slice(0, 3).map((tree) => {
     const share = Math.min(100, Math.round((100 * tree.log.pinned_by.bytes) / Math.max(tree.log.retained_bytes, 1)));
@@ -86,14 +86,14 @@ function ofPeer(status, id, links) {
       level: 'warn',
       title: direction === 'send' ? `${id} is ${span(lag.seconds)} behind` : `This site is ${span(lag.seconds)} behind ${id}`,
       why: `${many(lag.entries, 'record')} still to be replicated in ${list(slow.map((link) => link.tree))}.`,
-      facts: [heldBy(status, `peer ${id}`).words].filter(Boolean),
+      facts: [heldBy(status.trees, `peer ${id}`).words].filter(Boolean),
       orders: [],
       page: '#/delivery',
     };
   }
   if (!troubled.length) return undefined;
   const { state } = together(troubled);
-  const held = heldBy(status, `peer ${id}`);
+  const held = heldBy(status.trees, `peer ${id}`);
   const title = {
     refused: `The link with ${id} was refused`,
     fell_off: `${id} needs records that were trimmed from the log`,
@@ -139,7 +139,7 @@ function ofSink(status, sink) {
     level: fails ? 'bad' : isSlow ? 'warn' : 'quiet',
     title,
     why: sink.reason ?? '',
-    facts: [waits, failures, heldBy(status, `sink ${sink.name}`).words].filter(Boolean),
+    facts: [waits, failures, heldBy(status.trees.filter(({ name }) => name === sink.tree), `sink ${sink.name}`).words].filter(Boolean),
     orders: [sink.state === 'paused' ? resumeSink(sink) : restartSink(sink)],
     page: '#/delivery',
   };
@@ -159,15 +159,20 @@ function ofConsumer(consumer) {
   };
 }
 
+/** The number of dead letters in a tree, from all origins. */
+export const deadLettersOf = (tree) => Object.values(tree.dead_letters ?? {}).reduce((all, number) => all + number, 0);
+
 function letters(status) {
   const found = [];
-  for (const [id, links] of byPeer(status.peers.filter((link) => link.dead_letters))) {
-    const number = links.reduce((all, link) => all + link.dead_letters, 0);
+  // An origin need not have a link: a relay may bring its writes, or it may have been removed.
+  for (const id of new Set(status.trees.flatMap((tree) => Object.keys(tree.dead_letters ?? {})))) {
+    const trees = status.trees.filter((tree) => Object.hasOwn(tree.dead_letters ?? {}, id));
+    const number = trees.reduce((all, tree) => all + tree.dead_letters[id], 0);
     found.push({
       about: `letters of ${id}`,
       level: 'warn',
       title: `${many(number, 'record')} from ${id} could not be applied`,
-      why: `Dead letters in ${list(links.map((link) => link.tree))}. The log cannot be trimmed past them until you replay or drop them.`,
+      why: `Dead letters in ${list(trees.map((tree) => tree.name))}. An atomic batch counts as one record. The log cannot be trimmed past them until you replay or drop them.`,
       facts: [],
       orders: [],
       page: '#/delivery',
@@ -241,6 +246,12 @@ export function causes(status, history, consumers = []) {
   for (const reason of status.health.reasons.filter((reason) => !above.some((problem) => repeats(reason, problem)))) {
     const level = status.health.state === 'failing' ? 'bad' : 'warn';
     known.push({ about: reason, level, title: withTimes(reason), why: '', facts: [], orders: [], page: undefined });
+  }
+  // The node withholds its reasons from a token that is limited to some trees.
+  if (status.health.state !== 'ok' && !status.health.reasons.length) {
+    const level = status.health.state === 'failing' ? 'bad' : 'warn';
+    const why = 'Sign in with a token for all trees to see the reasons.';
+    known.push({ about: 'health', level, title: `The node is ${status.health.state}`, why, facts: [], orders: [], page: undefined });
   }
   const order = ['bad', 'warn', 'quiet'];
   return known.sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));

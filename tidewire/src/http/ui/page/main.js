@@ -7,7 +7,7 @@ import * as disk from './disk.js';
 import * as overview from './overview.js';
 import * as readers from './readers.js';
 import * as records from './records.js';
-import { askConsumers, askJson, forgetToken, hasToken } from './server.js';
+import { TREES, askConsumers, askJson, forgetToken, hasToken } from './server.js';
 import * as trees from './trees.js';
 import { moment, sentence, span } from './words.js';
 
@@ -97,7 +97,7 @@ async function poll() {
     const status = await askJson('/v1/status?recent=true', { signal });
     if (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000) {
       data.history = await askJson('/v1/status/history', { signal });
-      data.consumers = await askConsumers(status.trees, signal);
+      data.consumers = (await askConsumers(status.trees.slice(0, TREES).map(({ name }) => name), signal)).found;
       askedHistory = Date.now();
     }
     Object.assign(data, { status, at: Date.now(), trouble: '' });

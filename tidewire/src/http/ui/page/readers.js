@@ -1,10 +1,10 @@
 // The Replication and delivery page: links, sinks, named readers, consumers, streams and dead letters.
 
-import { namedReaders } from './causes.js';
+import { deadLettersOf, namedReaders } from './causes.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
-  dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
+  command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   replaySinkLetter, resumePeer, resumeSink, skipItem,
 } from './orders.js';
 import { destinationOf, directionOf, stateOf } from './overview.js';
@@ -19,11 +19,14 @@ const NONE = '\u2014';
 /** How often this page polls the consumers, in milliseconds, and for how many of them it fetches the progress. */
 const CONSUMERS_EVERY = 6_000;
 const DETAILED = 20;
+/** The number of streams that are listed for each consumer. */
+const STREAMS_OF_CONSUMER = 5;
 
 /** Data fetched in addition to the status: streams by tree, dead letters by tree or sink, and consumers. */
 const streams = new Map();
 const letters = new Map();
 let consumers = [];
+let consumerErrors = [];
 let askedConsumers = 0;
 
 export function enter({ redraw, status }) {
@@ -36,16 +39,18 @@ export function enter({ redraw, status }) {
 /** Fetches the consumers with their progress, which only this page shows. */
 async function readConsumers({ trees }, redraw) {
   askedConsumers = Date.now();
-  const all = await askConsumers(trees);
+  const { found: all, errors } = await askConsumers(trees.map(({ name }) => name).filter((name) => streams.has(name)));
   const details = all.slice(0, DETAILED).map(async ({ id, tree }) =>
     ({ ...await askJson(ofTree(tree, `streams/__ds/subscriptions/${encodeURIComponent(id)}`)), tree }));
   const known = await Promise.allSettled(details);
-  consumers = all.map((consumer, at) => known[at]?.value ?? consumer);
+  consumers = all.map((consumer, at) => known[at]?.value ?? { ...consumer, streams: undefined });
+  consumerErrors = errors;
   redraw();
 }
 
 async function readStreams(tree, after, redraw) {
   const known = after ? streams.get(tree).found : [];
+  streams.set(tree, { found: known });
   try {
     const query = new URLSearchParams({ limit: STREAMS, ...(after && { after }) });
     const page = await askJson(`${ofTree(tree, 'streams')}?${query}`);
@@ -58,15 +63,17 @@ async function readStreams(tree, after, redraw) {
 
 export function draw({ status, again, redraw }) {
   if (Date.now() - askedConsumers >= CONSUMERS_EVERY) readConsumers(status, redraw);
-  const isAside = [...status.peers, ...status.sinks].some((reader) => reader.dead_letters);
+  const isAside = status.trees.some(deadLettersOf) || status.sinks.some((sink) => sink.dead_letters);
+  const selected = streams.size < status.trees.length ? ' in the selected trees' : '';
   const aside = part('letters', 'Dead letters', letterLists(status, redraw, again));
   return [
     isAside && aside,
     part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
     part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
     part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
-    part('consumers', 'Consumers', consumerTable(() => { readConsumers(status, redraw); again(); })),
-    part('streams', 'Streams', streamTable(redraw), otherTrees(status, redraw)),
+    part('consumers', 'Consumers', otherTrees(status, redraw), consumerErrors.map((error) => el('p', { role: 'status' }, error)),
+      consumerTable(selected, () => { readConsumers(status, redraw); again(); })),
+    part('streams', 'Streams', streamTable(selected, redraw)),
     !isAside && aside,
   ];
 }
@@ -124,8 +131,16 @@ function namedTable(readers) {
 /** The number of the item at a position; 0 before the first one. */
 const numberOf = (offset) => count(Number(offset.split('_')[1] ?? 0));
 
-function consumerTable(again) {
-  if (!consumers.length) return el('p', null, 'There are no consumers.');
+function progress({ id, tree, streams: all, streams_truncated: isTruncated }) {
+  if (!all) return ['Not fetched. Run ', el('code', null, command(['consumers', 'show', id, '--tree', tree]))];
+  const more = all.length - STREAMS_OF_CONSUMER;
+  return all.length ? el('ul', null,
+    all.slice(0, STREAMS_OF_CONSUMER).map((of) => el('li', null, `${visible(of.path)}: ${numberOf(of.acked_offset)} of ${numberOf(of.tail_offset)}`)),
+    more > 0 && el('li', null, `and ${isTruncated ? 'over ' : ''}${many(more, 'more stream')}`)) : NONE;
+}
+
+function consumerTable(selected, again) {
+  if (!consumers.length) return !consumerErrors.length && el('p', null, `There are no consumers${selected}.`);
   const rows = consumers.map((consumer) => {
     const { state, reason, error, holder, stream, failures, retry_at_ms: next } = consumer.now;
     const tried = failures ? `${count(failures)} in a row on an item in ${stream}, next retry at ${moment(Number(next))}` : NONE;
@@ -133,8 +148,7 @@ function consumerTable(again) {
       visible(consumer.id),
       consumer.tree,
       stateOf({ state, reason: reason || error || (holder && `worker: ${holder}`) }),
-      consumer.streams.length ? el('ul', null, consumer.streams.slice(0, 5).map((of) =>
-        el('li', null, `${visible(of.path)}: ${numberOf(of.acked_offset)} of ${numberOf(of.tail_offset)}`))) : NONE,
+      progress(consumer),
       visible(tried),
       el('div', { class: 'buttons' }, state === 'paused'
         ? [orderButton(resumeConsumer(consumer), again), orderButton(skipItem(consumer), again)]
@@ -145,12 +159,12 @@ function consumerTable(again) {
     consumers.map((consumer) => `${consumer.tree} ${consumer.id}`));
 }
 
-function streamTable(redraw) {
+function streamTable(selected, redraw) {
   const said = [...streams].filter(([, { said }]) => said).map(([tree, { said }]) => el('p', { role: 'status' }, `${tree}: ${said}`));
   const all = [...streams].flatMap(([tree, { found }]) => found.map((stream) => ({ tree, ...stream })));
   const more = [...streams].filter(([, { next }]) => next).map(([tree, { next }]) =>
     el('button', { type: 'button', onclick: () => readStreams(tree, next, redraw) }, `Load more from ${tree}`));
-  if (!all.length) return [said, el('p', null, 'There are no streams.')];
+  if (!all.length) return [said, el('p', null, `There are no streams${selected}.`)];
   const rows = all.map((stream) => [
     visible(stream.path),
     stream.tree,
@@ -164,16 +178,19 @@ function streamTable(redraw) {
 
 function otherTrees(status, redraw) {
   const others = status.trees.filter((tree) => !streams.has(tree.name));
-  return others.length > 0 && el('p', null, el('label', { for: 'other-trees' }, 'Show the streams of another tree'), ' ',
-    el('select', { id: 'other-trees', onchange: (event) => readStreams(event.target.value, '', redraw) },
+  const select = ({ target }) => {
+    askedConsumers = 0;
+    if (target.value) readStreams(target.value, '', redraw);
+  };
+  return others.length > 0 && el('p', null, `Consumers and streams are shown for ${count(streams.size)} of ${many(status.trees.length, 'tree')}. `,
+    el('label', { for: 'other-trees' }, 'Add a tree'), ' ',
+    el('select', { id: 'other-trees', onchange: select },
       el('option', { value: '' }, 'Select a tree'), others.map((tree) => el('option', { value: tree.name }, tree.name))));
 }
 
 function letterLists(status, redraw, again) {
-  const trees = new Map();
-  for (const link of status.peers) trees.set(link.tree, (trees.get(link.tree) ?? 0) + link.dead_letters);
   const places = [
-    ...[...trees].filter(([, number]) => number).map(([tree, number]) => ({ tree, number })),
+    ...status.trees.filter(deadLettersOf).map((tree) => ({ tree: tree.name, number: deadLettersOf(tree) })),
     ...status.sinks.filter((sink) => sink.dead_letters).map((sink) => ({ tree: sink.tree, sink, number: sink.dead_letters })),
   ];
   if (!places.length) return el('p', null, 'There are no dead letters.');
@@ -203,7 +220,7 @@ function letterLists(status, redraw, again) {
 
 function letterTable(found, sink, tree, done) {
   const rows = found.map((letter) => [
-    visible(letter.key ?? letter.key_base64 ?? NONE),
+    [visible(letter.key ?? letter.key_base64 ?? NONE), letter.records > 1 && ` and ${many(letter.records - 1, 'more record')}`],
     `${letter.op ?? 'unknown'}, ${bytes(letter.value_bytes ?? letter.bytes ?? 0)}`,
     visible(withTimes(letter.reason ?? letter.error ?? '')),
     moment(letter.first_seen_ms ?? letter.parked_ms),

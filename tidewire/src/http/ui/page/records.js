@@ -4,7 +4,7 @@ import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
 import { command } from './orders.js';
 import { ask, askJson, ofTree } from './server.js';
-import { bytes, count, dump, escaped, exactMoment, fromBase64, indented, many, millisOf, moment, sentence, visible } from './words.js';
+import { affects, bytes, count, dump, escaped, exactMoment, fromBase64, indented, many, millisOf, moment, sentence, visible } from './words.js';
 
 export const title = 'Records';
 
@@ -18,8 +18,10 @@ const SHOWN = 640;
 const FORMS = ['text', 'JSON', 'bytes'];
 
 /** The state of the page. */
-const view = { tree: '', prefix: '', form: 'text', live: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, whole: new Set() };
+const view = { tree: '', prefix: '', form: 'text', live: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() };
 let following;
+/** The number of the latest request for a page. Responses to earlier ones are dropped, so that no key appears twice. */
+let lastRequest = 0;
 let redraw = () => {};
 
 export function enter({ args, query, status, redraw: draw }) {
@@ -43,7 +45,8 @@ export function hidden(isHidden) {
 
 function restart(live) {
   leave();
-  Object.assign(view, { live, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, whole: new Set() });
+  lastRequest += 1;
+  Object.assign(view, { live, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() });
   if (!view.tree) return;
   if (live) follow();
   else more();
@@ -51,6 +54,7 @@ function restart(live) {
 
 async function more() {
   const { tree, prefix, next } = view;
+  const request = lastRequest += 1;
   const query = new URLSearchParams({ limit: PAGE, prefix });
   if (next?.text !== undefined) query.set('after', next.text);
   if (next?.base64 !== undefined) query.set('after_base64', next.base64);
@@ -58,7 +62,7 @@ async function more() {
   redraw();
   try {
     const page = await askJson(`${ofTree(tree, 'keys')}?${query}`);
-    if (view.live || view.tree !== tree || view.prefix !== prefix) return;
+    if (request !== lastRequest) return;
     view.rows = [...view.rows, ...page.entries];
     view.next = page.next_base64 !== undefined ? { base64: page.next_base64 } : page.next === null ? undefined : { text: page.next };
     view.said = '';
@@ -89,11 +93,11 @@ async function follow() {
         take(lines.filter(Boolean));
         drawSoon();
       }
-      view.said = 'The node closed the change stream. Reconnecting\u2026';
+      view.said = `${view.said || 'The node closed the change stream.'} Reconnecting\u2026`;
     } catch (error) {
       if (signal.aborted) return;
       // The log was recreated, so the cursor is invalid.
-      if (error.status === 409) view.cursor = undefined;
+      if (error.status === 409) Object.assign(view, { cursor: undefined, hasGap: true });
       view.said = `${sentence(error.status ? error.message : 'The node is not responding')} Reconnecting\u2026`;
     }
     drawSoon();
@@ -102,22 +106,16 @@ async function follow() {
 }
 
 function take(lines) {
-  // Without a prefix filter, only the last lines of a burst can be shown, so the others are not parsed.
-  const last = view.prefix ? lines : lines.slice(-KEPT);
-  view.seen += lines.length - last.length;
   const changes = [];
-  for (const line of last) {
+  for (const line of lines) {
     const change = JSON.parse(line);
-    if (change.error) throw new Error(change.error.message);
+    if (change.error) view.said = sentence(change.error.message);
     if (change.cursor) view.cursor = change.cursor;
-    if (change.resolved || !startsWith(change, view.prefix)) continue;
-    view.seen += 1;
-    changes.unshift(change);
+    if (change.op && affects(change, view.prefix)) changes.push(change);
   }
-  view.rows = [...changes, ...view.rows].slice(0, KEPT);
+  view.seen += changes.length;
+  view.rows = [...changes.slice(-KEPT).reverse(), ...view.rows].slice(0, KEPT);
 }
-
-const startsWith = (change, prefix) => !prefix || change.op === 'delete_range' || (change.key ?? '').startsWith(prefix);
 
 /** Puts the selection in the URL, so that it can be shared. */
 function open(tree, prefix, live) {
@@ -150,7 +148,11 @@ export function draw({ status }) {
 }
 
 function summary() {
-  if (view.live) return view.seen ? `${many(view.seen, 'change')} since the live tail started` : 'Waiting for the next change\u2026';
+  if (view.live) {
+    const shown = view.seen > view.rows.length ? `. The newest ${count(view.rows.length)} are shown` : '';
+    const gap = view.hasGap ? 'The log was replaced, so some changes may be missing. ' : '';
+    return gap + (view.seen ? `${many(view.seen, 'change')} since the live tail started${shown}` : 'Waiting for the next change\u2026');
+  }
   if (!view.rows.length) return view.prefix ? `No key starts with ${visible(view.prefix)}.` : 'The tree is empty.';
   return `${view.next ? 'First ' : ''}${many(view.rows.length, 'key')}`;
 }

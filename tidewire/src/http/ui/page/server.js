@@ -39,16 +39,27 @@ export async function askJson(path, options) {
   return (await ask(path, options)).json();
 }
 
-/** Trees that are asked for their streams and consumers. */
+/** The number of trees whose streams and consumers are fetched without being selected. */
 export const TREES = 10;
 
-/** The consumers of the streams of some trees, each with its tree. Where the token does not reach there are none. */
+/** Fetches the consumers of the named trees. Returns them in `found`, and a message for each failed tree in `errors`. */
 export async function askConsumers(trees, signal) {
-  const asked = trees.slice(0, TREES).map(async ({ name: tree }) => {
-    const { subscriptions } = await askJson(ofTree(tree, 'streams/__ds/subscriptions'), { signal });
-    return subscriptions.map((consumer) => ({ ...consumer, tree }));
+  const asked = trees.map(async (tree) => {
+    const found = [];
+    let after = null;
+    do {
+      const query = after ? `?${new URLSearchParams({ after })}` : '';
+      const page = await askJson(ofTree(tree, `streams/__ds/subscriptions${query}`), { signal });
+      found.push(...page.subscriptions);
+      after = page.next;
+    } while (after);
+    return found.map((consumer) => ({ ...consumer, tree }));
   });
-  return (await Promise.allSettled(asked)).flatMap(({ value }) => value ?? []);
+  const results = await Promise.allSettled(asked);
+  return {
+    found: results.flatMap(({ value }) => value ?? []),
+    errors: results.flatMap(({ reason }, at) => (reason ? `Could not list the consumers of ${trees[at]}: ${reason.message}` : [])),
+  };
 }
 
 /** The path of something of a tree. */

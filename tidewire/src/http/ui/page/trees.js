@@ -30,12 +30,12 @@ export function treeTable(status, history, rates, trees = status.trees) {
       el('a', { href: `#/trees/${encodeURIComponent(tree.name)}` }, tree.name),
       count(tree.entries),
       rates.has(tree.name) ? `${count(rates.get(tree.name))}/s` : '\u2026',
-      line ? count(sum(line.conflicts)) : '\u2026',
+      line ? count(sum(line.conflicts)) : history?.left_out ? 'not recorded' : '\u2026',
       bytes(tree.log.physical_bytes),
       holder ? `${[holder.kind, holder.name].join(' ').trim()}, ${bytes(holder.bytes)}` : '\u2014',
     ];
   });
-  return table('Size and activity of each tree', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));
+  return table('Size and activity of each tree. The number of keys includes the items of streams.', ['Tree', 'Keys', 'Write rate', 'Conflicts (last hour)', 'Log size', 'Log retained by'], rows, trees.map((tree) => tree.name));
 }
 
 export function draw({ status, history, rates, redraw, args }) {
@@ -44,6 +44,7 @@ export function draw({ status, history, rates, redraw, args }) {
   return [
     !chosen.length && part('trees', 'Trees', treeTable(status, history, rates)),
     chosen.length > 0 && el('p', null, el('a', { href: '#/trees' }, 'All trees')),
+    !chosen.length && shown.length < status.trees.length && el('p', null, `Details are shown for the ${SHOWN} largest logs. Select a tree above to see another.`),
     el('div', { class: 'grid' }, shown.map((tree) => details(status, history, tree, redraw))),
   ];
 }
@@ -98,9 +99,10 @@ function digests(site, { peer, found: { digests: { here, there } } }) {
 }
 
 function differences({ peer, found: { keys, differences: all, left_out: more } }) {
+  if (!all.length && more > 0) return el('p', null, badge('warn', 'Incomplete'), ` About ${many(more, 'key')} could not be compared with ${peer}. No differences were found in the rest.`);
   if (!all.length) return el('p', null, badge('good', 'Identical'), ` ${peer} has the same data (${many(keys, 'key')} compared).`);
   const side = (write) => (write ? `${exactMoment(millisOf(write.version))} from ${write.version.split('@')[1]}${write.has_value ? '' : ', deleted'}` : 'never written');
   const rows = all.map((key) => [visible(key.key ?? `base64:${key.key_base64}`), String(key.reason ?? '').replaceAll('_', ' '), side(key.here), side(key.there)]);
-  return [table(`Differences from ${peer}: ${many(all.length + more, 'key')}`, ['Key', 'Reason', 'Last write on this site', `Last write on ${peer}`], rows),
-    more > 0 && el('p', null, `${many(more, 'more key')} not listed.`)];
+  return [table(`Differences from ${peer}: ${more > 0 ? 'at least ' : ''}${many(all.length, 'key')}`, ['Key', 'Reason', 'Last write on this site', `Last write on ${peer}`], rows),
+    more > 0 && el('p', null, `About ${many(more, 'more key')} could not be compared.`)];
 }

@@ -70,6 +70,15 @@ export function fromBase64(text) {
   return Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0));
 }
 
+/** Whether a change can affect a key that starts with `prefix`. Keys are compared as bytes, as the node does. */
+export function affects(change, prefix) {
+  if (!prefix) return true;
+  const binary = (text, base64) => (base64 ? atob(base64) : String.fromCharCode(...new TextEncoder().encode(text)));
+  const [wanted, key] = [binary(prefix), binary(change.key, change.key_base64)];
+  if (change.op !== 'delete_range') return key.startsWith(wanted);
+  return key.startsWith(wanted) || (key < wanted && wanted < binary(change.end_key, change.end_key_base64));
+}
+
 /** Formats bytes on one line: printable ASCII unchanged, everything else as \xff. */
 export function escaped(data) {
   return Array.from(data, (byte) => byte >= 32 && byte < 127 && byte !== 92
