@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use tidewire_core::error::ErrorKind;
 use tokio::time::Instant;
 
 use super::CommandFailure;
@@ -146,6 +147,16 @@ impl NamedReader<'_> {
     }
 }
 
+/// Converts the line that ends a stream into a failure with the server's message and the exit code of its kind.
+fn final_error(line: &[u8]) -> CommandFailure {
+    let line: serde_json::Value = serde_json::from_slice(line).unwrap_or_default();
+    let message = line["error"]["message"].as_str().unwrap_or("the server ended the stream");
+    match ErrorKind::ALL.iter().find(|kind| line["error"]["kind"] == kind.name()) {
+        Some(kind) => CommandFailure::status(kind.http_status(), message),
+        None => CommandFailure::server(message),
+    }
+}
+
 /// Prints changes. If the stream breaks, reconnects indefinitely and resumes after the last line.
 pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
@@ -171,7 +182,7 @@ pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), Command
                     out.flush()?;
                 }
                 if told.error.is_some() {
-                    return Err(client.lost(&"the server ended the stream"));
+                    return Err(final_error(lines.text()));
                 }
                 if !told.cursor.is_empty() {
                     let printed =
@@ -192,5 +203,18 @@ pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), Command
         }
         wait(PAUSES[tries.min(PAUSES.len() - 1)]);
         tries += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stream_that_ends_with_an_error_reports_its_cause() {
+        let deleted = final_error(br#"{"error":{"kind":"not_found","message":"tree t was deleted"}}"#);
+        assert!(deleted.is_missing() && deleted.to_string() == "tree t was deleted");
+        assert!(final_error(br#"{"error":{"kind":"unavailable","message":"no disk"}}"#).is_servers());
+        assert!(final_error(br#"{"error":1}"#).is_servers());
     }
 }
