@@ -16,6 +16,7 @@ POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":
 GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true; stays open (curl -N)
 POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol
+GET POST PUT    /v1/stream/__ds/subscriptions/{name}   consumers; POST .../claim|ack|release|retry|dead-letter
 GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
 POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
 POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less

@@ -10,6 +10,7 @@ use crate::http::path::Resource;
 const FILE: &str = "tidewire/src/http/openapi.json";
 const ADMIN: &str = include_str!("../admin/mod.rs");
 const PATH: &str = include_str!("../path.rs");
+const CONSUMERS: &str = "/__ds/subscriptions";
 /// HEAD and OPTIONS work on every path, so the description leaves them out.
 const EVERYWHERE: [&str; 2] = ["head", "options"];
 
@@ -94,6 +95,10 @@ fn every_path_and_method_that_is_served_is_described_and_no_other() {
             continue;
         };
         reached += &format!("{resource:?} ");
+        // Consumers have a router of their own, which `every_call_of_a_consumer_is_described_and_no_other` probes.
+        if template.contains(CONSUMERS) {
+            continue;
+        }
         let served: BTreeSet<String> = resource.methods().split(", ").map(str::to_lowercase).collect();
         let described = operations(path);
         let missing = served.iter().filter(|method| !EVERYWHERE.contains(&method.as_str()));
@@ -181,4 +186,79 @@ async fn the_server_shows_its_description_and_operations_have_names_of_their_own
         }
     }
     server.stop().await;
+}
+
+/// The code of the server in a folder below `http`, without tests.
+#[expect(clippy::disallowed_methods, reason = "reads the source code")]
+fn sources(folder: &str) -> String {
+    let mut pending = vec![std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/http").join(folder)];
+    let mut code = String::new();
+    while let Some(path) = pending.pop() {
+        if path.is_dir() && !path.ends_with("tests") {
+            pending.extend(path.read_dir().expect("a folder").map(|entry| entry.expect("an entry").path()));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            let text = std::fs::read_to_string(path).expect("a source file");
+            code += text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        }
+    }
+    code
+}
+
+/// The texts between quotes that consist of lowercase letters and hyphens.
+fn quoted_words(code: &str) -> BTreeSet<&str> {
+    let is_word = |text: &&str| text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-');
+    code.split('"').filter(|text| !text.is_empty()).filter(is_word).collect()
+}
+
+/// Tries every word in the code of streams as an action, with every method. An action exists if the server does not
+/// respond as it does to a made-up one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_call_of_a_consumer_is_described_and_no_other() {
+    let (server, description, code) = (Served::start().await, description(), sources("streams"));
+    let mut routes = vec![String::new(), "/{}".to_owned(), "/{}/streams/{}".to_owned()];
+    routes.extend(quoted_words(&code).into_iter().map(|action| format!("/{{}}/{action}")));
+    for base in ["/v1/stream", "/v1/trees/{}/streams"].map(|base| format!("{base}{CONSUMERS}")) {
+        let response = |method: &str, route: &str| {
+            let target = format!("{base}{route}").replace("{}", "orders");
+            server.send(&format!("{} {target}", method.to_uppercase()), &[], b"").body
+        };
+        let mut served = BTreeSet::new();
+        for method in ["get", "put", "post", "delete"] {
+            let unknown = response(method, "/{}/made-up");
+            let found = routes.iter().filter(|route| response(method, route) != unknown);
+            served.extend(found.map(|route| format!("{method} {base}{route}")));
+        }
+        // The router reads a missing stream path as an empty one, which is no call of its own.
+        served.remove(&format!("delete {base}/{{}}/streams"));
+        let mut described = BTreeSet::new();
+        for (template, path) in description["paths"].as_object().expect("paths") {
+            let template = without_names(template);
+            let methods = operations(path).into_keys().filter(|_| template.starts_with(&base));
+            described.extend(methods.map(|method| format!("{method} {template}")));
+        }
+        assert!(served.len() > 10, "{served:?}");
+        let different: Vec<_> = served.symmetric_difference(&described).collect();
+        assert!(different.is_empty(), "{FILE}: only served, or only described: {different:?}");
+    }
+    server.stop().await;
+}
+
+#[test]
+fn every_header_and_every_field_of_a_request_is_described() {
+    let (code, description) = (sources(""), description());
+    let text = description.to_string().to_lowercase();
+    let is_header = |word: &&str| {
+        ["tidewire-", "stream-", "producer-"].iter().any(|prefix| word.starts_with(prefix) && word != prefix)
+    };
+    let mut names: Vec<&str> = quoted_words(&code).into_iter().filter(is_header).collect();
+    for declaration in code.split("Deserialize)]").skip(1) {
+        let lines: Vec<&str> = declaration.lines().take_while(|line| *line != "}").collect();
+        for pair in lines.windows(2).filter(|pair| !pair[1].trim().starts_with(['/', '#'])) {
+            let renamed = pair[0].split_once("rename = \"").and_then(|(_, rest)| rest.split('"').next());
+            names.extend(pair[1].trim().split_once(": ").map(|(field, _)| renamed.unwrap_or(field)));
+        }
+    }
+    assert!(names.contains(&"stream-forked-from") && names.contains(&"lease_ttl_ms"), "{names:?}");
+    names.retain(|name| !text.contains(&format!("\"{name}\"")));
+    assert!(names.is_empty(), "{FILE}: these headers and fields are missing: {names:?}");
 }

@@ -54,7 +54,7 @@ impl fmt::Display for Call {
 pub(super) struct Operation {
     pub(super) name: String,
     pub(super) method: String,
-    path: String,
+    pub(super) path: String,
     parameters: Vec<Value>,
     /// The type of its body, an example, and its schema.
     body: Option<(String, Value, Value)>,
@@ -270,7 +270,11 @@ impl Description {
                 let is_required = |name: &String| required.is_some_and(|all| all.contains(&json!(name)));
                 let chosen = properties.iter().filter(|(name, _)| is_required(name) || random.chance(0.4));
                 chosen
-                    .map(|(name, schema)| (name.clone(), self.any_json(random, schema, depth + 1)))
+                    .map(|(name, schema)| match name.as_str() {
+                        // A claim may wait no longer than this test does.
+                        "wait_ms" => (name.clone(), json!(random.below(500))),
+                        _ => (name.clone(), self.any_json(random, schema, depth + 1)),
+                    })
                     .collect::<serde_json::Map<_, _>>()
                     .into()
             }

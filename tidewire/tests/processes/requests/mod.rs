@@ -3,6 +3,7 @@
 //! `TIDEWIRE_REQUESTS` is for how many seconds they are made; a plain run makes them for a moment.
 
 mod client;
+mod consumers;
 mod making;
 
 use std::collections::BTreeSet;
@@ -85,6 +86,7 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
     for operation in reachable {
         let turn = match operation.method.as_str() {
             "PUT" => 0,
+            _ if consumers::is_about_one(operation) => 0,
             // A snapshot of the peer brings what they stand for.
             _ if operation.name.ends_with("DeadLetter") => 0,
             // They need a link to the peer, and others cut that.
@@ -100,7 +102,11 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
                 for before in description.before(operation) {
                     ask(server.http_port(), &before.example(letter(server)));
                 }
-                let call = operation.example(letter(server));
+                let call = if consumers::is_about_one(operation) {
+                    consumers::prepared_example(server.http_port(), description, operation)
+                } else {
+                    operation.example(letter(server))
+                };
                 let answer = ask(server.http_port(), &call);
                 check(&call, &answer, kinds);
                 *said = format!("{call}: {} {}", answer.status, String::from_utf8_lossy(&answer.body));
