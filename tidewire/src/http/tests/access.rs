@@ -181,7 +181,7 @@ async fn an_address_in_use_is_an_error_that_names_it_and_says_what_to_do() {
     config.address = server.address;
     let error =
         HttpServer::start(config, server.parts.site.clone(), &server.parts.tasks).await.expect_err("in use");
-    assert_eq!(error.kind(), ErrorKind::Invalid);
+    assert_eq!(error.kind(), ErrorKind::Unavailable);
     let said = error.to_string();
     assert!(said.contains(&server.address.to_string()) && said.contains("listen.http"), "{said}");
     server.stop().await;
