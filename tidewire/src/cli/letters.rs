@@ -146,19 +146,23 @@ fn list(args: &ListArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     }
     let mut table = Table::new(["DOT", "OP", "KEY", "BYTES", "REASON"]);
     for letter in &letters {
-        let key = text(letter, "key").or_else(|| Some(format!("base64:{}", text(letter, "key_base64")?)));
-        // The dead letter of an atomic batch holds all its records, and shows the first key.
-        let key = match letter["records"].as_u64() {
-            Some(records @ 2..) => key.map(|key| format!("{key} and {} more", records - 1)),
-            _ => key,
-        };
         let bytes = letter.get("bytes").or_else(|| letter.get("value_bytes")).map(Value::to_string);
         let reason = text(letter, "reason").or_else(|| text(letter, "error"));
-        let row = [text(letter, "dot"), text(letter, "op"), key, bytes, reason];
+        let row = [text(letter, "dot"), text(letter, "op"), keys(letter), bytes, reason];
         table.row(row.map(|value| value.unwrap_or_else(|| "-".to_owned())));
     }
     write!(out, "{table}")?;
     Ok(())
+}
+
+/// Describes the keys of a dead letter. It holds several records if the rest of a block could not be read.
+fn keys(letter: &Value) -> Option<String> {
+    let first = text(letter, "key").or_else(|| Some(format!("base64:{}", text(letter, "key_base64")?)));
+    match (first, letter["records"].as_u64()) {
+        (Some(first), Some(records @ 2..)) => Some(format!("{first} and {} more", records - 1)),
+        (None, Some(records @ 2..)) => Some(format!("{records} unreadable records")),
+        (first, _) => first,
+    }
 }
 
 fn letters(client: &Client, tree: &str, sink: Option<&str>) -> Result<Vec<Value>, CommandFailure> {
@@ -201,6 +205,15 @@ fn path(tree: &str, sink: Option<&str>, dot: &str) -> Result<String, CommandFail
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_letter_with_several_records_says_how_many() {
+        let shown =
+            |key: Option<&str>, records: u64| keys(&serde_json::json!({"key": key, "records": records}));
+        assert_eq!(shown(Some("k"), 1).as_deref(), Some("k"));
+        assert_eq!(shown(Some("k"), 3).as_deref(), Some("k and 2 more"));
+        assert_eq!(shown(None, 3).as_deref(), Some("3 unreadable records"));
+    }
 
     #[test]
     fn a_letter_is_named_by_three_parts() {

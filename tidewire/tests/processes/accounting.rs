@@ -38,13 +38,13 @@ fn dead_letters_are_counted_after_their_origin_is_removed() {
         let status = site.api().json("/v1/status").expect("a status");
         (status["trees"][0]["dead_letters"]["a"].as_u64(), site.api().counter("tidewire_dead_letters"))
     };
-    assert_eq!(counts(), (Some(1), Some(1.0)));
+    assert_eq!(counts(), (Some(3), Some(3.0)));
     let list = succeeds(&site, &["dead-letters", "list", TREE]);
-    assert!(list.contains(" and 2 more"), "{list}");
     let (code, output) = site.tidewire(&["dead-letters", "replay", TREE, "--all"]);
-    assert!(code == Some(1) && output.contains("0 of 1 dead letters were replayed"), "{output}");
-    let dot = list.lines().nth(1).and_then(|row| row.split(' ').next()).expect("a row");
-    succeeds(&site, &["dead-letters", "drop", TREE, dot]);
+    assert!(code == Some(1) && output.contains("0 of 3 dead letters were replayed"), "{output}");
+    for dot in list.lines().skip(1).filter_map(|row| row.split(' ').next()) {
+        succeeds(&site, &["dead-letters", "drop", TREE, dot]);
+    }
     assert_eq!(counts(), (None, Some(0.0)));
 }
 

@@ -172,7 +172,7 @@ function letters(status) {
       about: `letters of ${id}`,
       level: 'warn',
       title: `${many(number, 'record')} from ${id} could not be applied`,
-      why: `Dead letters in ${list(trees.map((tree) => tree.name))}. An atomic batch counts as one record. The log cannot be trimmed past them until you replay or drop them.`,
+      why: `Dead letters in ${list(trees.map((tree) => tree.name))}. The log cannot be trimmed past them until you replay or drop them.`,
       facts: [],
       orders: [],
       page: '#/delivery',
