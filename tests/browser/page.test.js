@@ -5,7 +5,7 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { Site, openBrowser, openPage, picture, until } from './servers.js';
+import { NGINX, Site, openBrowser, openPage, picture, startNginx, until } from './servers.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const PARTS = ['', 'trees', 'records/orders', 'records/orders?live=1', 'delivery', 'disk'];
@@ -287,6 +287,76 @@ test('where the server asks for a token, so does the page, and keeps it in its t
     await context.close();
   } finally {
     await guarded.kill();
+  }
+});
+
+test('counts are exact, and a list that is cut short says so', async (t) => {
+  const node = await Site.new('many');
+  t.after(() => node.kill());
+  await node.start(Array.from({ length: 11 }, (_, at) => `[[trees]]\nname = "t${10 + at}"\n`).join(''));
+  const send = async (method, path, body) => {
+    const answer = await fetch(`${node.url}/v1/trees/t20/${path}`, { method, body: JSON.stringify(body) });
+    assert.ok(answer.ok, await answer.text());
+  };
+  const { page, context } = await openPage(browser, 'about:blank');
+  const follows = page.waitForResponse(/changes/);
+  await page.goto(`${node.url}/#/records/t20?live=1`);
+  await follows;
+  await send('POST', 'batch', { ops: Array.from({ length: 500 }, (_, at) => ({ op: 'set', key: `k${at}`, value: 'v' })) });
+  await page.getByText('500 changes since the live tail started. The newest 200 are shown').waitFor();
+
+  await page.goto(`${node.url}/#/records/t20`);
+  await page.getByRole('button', { name: 'Load more' }).evaluate((button) => { button.click(); button.click(); });
+  await page.getByText('First 100 keys').waitFor();
+  await page.getByRole('button', { name: 'Load more' }).click();
+  await page.getByText('First 150 keys').waitFor();
+  assert.equal(new Set(await page.locator('.key').allTextContents()).size, 150);
+
+  await send('PUT', 'streams/__ds/subscriptions/mailer', { type: 'pull-wake', streams: [...'abcdefg'] });
+  await page.goto(`${node.url}/#/delivery`);
+  await page.getByText('Consumers and streams are shown for 10 of 11 trees.').waitFor();
+  await page.getByLabel('Add a tree').selectOption('t20');
+  await page.getByRole('row', { name: /^mailer/ }).getByText('and 2 more streams').waitFor();
+
+  const digests = { here: '1', there: '2' };
+  await page.route('**/verify?*', (route) => route.fulfill({ json: { keys: 9, differences: [], left_out: 4, digests } }));
+  await page.goto(`${site.url}/#/trees/carts`);
+  await page.getByText('Compare with another site').click();
+  await page.getByRole('button', { name: 'Compare with us-east' }).click();
+  await page.getByText('About 4 keys could not be compared').waitFor();
+  await context.close();
+});
+
+test('the dashboard works behind nginx, also under a sub-path and a host name', { skip: !NGINX && 'nginx is missing' }, async (t) => {
+  const node = await Site.new('proxied');
+  t.after(() => node.kill());
+  await node.start('[[trees]]\nname = "orders"\n', 'names = ["dashboard.test"]');
+  const nginx = await startNginx(`location / { proxy_pass ${node.url}; }`);
+  t.after(nginx.stop);
+  const nested = await startNginx(`location / { return 404; } location /a/b/ { proxy_pass ${node.url}/; proxy_set_header Host $host; }`);
+  t.after(nested.stop);
+  // Over plain HTTP, a browser sends Sec-Fetch-Site to the address but not to the name.
+  const urls = ['127.0.0.1', 'dashboard.test'].flatMap((host) => [`http://${host}:${nginx.port}`, `http://${host}:${nested.port}/a/b`]);
+  for (const [number, url] of urls.entries()) {
+    const { page, context } = await openPage(browser, 'about:blank');
+    const failed = [];
+    page.on('response', (response) => { if (!response.ok()) failed.push(response.url()); });
+    const follows = page.waitForResponse(/changes/);
+    await page.goto(`${url}/#/records/orders?live=1`);
+    await follows;
+    await node.put('orders', `order-${number}`, 'paid');
+    await page.getByRole('row', { name: `order-${number} ` }).waitFor();
+    await page.getByRole('link', { name: 'Disk' }).click();
+    await page.getByRole('button', { name: 'Trim log' }).click();
+    await page.getByText(`tidewire gc orders --url ${url}`, { exact: true }).waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Trim log' }).click();
+    await page.getByText('Done.').waitFor();
+    assert.deepEqual(failed, []);
+    if (url === urls.at(-1)) {
+      await node.kill();
+      await page.locator('#stale').getByText('The node is not responding.').waitFor();
+    }
+    await context.close();
   }
 });
 

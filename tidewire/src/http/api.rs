@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
-use axum::http::header::{ALLOW, CACHE_CONTROL, EXPECT, HeaderName, X_CONTENT_TYPE_OPTIONS};
+use axum::http::header::{
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, EXPECT, HeaderName, X_CONTENT_TYPE_OPTIONS,
+};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -22,10 +24,9 @@ use super::compression::PACKED_AT_ONCE;
 use super::config::HttpConfig;
 use super::cors;
 use super::failure::{RequestFailure, allowed, invalid};
-use super::keys::check_expiry;
 use super::openapi::description;
 use super::path::Resource;
-use super::preconditions::{check_write, host_of, special};
+use super::preconditions::{check_guarantees, check_write, host_of, special};
 use super::query::Query;
 use super::server::request_line::TruncatedTarget;
 use super::ui::{Ui, check_page};
@@ -34,6 +35,11 @@ use crate::frontend::site::Site;
 
 /// The header that controls which pages may embed a response.
 const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+/// The header that tells nginx whether it may hold back a response until its buffer is full.
+const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+/// The policy of every response except the dashboard's files. A browser that displays the response runs no scripts,
+/// loads nothing, and does not give it this server's origin.
+const INERT: HeaderValue = HeaderValue::from_static("default-src 'none'; sandbox");
 /// The maximum total size of the request bodies being read or processed.
 const BODY_BUDGET: usize = 64 * 1024 * 1024;
 /// The maximum total size of the scan pages that clients have not read yet.
@@ -115,10 +121,15 @@ impl Api {
         // A successful write without a body has nothing that a browser could keep or show.
         let says_nothing =
             !parts.method.is_safe() && response.status().is_success() && response.body().is_end_stream();
+        let is_live = response.body().size_hint().exact().is_none();
         let headers = response.headers_mut();
+        if is_live {
+            headers.insert(PROXY_BUFFERING, HeaderValue::from_static("no"));
+        }
         if !says_nothing {
             headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
             headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
+            headers.entry(CONTENT_SECURITY_POLICY).or_insert(INERT);
         }
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         cors::show(&mut response, &parts.headers, &self.config);
@@ -160,7 +171,7 @@ impl Api {
         }
         if !parts.method.is_safe() {
             check_write(special, &resource)?;
-            check_expiry(special, matches!((&resource, &parts.method), (Resource::Key(..), &Method::PUT)))?;
+            check_guarantees(special, &resource, &parts.method)?;
         }
         if matches!(resource, Resource::Key(..)) && query == Some("") {
             return Err(invalid("a '?' ends the key; encode a '?' in a key as %3F").into());
@@ -184,6 +195,15 @@ impl Api {
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
+        // Reads of keys wait for their token themselves. Writes with a token have been refused.
+        if !special.is_empty()
+            && let Resource::Changes(tree)
+            | Resource::Digest(tree)
+            | Resource::Streams(tree)
+            | Resource::Stream(tree, _) = &resource
+        {
+            self.await_token(&self.tree(tree)?, special).await?;
+        }
         // HEAD is handled like GET, and the connection omits the body.
         Ok(match (resource, &parts.method) {
             (Resource::Root, _) => self.page(headers),

@@ -4,6 +4,7 @@
 //! random choice is printed and can be given as `TIDEWIRE_SEED`; how processes interleave is the machine's business.
 #![expect(clippy::print_stdout, reason = "a test that fails shows its seed and figures")]
 
+mod accounting;
 mod api;
 mod at_rest;
 mod backups;
@@ -13,6 +14,7 @@ mod conditions;
 mod connections;
 mod consume_failures;
 mod consumers;
+mod container;
 mod copies;
 mod demo;
 mod dumped_streams;
@@ -30,6 +32,7 @@ mod load;
 mod memory;
 mod mistakes;
 mod paths;
+mod nginx;
 mod peers;
 mod readers;
 mod released;

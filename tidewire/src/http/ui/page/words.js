@@ -70,6 +70,15 @@ export function fromBase64(text) {
   return Uint8Array.from(atob(text), (byte) => byte.charCodeAt(0));
 }
 
+/** Whether a change can affect a key that starts with `prefix`. Keys are compared as bytes, as the node does. */
+export function affects(change, prefix) {
+  if (!prefix) return true;
+  const binary = (text, base64) => (base64 ? atob(base64) : String.fromCharCode(...new TextEncoder().encode(text)));
+  const [wanted, key] = [binary(prefix), binary(change.key, change.key_base64)];
+  if (change.op !== 'delete_range') return key.startsWith(wanted);
+  return key.startsWith(wanted) || (key < wanted && wanted < binary(change.end_key, change.end_key_base64));
+}
+
 /** Formats bytes on one line: printable ASCII unchanged, everything else as \xff. */
 export function escaped(data) {
   return Array.from(data, (byte) => byte >= 32 && byte < 127 && byte !== 92
@@ -88,31 +97,38 @@ export function dump(data) {
   return rows.join('\n');
 }
 
-/** Indents JSON and preserves every digit and escape. Returns undefined if the text is not valid JSON. */
-export function indented(text) {
+/** JSON below this depth is not indented, because indenting makes a text grow with the square of its depth. */
+const INDENTED_DEPTH = 16;
+
+/**
+ * Indents JSON and preserves every digit and escape. Returns undefined if the text is not valid JSON. Stops once the
+ * result is longer than `most` characters.
+ */
+export function indented(text, most = Infinity) {
   try {
     JSON.parse(text);
   } catch {
     return undefined;
   }
-  const pieces = text.match(/"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
-  let depth = 0;
-  let shown = '';
-  const line = () => `\n${'  '.repeat(depth)}`;
-  pieces.forEach((piece, at) => {
-    const next = pieces[at + 1];
-    if (piece === '{' || piece === '[') {
-      depth += 1;
-      shown += next === '}' || next === ']' ? piece : piece + line();
-    } else if (piece === '}' || piece === ']') {
-      depth -= 1;
-      shown += pieces[at - 1] === '{' || pieces[at - 1] === '[' ? piece : line() + piece;
-    } else if (piece === ',') {
-      shown += piece + line();
-    } else {
-      shown += piece === ':' ? ': ' : piece;
+  let [shown, depth, previous, inString] = ['', 0, '', false];
+  const line = (level) => (depth > INDENTED_DEPTH ? '' : `\n${'  '.repeat(level)}`);
+  const opens = (mark) => mark === '{' || mark === '[';
+  for (let at = 0; at < text.length && shown.length <= most; at += 1) {
+    const mark = text[at];
+    if (inString) {
+      inString = mark !== '"';
+      shown += mark;
+      if (mark === '\\') shown += text[at += 1];
+    } else if (mark > ' ') {
+      const closes = mark === '}' || mark === ']';
+      // An empty object or array stays on one line.
+      if (closes && !opens(previous)) shown += line(depth - 1);
+      if (!closes && (opens(previous) || previous === ',')) shown += line(depth);
+      shown += mark === ':' ? ': ' : mark;
+      depth += Number(opens(mark)) - Number(closes);
+      [previous, inString] = [mark, mark === '"'];
     }
-  });
+  }
   return shown;
 }
 
