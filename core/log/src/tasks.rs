@@ -112,9 +112,21 @@ impl Tasks {
         name: impl Into<String>,
         work: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Error> {
-        let (told, answer) = oneshot::channel();
-        self.spawn(name, async move {
-            let _gone = told.send(work.await);
+        let (name, (sender, answer)) = (name.into(), oneshot::channel());
+        self.spawn(name.clone(), async move {
+            match AssertUnwindSafe(work).catch_unwind().await {
+                Ok(result) => _ = sender.send(result),
+                Err(panic) => {
+                    let message = format!(
+                        "the task {name:?} panicked and may be partly done: {}; restart the node and report \
+                         this bug",
+                        panic_text(panic.as_ref())
+                    );
+                    let _gone = sender.send(Err(Error::new(ErrorKind::Unavailable, message)));
+                    // `spawn` logs and records the panic.
+                    std::panic::resume_unwind(panic);
+                }
+            }
         });
         answer.await.unwrap_or_else(|_| Err(Error::shutting_down()))
     }
@@ -259,8 +271,15 @@ mod tests {
         go.notify_one();
         tasks.join().await;
         assert!(*done.lock());
-        let lost = tasks.finish::<()>("shaky", async { panic!("broken on purpose") }).await;
-        assert_eq!(lost.unwrap_err().kind(), ErrorKind::Unavailable);
+    }
+
+    #[tokio::test]
+    async fn the_caller_of_work_that_panics_learns_of_the_panic_and_not_of_a_shutdown() {
+        let tasks = Tasks::new(Threads::Inline);
+        let error = tasks.finish::<()>("shaky", async { panic!("broken on purpose") }).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unavailable);
+        assert!(!error.is_shutting_down() && error.to_string().contains("broken on purpose"), "{error}");
+        assert_eq!(tasks.panics(), ["shaky: broken on purpose"]);
     }
 
     #[tokio::test]
