@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::segment_header::SegmentNumber;
-use super::small_file::{seal, unseal};
+use super::small_file::{check_version, seal, unseal};
 use crate::disk::{Disk, OpenMode, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{ClusterId, Incarnation, TreeName};
@@ -30,7 +30,8 @@ impl LogIdentity {
     /// Reads the identity from the manifest in `dir`. Returns `None` if there is no manifest.
     ///
     /// # Errors
-    /// Returns `Corrupt` if the manifest is damaged or has an unknown format, and `Io` if it cannot be read.
+    /// Returns `Corrupt` if the manifest is damaged, `Unsupported` if a newer version wrote it, and `Io` if it cannot be
+    /// read.
     pub fn load(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, StorageError> {
         let path = Self::path(dir);
         let io = |error: std::io::Error| {
@@ -45,6 +46,7 @@ impl LogIdentity {
         let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
         let read = file.read_at(&mut bytes, 0).map_err(io)?;
         bytes.truncate(read);
+        check_version(&path, &bytes, MAGIC)?;
         Self::decode(&bytes).map(Some).map_err(|what| corrupt(&path, &what))
     }
 

@@ -4,5 +4,5 @@ pub(super) mod footer;
 pub(super) mod group_parser;
 mod manifest;
 pub(super) mod segment_header;
-mod small_file;
+pub(super) mod small_file;
 pub(super) mod trim_point;

@@ -71,6 +71,13 @@ impl SegmentHeader {
         bytes
     }
 
+    /// Returns `true` if `head` is an intact header of a later version.
+    pub(crate) fn is_newer(head: &[u8; HEADER_BYTES]) -> bool {
+        let (fields, crc) = head.split_at(HEADER_BYTES - 4);
+        matches!(Self::decode(head), Err(FormatError::Version { found, .. }) if found > VERSION)
+            && checksum(0, &[fields]).to_le_bytes() == crc
+    }
+
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         let head: &[u8; HEADER_BYTES] = bytes.first_chunk().ok_or(FormatError::Short("a segment header"))?;
         let word = |at: usize| {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::segment_header::{SegmentHeader, SegmentNumber};
-use super::small_file::{seal, unseal};
+use super::small_file::{check_version, seal, unseal};
 use crate::disk::{Disk, read_whole, write_atomically};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Incarnation, Lsn, Offset, OriginTag, PartitionId};
@@ -75,6 +75,7 @@ impl TrimPoint {
             return Ok(None);
         }
         let bytes = read_whole(disk, &path).map_err(io)?;
+        check_version(&path, &bytes, MAGIC)?;
         let decoded = Self::decode(&bytes).and_then(|point| {
             let own = point.incarnation == incarnation;
             if own {

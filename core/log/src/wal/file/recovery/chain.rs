@@ -10,6 +10,7 @@ use crate::disk::{DiskFile, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
 use crate::id::{GroupSequence, Lsn};
 use crate::wal::file::format::segment_header::{HEADER_BYTES, SegmentHeader, SegmentNumber};
+use crate::wal::file::format::small_file::newer_format;
 use crate::wal::file::spare::{FEW_SPARES, Spare};
 
 /// A segment file with a header that is its own.
@@ -63,6 +64,9 @@ impl LogRecovery<'_> {
         let file = self.disk.open(&self.path(number), self.mode).map_err(io)?;
         let mut head = [0; HEADER_BYTES];
         let read = file.read_at(&mut head, 0).map_err(io)?;
+        if SegmentHeader::is_newer(&head) {
+            return Err(newer_format(&self.path(number)));
+        }
         let header = SegmentHeader::decode(&head[..read])
             .ok()
             .filter(|header| header.incarnation == self.manifest.incarnation && header.number == number);
