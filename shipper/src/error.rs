@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::causal::Watermark;
 use tidewire_core::error::{Error, LinkError, LinkErrorKind, SinkError, SinkErrorKind};
-use tidewire_core::id::{ClusterId, Incarnation, Lsn, OriginTag, PartitionId};
+use tidewire_core::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
 
 use tidewire_core::record::Interest;
 
@@ -22,12 +22,11 @@ pub enum ShipError {
     /// The local log was restored from an older copy, and the peer has records that the log lacks or that differ from
     /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
-        "LogWentBack: in partition {partition}, {peer} holds {} records up to HLC {}, but this site has {} \
-         up to HLC {}. Stop this site and restore the newest copy of its data directory. If there is none, \
-         run `tidewire peers reseed PEER` with the peer that has most of this site's data: that recovers the \
-         lost writes and reapplies the writes made here since. Delete nothing on the peers: they hold writes \
-         that this site has lost.",
-        held.next, held.hlc, here.next, here.hlc
+        "LogWentBack: in partition {partition}, {peer} holds {} records, but this site has {}{}. Stop this \
+         site and restore the newest copy of its data directory. If there is none, run `tidewire peers reseed \
+         PEER` with the peer that has most of this site's data: that recovers the lost writes and reapplies \
+         the writes made here since. Delete nothing on the peers: they hold writes that this site has lost.",
+        held.next, here.next, last_write_gap(held.hlc, here.hlc)
     )]
     LogWentBack {
         /// The peer that has the records.
@@ -121,8 +120,8 @@ pub enum ShipError {
         /// Whether a retry may succeed without operator action.
         retry: bool,
     },
-    /// The peer did not respond in time, for example while pages were in flight.
-    #[error("{peer} has acknowledged nothing for {} s while pages were in flight", silence.as_secs())]
+    /// The peer did not respond in time to a connection attempt, a hello, a request, pages or a seed.
+    #[error("{peer} has not responded for {} s", silence.as_secs())]
     Silent {
         /// The peer that did not respond.
         peer: ClusterId,
@@ -171,6 +170,16 @@ pub enum ShipError {
     /// The local log could not be read.
     #[error("cannot read the log: {0}")]
     Log(#[from] Error),
+}
+
+/// Describes when the last record here was written, relative to the peer's. Empty if either time is unknown.
+fn last_write_gap(held: Hlc, here: Hlc) -> String {
+    if held == Hlc::ZERO || here == Hlc::ZERO || held == here {
+        return String::new();
+    }
+    let gap = Duration::from_millis(held.millis().abs_diff(here.millis())).as_secs_f64();
+    let side = if here < held { "before" } else { "after" };
+    format!(", the last of which was written {gap:.3} s {side} the peer's last")
 }
 
 impl ShipError {

@@ -48,8 +48,9 @@ pub(crate) fn sift(
         };
         if fresh.is_empty() && first <= closed {
             let detail = format!(
-                "received a new record at {first}, but its origin was already complete up to {closed}: the \
-                 origin's clock or log went back"
+                "received a new record that is {} ms older than the time up to which its origin was already complete: \
+                 the origin's clock or log went back",
+                closed.millis() - first.millis()
             );
             return Err(Refusal::new(RefusalKind::Malformed, detail));
         }
