@@ -9,6 +9,7 @@
 //! the other clocks.
 
 mod judgement;
+mod renewal;
 #[cfg(test)]
 mod tests;
 mod watch;
@@ -20,6 +21,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use self::judgement::{Doubt, FAR};
+use self::renewal::{PendingRenewal, unstored_ceiling};
 use self::watch::{ClockWatch, Look};
 use crate::error::{Error, ErrorKind, MetaError};
 use crate::id::{ClusterId, Hlc};
@@ -102,6 +104,8 @@ pub struct HybridClock {
     last: AtomicU64,
     ceiling: AtomicU64,
     renewing: tokio::sync::Mutex<()>,
+    /// The renewal that has begun and has not succeeded yet.
+    pending: parking_lot::Mutex<Option<PendingRenewal>>,
     max_skew: Duration,
     watch: ClockWatch,
     /// Whether an operator has confirmed this clock and all timestamps written by peers.
@@ -136,6 +140,7 @@ impl HybridClock {
             last: AtomicU64::new(start.get()),
             ceiling: AtomicU64::new(start.get()),
             renewing: tokio::sync::Mutex::new(()),
+            pending: parking_lot::Mutex::default(),
             max_skew,
             accepts: false,
             accepted: AtomicU64::new(accepted.get()),
@@ -284,7 +289,9 @@ impl HybridClock {
             self.renewing.lock().await
         };
         let Some((target, room)) = self.due(self.wall_millis()) else { return Ok(()) };
+        self.begin_renewal();
         let stored = self.store_ceiling(target).await;
+        self.end_renewal(&stored);
         if stored.is_ok() {
             self.ceiling.fetch_max(target.get(), Ordering::AcqRel);
         }
@@ -295,11 +302,7 @@ impl HybridClock {
                 tracing::warn!(%error, "cannot renew the clock ceiling; the current one is still usable");
                 Ok(())
             }
-            Err(error) => Err(Error::new(
-                ErrorKind::Unavailable,
-                "cannot store the clock's ceiling, so writes are rejected; check the disk that holds data_dir",
-            )
-            .with_source(error)),
+            Err(error) => Err(unstored_ceiling(error)),
         }
     }
 

@@ -25,7 +25,11 @@ impl DiskFailure {
 
 impl fmt::Display for DiskFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "cannot {} {}: {}", self.operation, self.path.display(), self.source)
+        write!(f, "cannot {} {}: {}", self.operation, self.path.display(), self.source)?;
+        if self.source.kind() == io::ErrorKind::FileTooLarge {
+            f.write_str("; raise the file size limit (`ulimit -f`, or LimitFSIZE= in systemd)")?;
+        }
+        Ok(())
     }
 }
 
@@ -41,6 +45,7 @@ impl From<io::Error> for StorageError {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 (StorageErrorKind::Full, "the disk is full; free some space")
             }
+            io::ErrorKind::FileTooLarge => (StorageErrorKind::Full, "a file has reached the size limit"),
             io::ErrorKind::WouldBlock => {
                 (StorageErrorKind::Locked, "another process uses this directory; stop it first")
             }

@@ -35,6 +35,11 @@ impl FencedDisk {
         *self.closed.write() = true;
     }
 
+    /// Returns `true` if [`close`](Self::close) was called and has finished.
+    pub fn is_closed(&self) -> bool {
+        self.closed.try_read().is_some_and(|closed| *closed)
+    }
+
     fn through<T>(&self, call: impl FnOnce(&dyn Disk) -> io::Result<T>) -> io::Result<T> {
         let closed = self.closed.read();
         if *closed {

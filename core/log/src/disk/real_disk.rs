@@ -191,7 +191,9 @@ impl DiskFile for RealFile {
         let held = self.file.metadata().map_err(|error| self.failed("look up", error))?;
         match fs::metadata(path) {
             Ok(named) => Ok((named.dev(), named.ino()) == (held.dev(), held.ino())),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+                Ok(false)
+            }
             Err(error) => Err(DiskFailure::wrap("look up", path, error)),
         }
     }

@@ -226,17 +226,9 @@ impl Error {
         self.detail.map_or_else(|| self.kind.exit_code(), ErrorDetail::exit_code)
     }
 
-    /// Returns `true` if the cause is a full disk or an exceeded quota. Freeing space resolves such an error.
+    /// Returns `true` if the cause is a full disk, an exceeded quota or the limit on the size of a file.
     pub fn is_disk_full(&self) -> bool {
-        let mut cause: Option<&(dyn std::error::Error + 'static)> = std::error::Error::source(self);
-        while let Some(error) = cause {
-            let io = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
-            if matches!(io, Some(std::io::ErrorKind::StorageFull | std::io::ErrorKind::QuotaExceeded)) {
-                return true;
-            }
-            cause = error.source();
-        }
-        false
+        io_causes(self).any(is_out_of_space)
     }
 
     /// Creates the error for a request to a site that is shutting down.
@@ -254,6 +246,18 @@ impl Error {
     pub fn is_shutting_down(&self) -> bool {
         self.condition == Some(Condition::ShuttingDown)
     }
+}
+
+/// Returns the kinds of the I/O errors among the causes of `error`.
+pub(crate) fn io_causes(error: &dyn std::error::Error) -> impl Iterator<Item = std::io::ErrorKind> {
+    let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    causes.filter_map(|cause| Some(cause.downcast_ref::<std::io::Error>()?.kind()))
+}
+
+/// Returns `true` if an I/O error means that a file cannot grow.
+pub(crate) fn is_out_of_space(kind: std::io::ErrorKind) -> bool {
+    use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    matches!(kind, StorageFull | QuotaExceeded | FileTooLarge)
 }
 
 impl fmt::Display for Error {

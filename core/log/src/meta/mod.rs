@@ -13,6 +13,7 @@ mod contract;
 mod faulty_meta;
 #[cfg(any(test, feature = "test-util"))]
 mod mem_meta;
+mod meta_file;
 mod redb_meta;
 mod redb_worker;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! [`RedbMeta`], a metadata store in a redb file that one thread owns.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use async_trait::async_trait;
@@ -10,6 +11,7 @@ use redb::Database;
 use tokio::sync::{mpsc, oneshot};
 
 use super::contract::{MetaChange, MetaStore};
+use super::meta_file::MetaFile;
 use super::redb_worker::{Opener, RedbWorker, Request, open_file, reopen_file};
 use crate::error::{MetaError, MetaErrorKind};
 use crate::tasks::panic_text;
@@ -28,6 +30,7 @@ const MAX_WAITING: usize = 64;
 pub struct RedbMeta {
     requests: mpsc::Sender<Request>,
     thread: Mutex<Option<JoinHandle<()>>>,
+    file: Arc<MetaFile>,
 }
 
 impl RedbMeta {
@@ -37,23 +40,36 @@ impl RedbMeta {
     /// Returns `Corrupt` if the file is damaged or is not a redb file. Returns `Io` for other failures, including when
     /// another process has the file open.
     pub fn open(path: &Path) -> Result<Self, MetaError> {
-        let path = path.to_owned();
+        let file = Arc::new(MetaFile::new(path));
+        let opened = file.clone();
         let mut open: fn(&Path) -> Result<Database, MetaError> = open_file;
-        Self::start(Box::new(move || std::mem::replace(&mut open, reopen_file)(&path)))
+        Self::start_over(file, Box::new(move || opened.open_with(std::mem::replace(&mut open, reopen_file))))
+    }
+
+    /// Returns the path of the file if another program has removed, moved or replaced it. Transactions fail in that
+    /// case. Blocks.
+    pub fn lost_file(&self) -> Option<&Path> {
+        self.file.lost()
+    }
+
+    /// Starts a store over a database that is not in a file.
+    #[cfg(test)]
+    pub(super) fn start(open: Opener) -> Result<Self, MetaError> {
+        Self::start_over(Arc::new(MetaFile::new(Path::new(""))), open)
     }
 
     /// Starts the thread once the file could be opened.
-    pub(super) fn start(mut open: Opener) -> Result<Self, MetaError> {
+    fn start_over(file: Arc<MetaFile>, mut open: Opener) -> Result<Self, MetaError> {
         let database = open()?;
         let (requests, inbox) = mpsc::channel(MAX_WAITING);
-        let worker = RedbWorker::new(database, open, inbox);
+        let worker = RedbWorker::new(database, open, file.clone(), inbox);
         let thread = std::thread::Builder::new()
             .name("tidewire-meta".to_owned())
             .spawn(move || worker.run())
             .map_err(|error| {
                 MetaError::new(MetaErrorKind::Io, "cannot start the metadata thread").with_source(error)
             })?;
-        Ok(Self { requests, thread: Mutex::new(Some(thread)) })
+        Ok(Self { requests, thread: Mutex::new(Some(thread)), file })
     }
 
     /// Finishes all earlier requests, closes the file and stops the thread. Later requests fail.

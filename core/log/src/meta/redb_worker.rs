@@ -3,12 +3,14 @@
 use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use redb::{Builder, Database, ReadableDatabase, ReadableTable, Table, TableDefinition};
 use tokio::sync::{mpsc, oneshot};
 
 use super::contract::MetaChange;
+use super::meta_file::MetaFile;
 use crate::disk::{Disk, RealDisk};
 use crate::error::{MetaError, MetaErrorKind};
 
@@ -36,12 +38,18 @@ pub(super) enum Request {
 pub(super) struct RedbWorker {
     database: Option<Database>,
     open: Opener,
+    file: Arc<MetaFile>,
     inbox: mpsc::Receiver<Request>,
 }
 
 impl RedbWorker {
-    pub(super) fn new(database: Database, open: Opener, inbox: mpsc::Receiver<Request>) -> Self {
-        Self { database: Some(database), open, inbox }
+    pub(super) fn new(
+        database: Database,
+        open: Opener,
+        file: Arc<MetaFile>,
+        inbox: mpsc::Receiver<Request>,
+    ) -> Self {
+        Self { database: Some(database), open, file, inbox }
     }
 
     /// Serves until a request to close, or until every sender of requests is dropped.
@@ -79,7 +87,7 @@ impl RedbWorker {
             return;
         }
         let (changes, answers): (Vec<_>, Vec<_>) = commits.into_iter().unzip();
-        match self.attempt(|db| transact(db, &changes)) {
+        match self.check_file().and_then(|()| self.attempt(|db| transact(db, &changes))) {
             Ok(outcomes) => {
                 for (outcome, answer) in outcomes.into_iter().zip(answers) {
                     let _ = answer.send(outcome);
@@ -93,11 +101,18 @@ impl RedbWorker {
         }
     }
 
+    /// Fails if the next start would not find what is written to the open file.
+    fn check_file(&self) -> Result<(), MetaError> {
+        let Some(path) = self.file.lost() else { return Ok(()) };
+        let message = format!("{} was removed, moved or replaced while it was in use", path.display());
+        Err(MetaError::new(MetaErrorKind::Io, message))
+    }
+
     /// Runs an operation on the open file. After a failure, the next operation reopens it.
     fn attempt<T>(&mut self, run: impl FnOnce(&Database) -> Result<T, redb::Error>) -> Result<T, MetaError> {
         let database = match self.database.take() {
             Some(database) => database,
-            None => (self.open)()?,
+            None => self.check_file().and_then(|()| (self.open)())?,
         };
         match run(&database) {
             Ok(done) => {

@@ -165,7 +165,7 @@ impl Committer {
         let mut state = shared.state.lock();
         let next = state.next_lsn;
         let (waiting, cause) = state.repaired(repair, answer);
-        shared.metrics.latched.set(i64::from(state.failure.is_some()));
+        shared.metrics.latched.set(i64::from(state.failure.is_some() || state.halted.is_some()));
         let tries = state.failure.as_ref().map(|failure| failure.failed());
         drop(state);
         match answer {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::ticket::Unanswered;
-use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
+use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind, io_causes};
 use crate::id::GroupSequence;
 use crate::wal::provider::outcome::StorageOutcome;
 
@@ -35,7 +35,7 @@ pub enum LogState {
         /// The time until the next automatic attempt.
         next_try: Duration,
     },
-    /// A component panicked. Only a restart recovers the log.
+    /// A component panicked, or the log was halted. Only a restart recovers the log.
     Broken {
         /// The cause.
         cause: Error,
@@ -53,6 +53,11 @@ impl FailureCause {
     /// A group could not be made durable.
     pub(super) fn storage(error: &StorageError) -> Self {
         let (undone, in_doubt) = match error.kind() {
+            _ if io_causes(error).any(|kind| kind == std::io::ErrorKind::FileTooLarge) => (
+                "a log file has reached the size limit: the write did not happen",
+                "a log file has reached the size limit: the write may have happened; read the key to check \
+                 once writes resume",
+            ),
             StorageErrorKind::Full => (
                 "the disk is full: the write did not happen; free some space, and writes resume automatically",
                 "the disk is full: the write may have happened; free some space, and read the key to check \
@@ -138,6 +143,27 @@ impl LogFailure {
     pub(super) fn next_try(&self) -> Instant {
         let doublings = self.failed.saturating_sub(1).min(10);
         self.tried + LONGEST_PAUSE.min(FIRST_PAUSE * 2_u32.pow(doublings))
+    }
+}
+
+/// Groups that have failed with no durable group in between. The log may have been repaired after each of them.
+pub(super) struct FailureStreak {
+    first: Instant,
+    last: Instant,
+    cause: Error,
+}
+
+impl FailureStreak {
+    /// Adds a failure to `streak`, or starts a new one.
+    pub(super) fn extend(streak: Option<Self>, cause: Error) -> Self {
+        let now = Instant::now();
+        Self { first: streak.map_or(now, |streak| streak.first), last: now, cause }
+    }
+
+    /// Returns the age and the latest cause of a streak that spans `after`, unless writers have stopped trying.
+    pub(super) fn lasts(&self, after: Duration) -> Option<(Duration, Error)> {
+        let is_current = self.last - self.first >= after && self.last.elapsed() < 2 * after;
+        is_current.then(|| (self.first.elapsed(), self.cause.clone()))
     }
 }
 

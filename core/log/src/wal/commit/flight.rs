@@ -70,6 +70,11 @@ pub(super) struct Flights {
 }
 
 impl Flights {
+    /// Returns how long the oldest group has been in flight.
+    pub(super) fn oldest_age(&self) -> Option<Duration> {
+        self.list.front().map(|flight| flight.since.elapsed())
+    }
+
     pub(super) fn len(&self) -> usize {
         self.list.len()
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::committer_slot::CommitterSlot;
-use super::failure::{FailureCause, LogFailure, LogState, Repair};
+use super::failure::{FailureCause, FailureStreak, LogFailure, LogState, Repair};
 use super::flight::{Flights, InFlight, Landed, OldestGroup};
 use super::group_commit::BRIEF;
 use super::pending::{Pending, Seal};
@@ -55,6 +55,10 @@ pub(super) struct WriterState {
     pub(super) flights: Flights,
     pub(super) repair: Option<Repair>,
     pub(super) failure: Option<LogFailure>,
+    /// The failures since the last durable group.
+    pub(super) streak: Option<FailureStreak>,
+    /// The error for all later writes. No repair clears it.
+    pub(super) halted: Option<Error>,
     attempts: u64,
     /// How often writes have failed.
     pub(super) failures: u64,
@@ -91,6 +95,8 @@ impl WriterState {
             flights: Flights::default(),
             repair: None,
             failure: None,
+            streak: None,
+            halted: None,
             attempts: 0,
             failures: 0,
             slot: CommitterSlot::default(),
@@ -300,6 +306,7 @@ impl WriterState {
     /// The oldest group was applied. Returns how many writers wait for it.
     pub(super) fn applied(&mut self, landed: &Landed) -> usize {
         self.is_brief = landed.since.elapsed() < BRIEF;
+        self.streak = None;
         let writers = self.flights.applied();
         self.company = writers + self.pending.writers() + self.queue.len();
         writers
@@ -325,7 +332,9 @@ impl WriterState {
             %error,
             "cannot make a group durable; its writes and all later pending writes fail"
         );
-        self.failure = Some(LogFailure::new(FailureCause::storage(error)));
+        let cause = FailureCause::storage(error);
+        self.streak = Some(FailureStreak::extend(self.streak.take(), cause.undone.clone()));
+        self.failure = Some(LogFailure::new(cause));
         self.failures += 1;
         self.company = 0;
         waiting.add_undone(pending.ticket);
@@ -407,6 +416,9 @@ impl WriterState {
 
     /// Whether it takes writes.
     pub(super) fn log_state(&self) -> LogState {
+        if let Some(cause) = &self.halted {
+            return LogState::Broken { cause: cause.clone() };
+        }
         match &self.failure {
             None => LogState::Working,
             Some(failure) if !failure.is_repairable() => {

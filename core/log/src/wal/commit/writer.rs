@@ -16,7 +16,7 @@ use super::runner::CommitRunner;
 use super::state::WriterState;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
 use crate::limits::{Limits, MAX_GROUPS_IN_FLIGHT};
 use crate::record::{Group, Mutation};
@@ -263,7 +263,26 @@ impl Writer {
 
     /// Returns the error that writes currently fail with, if any.
     pub fn failure(&self) -> Option<Error> {
-        self.0.state.lock().failure.as_ref().map(|failure| failure.cause.undone.clone())
+        let state = self.0.state.lock();
+        state.halted.clone().or_else(|| state.failure.as_ref().map(|failure| failure.cause.undone.clone()))
+    }
+
+    /// Returns for how long, and why, no write has succeeded, if writers have been trying for at least `after`.
+    ///
+    /// [`log_state`](Self::log_state) misses two such cases: every group fails but every repair succeeds, or the disk
+    /// hangs and the commit deadline is long.
+    pub fn stall(&self, after: Duration) -> Option<(Duration, Error)> {
+        let state = self.0.state.lock();
+        let hangs = state.flights.oldest_age().filter(|age| *age >= after);
+        let hangs = hangs.map(|age| (age, Error::new(ErrorKind::Unavailable, "the disk does not respond")));
+        state.streak.as_ref().and_then(|streak| streak.lasts(after)).or(hangs)
+    }
+
+    /// Permanently rejects new writes, local and replicated, with `cause`. Writes that were already accepted finish.
+    pub fn halt(&self, cause: Error) {
+        let mut state = self.0.state.lock();
+        state.halted.get_or_insert(cause);
+        self.0.metrics.latched.set(1);
     }
 
     /// Returns whether the log accepts writes and, if it does not, the cause and the progress of the repair.
@@ -316,6 +335,9 @@ impl WriterShared {
         let mut state = self.state.lock();
         if state.stopping {
             return Err(Error::shutting_down());
+        }
+        if let Some(cause) = &state.halted {
+            return Err(cause.clone());
         }
         if let Some(failure) = &state.failure {
             let cause = failure.cause.undone.clone();

@@ -17,6 +17,7 @@ mod decoders;
 mod filling;
 mod format;
 mod index;
+mod lost_files;
 mod offline;
 mod opening;
 mod places;

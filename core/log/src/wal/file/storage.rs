@@ -15,7 +15,7 @@ use super::segments::Segments;
 use super::writing::given_up;
 use crate::causal::OriginMarks;
 use crate::disk::Disk;
-use crate::error::{StorageError, StorageErrorKind};
+use crate::error::{StorageError, StorageErrorKind, is_out_of_space};
 use crate::id::{ClusterId, GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::Limits;
 use crate::record::Group;
@@ -59,8 +59,7 @@ impl std::fmt::Debug for FileStorage {
 }
 
 pub(super) fn failed(what: impl std::fmt::Display, error: io::Error) -> StorageError {
-    let full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
-    let kind = if full { StorageErrorKind::Full } else { StorageErrorKind::Io };
+    let kind = if is_out_of_space(error.kind()) { StorageErrorKind::Full } else { StorageErrorKind::Io };
     StorageError::new(kind, what.to_string()).with_source(error)
 }
 
@@ -242,6 +241,10 @@ impl WalStorage for FileStorage {
 
     fn files(&self) -> io::Result<Option<Vec<CopiedFile>>> {
         self.copied_files().map(Some)
+    }
+
+    fn lost_file(&self) -> Option<PathBuf> {
+        self.find_lost_file()
     }
 
     fn bytes_after(&self, lsn: Lsn) -> u64 {

@@ -4,6 +4,7 @@ mod rig;
 
 mod at_rest;
 mod filling;
+mod lost_files;
 mod model;
 mod opening;
 mod overtaken;

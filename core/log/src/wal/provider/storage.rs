@@ -1,6 +1,7 @@
 //! [`WalStorage`]: the contract of a log provider, which makes groups durable.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -178,6 +179,14 @@ pub trait WalStorage: Send + Sync + 'static {
     /// Fails if a file cannot be opened.
     fn files(&self) -> io::Result<Option<Vec<CopiedFile>>> {
         Ok(None)
+    }
+
+    /// Returns a file of the log that another program has removed, moved, replaced or truncated. Blocks.
+    ///
+    /// Writes to an open file succeed even then, so a site calls this periodically and stops accepting writes if it
+    /// returns a file. The default, for logs that are not stored in files, returns `None`.
+    fn lost_file(&self) -> Option<PathBuf> {
+        None
     }
 
     /// Returns the size in bytes of the groups from `lsn` to the end, within the precision of the index.

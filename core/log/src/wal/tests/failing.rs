@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::rig::Rig;
-use crate::error::StorageErrorKind;
+use crate::error::{Error, ErrorKind, StorageErrorKind};
 use crate::id::Lsn;
 use crate::limits::Limits;
 use crate::record::Mutation;
@@ -192,4 +192,36 @@ async fn a_provider_that_panics_leaves_nobody_waiting_and_the_log_says_that_only
         .await
         .expect("there is nothing to wait for");
     rig.tasks.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_that_keep_failing_are_a_stall_although_every_repair_succeeds() {
+    let (rig, after) = (Rig::single(Limits::default()).await, Duration::from_secs(30));
+    rig.faults.always(WalCall::Append, FULL);
+    for _ in 0..3 {
+        rig.put("a").await.expect_err("fails");
+        assert!(rig.works() && rig.writer.stall(after).is_none());
+        tokio::time::sleep(Duration::from_secs(10)).await;
+    }
+    rig.put("a").await.expect_err("fails");
+    let (lasted, cause) = rig.writer.stall(after).expect("a stall");
+    assert!(lasted >= after && cause.to_string().contains("full"), "{lasted:?}: {cause}");
+    rig.faults.heal();
+    rig.put("a").await.expect("written");
+    assert!(rig.writer.stall(after).is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_halted_log_stays_halted_when_a_repair_succeeds() {
+    let rig = Rig::single(Limits::default()).await;
+    rig.faults.order(WalCall::Append, 1, IO);
+    rig.faults.order(WalCall::Reconcile, 1, WalFault::Late(Duration::from_secs(1)));
+    let (failed, ()) = tokio::join!(rig.put("a"), async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        rig.writer.halt(Error::new(ErrorKind::Unavailable, "its files are gone"));
+    });
+    failed.expect_err("fails");
+    assert_eq!(rig.put("b").await.expect_err("rejected").to_string(), "its files are gone");
+    assert!(matches!(rig.writer.log_state(), LogState::Broken { .. }));
+    assert_eq!(rig.metric("tidewire_wal_failing"), 1);
 }
