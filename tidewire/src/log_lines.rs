@@ -22,5 +22,7 @@ pub(crate) fn init() {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .with_target(false)
+        // Reporting a failed write to standard error would panic, for example at the file size limit.
+        .log_internal_errors(false)
         .init();
 }

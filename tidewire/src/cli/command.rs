@@ -15,6 +15,7 @@ use super::consume::ConsumeArgs;
 use super::consumers::ConsumersCommand;
 use super::data::{DeleteArgs, KeyArgs, PutArgs, RangeArgs};
 use super::dump::DumpArgs;
+use super::file_size_limit::survive_file_size_limit;
 use super::generate::GenerateCommand;
 use super::letters::DeadLettersCommand;
 use super::load::LoadArgs;
@@ -149,6 +150,7 @@ pub(crate) fn main_with(types: &Types) -> ExitCode {
 }
 
 fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
+    survive_file_size_limit()?;
     let raw = out;
     let out: &mut dyn Write = &mut Printable(raw);
     match command {

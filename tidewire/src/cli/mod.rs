@@ -16,6 +16,7 @@ mod data;
 mod dump;
 mod failure;
 mod file_form;
+mod file_size_limit;
 mod generate;
 mod hyphens;
 mod input;
