@@ -83,6 +83,12 @@ impl ShipperHandle {
         status
     }
 
+    /// Returns a number that grows whenever the peer acknowledges more records or a seed advances.
+    #[doc(hidden)]
+    pub fn advances(&self) -> u64 {
+        self.board.advances()
+    }
+
     /// Returns the error that ended the last session or connection attempt. Returns `None` once a new session is open,
     /// and while the shipper is paused.
     pub fn failure(&self) -> Option<ShipError> {

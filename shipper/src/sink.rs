@@ -97,7 +97,7 @@ impl Shipper {
     /// last acknowledged position of the previous run, and is only used to report the lag.
     pub fn new(config: ShipperConfig, log: Arc<dyn LogView>, checkpoint: Option<Cursor>) -> Self {
         let metrics = config.metrics.peer(&log.identity().tree, &config.peer.peer);
-        let board = StatusBoard::new(log, config.wall.clone(), metrics.clone(), checkpoint);
+        let board = StatusBoard::new(log, &config, metrics.clone(), checkpoint);
         Self {
             board: Arc::new(board),
             metrics,

@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{ClusterId, Hlc, Lsn};
+use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag};
 use tidewire_core::tree::LogView;
 use tokio::time::Instant;
 
 use crate::error::ShipError;
+use crate::forward::Forward;
 use crate::metrics::PeerMetrics;
 use crate::session::ledger::PeerMarks;
+use crate::sink::ShipperConfig;
 
 /// The state of a shipper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -99,6 +101,10 @@ struct CurrentStatus {
     behind_since_ms: Option<u64>,
     /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
+    /// The number of times that the peer has acknowledged more records, or that a seed got further than before.
+    advances: u64,
+    /// The furthest that any attempt at the current seed has got, in bytes.
+    seeded_bytes: u64,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -107,12 +113,14 @@ pub(crate) struct StatusBoard {
     log: Arc<dyn LogView>,
     wall: Arc<dyn WallClock>,
     metrics: PeerMetrics,
+    /// The peer's own origin, if the link forwards the writes of all other origins.
+    forwards_all_but: Option<OriginTag>,
 }
 
 impl StatusBoard {
     pub(crate) fn new(
         log: Arc<dyn LogView>,
-        wall: Arc<dyn WallClock>,
+        config: &ShipperConfig,
         metrics: PeerMetrics,
         checkpoint: Option<Cursor>,
     ) -> Self {
@@ -129,8 +137,16 @@ impl StatusBoard {
             sessions: 0,
             behind_since_ms: None,
             noticed_ms: None,
+            advances: 0,
+            seeded_bytes: 0,
         };
-        Self { now: Mutex::new(now), log, wall, metrics }
+        let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
+        Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
+    }
+
+    /// Returns a number that grows whenever the peer gets further. Reconnecting does not change it.
+    pub(crate) fn advances(&self) -> u64 {
+        self.now.lock().advances
     }
 
     /// Records that a session has opened. Returns whether the excluded origins or their reasons have changed.
@@ -140,7 +156,7 @@ impl StatusBoard {
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
         (now.peer, now.acked) = (Some(peer), Some(cursor));
-        now.sessions += 1;
+        (now.sessions, now.seeded_bytes) = (now.sessions + 1, 0);
         now.left_out != before
     }
 
@@ -175,6 +191,10 @@ impl StatusBoard {
                 (waits, _) => waits,
             };
             if now.peer.as_ref() != Some(peer) {
+                let covered =
+                    |marks: &PeerMarks| marks.values().map(OriginMarks::covered).fold(0, u64::saturating_add);
+                now.advances +=
+                    u64::from(now.peer.as_ref().is_some_and(|before| covered(before) < covered(peer)));
                 now.peer = Some(peer.clone());
             }
             now.acked = Some(cursor);
@@ -187,6 +207,8 @@ impl StatusBoard {
     pub(crate) fn seeding(&self, peer: &ClusterId, bytes: u64) {
         let mut now = self.now.lock();
         (now.state, now.failure) = (ShipperState::Waiting, None);
+        now.advances += u64::from(bytes > now.seeded_bytes);
+        now.seeded_bytes = now.seeded_bytes.max(bytes);
         now.reason = Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent"));
     }
 
@@ -217,15 +239,20 @@ impl StatusBoard {
 
     /// The status now. Also brings the gauges up to date.
     pub(crate) fn read(&self) -> ShipperStatus {
-        let (peer, acked) = {
+        let (peer, acked, is_open) = {
             let now = self.now.lock();
-            (now.peer.clone(), now.acked)
+            (
+                now.peer.clone(),
+                now.acked,
+                matches!(now.state, ShipperState::Streaming | ShipperState::Waiting),
+            )
         };
         let end = self.log.end();
         let acked = acked.filter(|acked| acked.incarnation == end.incarnation);
         let from = acked.map_or(Lsn::ZERO, |acked| acked.lsn);
         let entries = match &peer {
-            Some(peer) => self.behind(peer),
+            Some(peer) if is_open => self.behind(peer),
+            Some(peer) => self.behind(peer) + self.unannounced(peer),
             None => end.lsn.since(from),
         };
         let mut lag = Lag { entries, bytes: self.log.bytes_after(from), seconds: 0 };
@@ -250,6 +277,14 @@ impl StatusBoard {
             last_ack: now.last_ack.map(|at| at.elapsed()),
             sessions: now.sessions,
         }
+    }
+
+    /// Counts the records of origins that a relay has learned of since its last session. The next session offers them.
+    fn unannounced(&self, peer: &PeerMarks) -> u64 {
+        let Some(receiver) = self.forwards_all_but else { return 0 };
+        let (own, marks) = (self.log.identity().origin(), self.log.standing().progress.watermarks);
+        let is_new = |origin: &OriginTag| ![own, receiver].contains(origin) && !peer.contains_key(origin);
+        marks.iter().filter(|(origin, _)| is_new(origin)).map(|(_, marks)| marks.covered()).sum()
     }
 
     /// Records of the log that a peer does not cover.

@@ -1,6 +1,6 @@
 //! [`Slot`]: the state of one peer and tree that persists across sessions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -137,6 +137,11 @@ impl Slot {
     /// The origins that the present session carries.
     pub(crate) fn carried(&self) -> Vec<OriginTag> {
         self.state.lock().live.iter().flat_map(|port| port.origins().collect::<Vec<_>>()).collect()
+    }
+
+    /// The origins whose records the peer has announced, in this session or an earlier one.
+    pub(crate) fn announced(&self) -> BTreeSet<OriginTag> {
+        self.state.lock().tails.keys().map(|(origin, _)| *origin).collect()
     }
 
     /// Ends the session that is there.
@@ -287,10 +292,8 @@ impl Slot {
                 ReceiveState::Waiting,
                 Some(format!("{} is asked to pause ({}): {detail}", self.peer, kind.name())),
             ),
-            (_, _, _, Some(WaitsFor { origin, hlc, seconds, bytes })) => {
-                let reason = format!(
-                    "{bytes} bytes are waiting for writes from {origin} up to {hlc} ({seconds:.1} s)"
-                );
+            (_, _, _, Some(WaitsFor { origin, seconds, bytes, .. })) => {
+                let reason = format!("{bytes} bytes are waiting for writes from {origin} ({seconds:.1} s)");
                 (ReceiveState::Waiting, Some(reason))
             }
             _ if state.heard.elapsed() >= SILENT => {

@@ -1,5 +1,7 @@
 //! [`BlockedOrigin`]: reports which dependency an origin's writes are waiting for.
 
+use std::collections::BTreeSet;
+
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
 
 use crate::apply::applier::Applier;
@@ -42,6 +44,12 @@ impl Applier {
 }
 
 impl Server {
+    /// Returns the origins whose writes `peer` has announced for `tree` since this node started.
+    pub fn announced_origins(&self, peer: &ClusterId, tree: &TreeName) -> BTreeSet<OriginTag> {
+        let state = self.inner.state.lock();
+        state.peers.get(peer).and_then(|peer| Some(peer.slots.get(tree)?.announced())).unwrap_or_default()
+    }
+
     /// Returns the peers whose open links carry the writes of `origin` to `tree`.
     pub fn carriers(&self, tree: &TreeName, origin: OriginTag) -> Vec<ClusterId> {
         let state = self.inner.state.lock();

@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::directory::DataDirectory;
+use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner, Meta};
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
@@ -261,6 +262,8 @@ impl ClusterBuilder {
             boot,
             random,
             log_bounds: Mutex::new(LogBounds::new(&limits)),
+            site_files: Arc::new(SiteFiles::open(disk.as_ref(), &directory.root, &meta)?),
+            stall_timers: Mutex::default(),
             limits,
             tasks,
             disk,

@@ -28,9 +28,12 @@ use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::builder::ClusterBuilder;
 use super::directory::DataDirectory;
+use super::directory_watch::SiteFiles;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::sinks::Sinks;
+use super::stall_timers::StallTimers;
+use super::stalls::Delivery;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
 use crate::config::{self, ClusterConfig, Types};
@@ -75,6 +78,8 @@ pub(super) struct Inner {
     pub(super) tasks: Tasks,
     pub(super) disk: Arc<dyn Disk>,
     pub(super) directory: DataDirectory,
+    pub(super) site_files: Arc<SiteFiles>,
+    pub(super) stall_timers: Mutex<StallTimers<Delivery>>,
     pub(super) meta: Meta,
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
@@ -215,6 +220,8 @@ impl Cluster {
         self.0.links.complete_roll();
         self.0.links.connect(&self.0.random).await?;
         self.catch_up();
+        self.watch_directory();
+        self.watch_progress();
         self.start_sinks().await
     }
 
@@ -346,6 +353,9 @@ impl Cluster {
         }
         if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
             return Err(Error::shutting_down());
+        }
+        if let Some(loss) = self.0.site_files.loss() {
+            return Err(loss);
         }
         let name = TreeName::new(&settings.name)?;
         self.finish_removal(name.as_str()).await?;

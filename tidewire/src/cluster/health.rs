@@ -6,17 +6,14 @@ use tidewire_core::wal::LogState;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use crate::status::{
-    DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SnapshotStatus, Status,
-    TreeStatus, WaitsFor,
+    DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SinkStatus,
+    SnapshotStatus, Status, TreeStatus,
 };
-
-/// How long a write may wait for its dependencies before the site reports itself as degraded.
-const STALLED_SECONDS: u64 = 60;
 
 impl Cluster {
     /// Returns the current status of the site, with its trees, peers, sinks and health.
     pub fn status(&self) -> Status {
-        let peers = self.links();
+        let (peers, sinks) = (self.links(), self.0.sinks.status());
         Status {
             cluster: self.id().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -27,11 +24,11 @@ impl Cluster {
                 replication: self.replication_address(),
                 refused: self.0.links.refused_callers(),
             },
-            health: self.health(),
+            health: self.health(&peers, &sinks),
             trees: self.trees().iter().map(|tree| self.tree_status(tree)).collect(),
             peers,
             members: self.peers(),
-            sinks: self.0.sinks.status(),
+            sinks,
         }
     }
 
@@ -81,6 +78,10 @@ impl Cluster {
     }
 
     fn failures(&self) -> Vec<String> {
+        if let Some(loss) = self.0.site_files.loss() {
+            // Every tree and the metadata store fail for this one reason.
+            return vec![loss.to_string()];
+        }
         let logs = self.trees().into_iter().filter_map(|tree| {
             let said = match tree.log_state() {
                 LogState::Working => return None,
@@ -99,22 +100,18 @@ impl Cluster {
             .panics()
             .into_iter()
             .map(|panic| format!("a task panicked: {panic}; restart the node"));
-        let clock = self.0.clock.doubt().map(|doubt| doubt.to_string());
+        let clock =
+            self.0.clock.doubt().or_else(|| self.0.clock.renewal_failure()).map(|cause| cause.to_string());
         let memory = self.0.limits.memory.refuses(0);
         clock.into_iter().chain(logs).chain(memory).chain(panics).collect()
     }
 
-    fn health(&self) -> Health {
+    fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Health {
         let failures = self.failures();
         let state = if !failures.is_empty() { HealthState::Failing } else { HealthState::Ok };
-        let refused = self.links().into_iter().filter(|peer| peer.state == PeerState::Refused);
+        let refused = links.iter().filter(|peer| peer.state == PeerState::Refused);
         let refusals = refused.map(|peer| {
-            format!(
-                "peer {} ({}): {}",
-                peer.id,
-                peer.tree,
-                peer.reason.unwrap_or_else(|| "refused".to_owned())
-            )
+            format!("peer {} ({}): {}", peer.id, peer.tree, peer.reason.as_deref().unwrap_or("refused"))
         });
         let reasons: Vec<String> = self
             .stopping()
@@ -126,7 +123,8 @@ impl Cluster {
             .chain(self.0.links.certificate_trouble())
             .chain(refusals)
             .chain(self.0.links.doubtful())
-            .chain(self.stalls())
+            .chain(self.stalls(links, sinks))
+            .chain(self.dead_letter_reasons(sinks))
             .chain(self.0.sinks.troubles())
             .chain(self.paused_consumers())
             .collect();
@@ -138,7 +136,12 @@ impl Cluster {
     fn paused_consumers(&self) -> Vec<String> {
         let of_tree = |tree: &Tree| {
             let name = tree.identity().tree.clone();
-            let said = move |(consumer, why)| format!("consumer {consumer} of tree {name} is paused: {why}");
+            let said = move |(consumer, why)| {
+                format!(
+                    "consumer {consumer} of tree {name} is paused: {why}; fix the cause, then run `tidewire \
+                     consumers resume {consumer} --tree {name}`"
+                )
+            };
             tree.paused_consumers().into_iter().map(said).collect::<Vec<_>>()
         };
         self.trees().iter().flat_map(of_tree).collect()
@@ -174,31 +177,6 @@ impl Cluster {
             waiting: self.0.links.waiting(&tree.identity().tree),
             readers: self.reader_statuses(tree),
         }
-    }
-
-    /// One reason for each origin whose writes have waited long.
-    fn stalls(&self) -> Vec<String> {
-        let now = self.0.clock.wall_millis();
-        let mut stalls = Vec::new();
-        for tree in self.trees() {
-            let name = &tree.identity().tree;
-            for held in self.0.links.waiting(name) {
-                let seconds = now.saturating_sub(held.since_ms) / 1_000;
-                if seconds < STALLED_SECONDS {
-                    continue;
-                }
-                let WaitsFor { origin, hlc, from, .. } = held.waits_for;
-                let from: Vec<String> =
-                    from.iter().map(|from| format!("{} is {}", from.peer, from.state.name())).collect();
-                let from = if from.is_empty() { "no peer sends them".to_owned() } else { from.join(", ") };
-                stalls.push(format!(
-                    "tree {name}: {} bytes from {} have waited {seconds} s for writes from {origin} \
-                     up to {hlc}: {from}",
-                    held.bytes, held.origin
-                ));
-            }
-        }
-        stalls
     }
 }
 

@@ -9,11 +9,14 @@ mod api;
 mod backup;
 mod builder;
 mod directory;
+mod directory_watch;
 mod handle;
 mod health;
 mod peers;
 mod reload;
 mod sinks;
+mod stall_timers;
+mod stalls;
 mod trees;
 
 #[cfg(feature = "server")]

@@ -210,6 +210,7 @@ impl Consumer {
         let lasts = Duration::from_millis(record.options().lease_millis);
         let until = (!is_task).then(|| Instant::now() + lasts);
         *self.slot.life.lock() = Some(Life { epoch: record.epoch, until });
+        self.tree.0.consumers.activity.leased(&self.name);
     }
 
     /// Returns whether the worker was active recently. Activity before a restart of this node is unknown, so such a

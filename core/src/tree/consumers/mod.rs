@@ -19,6 +19,7 @@ mod records;
 mod registry;
 mod settling;
 mod source;
+mod stalls;
 mod waking;
 
 #[cfg(test)]

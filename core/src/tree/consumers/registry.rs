@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
 use super::source::Source;
+use super::stalls::WorkerActivity;
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
 use crate::record::Group;
@@ -67,6 +68,7 @@ impl Slot {
 #[derive(Debug)]
 pub(in crate::tree) struct Consumers {
     pub(super) gauges: ConsumerGauges,
+    pub(super) activity: WorkerActivity,
     slots: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
     /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
@@ -81,6 +83,7 @@ impl Consumers {
     pub(in crate::tree) fn new(metrics: &ConsumerMetrics, tree: &TreeName) -> Self {
         Self {
             gauges: metrics.of(tree),
+            activity: WorkerActivity::default(),
             slots: Mutex::default(),
             is_used: AtomicBool::new(false),
             stirred: Latest::new(0),

@@ -90,6 +90,9 @@ impl Consumer {
             }
             let effects = if *outcome == Outcome::Ack { effects.clone() } else { Batch::new() };
             if self.commit(change, effects).await? {
+                if matches!(outcome, Outcome::Ack | Outcome::DeadLetter(_)) {
+                    self.tree.0.consumers.activity.clear(&self.name);
+                }
                 let gauges = &self.tree.0.consumers.gauges;
                 gauges.acknowledged.inc_by(u64::from(*outcome == Outcome::Ack));
                 gauges.failed.inc_by(u64::from(matches!(outcome, Outcome::Retry { .. })));
@@ -160,6 +163,9 @@ impl Consumer {
             }
             if change.mutations.is_empty() || self.commit(change, Batch::new()).await? {
                 self.tree.0.consumers.gauges.acknowledged.inc_by(items);
+                if items > 0 {
+                    self.tree.0.consumers.activity.clear(&self.name);
+                }
                 if !is_done {
                     self.lives(&record);
                     return Ok(false);

@@ -9,3 +9,4 @@ mod recovery;
 mod replay;
 mod retention;
 pub(super) mod snapshot;
+mod storage_checks;

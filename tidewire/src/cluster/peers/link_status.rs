@@ -2,7 +2,7 @@
 
 use tidewire_applier::{Held, ReceiveState, ReceiveStatus};
 use tidewire_core::id::{ClusterId, TreeName};
-use tidewire_core::tree::LogView;
+use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_shipper::{ShipError, ShipperStatus};
 
 use super::links::{Links, ReplicatedTree, consumer};
@@ -50,6 +50,17 @@ impl Links {
         }
         all.sort_by(|a, b| (&a.id, &a.tree, a.direction as u8).cmp(&(&b.id, &b.tree, b.direction as u8)));
         all
+    }
+
+    /// Returns a number that changes whenever the link makes progress, or `None` if the link no longer exists.
+    pub(in crate::cluster) fn position(&self, link: &PeerStatus) -> Option<u64> {
+        let (peer, name) = (ClusterId::new(&link.id).ok()?, TreeName::new(&link.tree).ok()?);
+        if link.direction == Direction::Send {
+            return Some(self.state.lock().shippers.get(&(peer, name))?.advances());
+        }
+        let tree = self.state.lock().trees.get(&name)?.tree.clone();
+        let (origins, applied) = (self.server()?.announced_origins(&peer, &name), tree.progress().watermarks);
+        Some(origins.iter().filter_map(|origin| Some(applied.origin(*origin)?.covered())).sum())
     }
 
     /// Records of a tree that wait for writes of other clusters.

@@ -381,7 +381,10 @@ impl Sinks {
             let lost = status.state == SinkState::Starting && status.reason.is_some();
             if bad || lost {
                 let reason = status.reason.unwrap_or_default();
-                troubles.push(format!("sink {name} ({tree}) is {}: {reason}", status.state.name()));
+                let retries = status.state == SinkState::BackingOff;
+                let advice =
+                    if retries { "; check its destination; the sink retries automatically" } else { "" };
+                troubles.push(format!("sink {name} ({tree}) is {}: {reason}{advice}", status.state.name()));
             }
         }
         for ((tree, name), (_, reason)) in &*self.unstarted.lock() {

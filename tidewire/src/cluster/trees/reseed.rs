@@ -63,7 +63,10 @@ impl Cluster {
         let from = wish.from.as_ref().map_or_else(|| "a peer".to_owned(), ToString::to_string);
         let mut said = format!("tree {name}: reseeding, waiting for {from} to send a snapshot");
         let (unfit, others) = self.0.links.unfit_givers(name);
-        if !unfit.is_empty() {
+        if unfit.is_empty() {
+            said += "; if none arrives, check the links in `tidewire peers list`, or ask another peer with \
+                     `tidewire peers reseed PEER`";
+        } else {
             said += &format!("; {}", unfit.join("; "));
         }
         if !unfit.is_empty() && others == 0 {

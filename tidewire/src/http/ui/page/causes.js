@@ -235,7 +235,11 @@ export function causes(status, history, consumers = []) {
   // Add the node's health reasons, except those that already have a more detailed entry.
   const above = [
     ...status.sinks.filter((sink) => ofSink(status, sink)?.level === 'bad'),
-    ...status.peers.filter((link) => link.state === 'refused').map((link) => ({ ...link, name: link.id })),
+    ...status.sinks.filter((sink) => sink.state === 'paused').map((sink) => ({ ...sink, reason: 'paused' })),
+    ...status.peers.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
+      .map((link) => ({ ...link, name: link.id })),
+    ...[...status.peers, ...status.sinks].filter((source) => source.dead_letters)
+      .map(({ name, tree }) => ({ name: name ?? tree, tree, reason: 'dead letters' })),
     ...consumers.filter(({ now }) => now.state === 'paused').map(({ id, tree, now }) => ({ name: id, tree, reason: now.reason })),
   ];
   for (const reason of status.health.reasons.filter((reason) => !above.some((problem) => repeats(reason, problem)))) {

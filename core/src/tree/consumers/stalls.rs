@@ -1,0 +1,83 @@
+//! [`WorkerActivity`]: finds the consumers whose workers are active but complete no item.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::handle::{Consumer, ConsumerState};
+use super::pending::Next;
+use crate::tree::handle::Tree;
+
+/// A consumer that has completed an item this recently is not examined.
+const EXAMINED_AFTER: Duration = Duration::from_secs(5);
+/// A worker that has released an item counts as active for this long, because it usually claims the item again.
+const RETURNS_WITHIN: Duration = Duration::from_secs(15);
+/// A consumer is no longer tracked after this long without a lease. It exceeds the longest lease.
+const ABANDONED_AFTER: Duration = Duration::from_mins(11);
+
+/// The first and the last activity of workers since a consumer last completed an item.
+#[derive(Clone, Copy, Debug)]
+struct Activity {
+    first: Instant,
+    last: Instant,
+}
+
+/// The consumers that have had a worker since they last completed an item. Idle consumers have no entry.
+#[derive(Debug, Default)]
+pub(super) struct WorkerActivity(Mutex<BTreeMap<Arc<str>, Activity>>);
+
+impl WorkerActivity {
+    /// Records that a worker has acquired or renewed a consumer's lease.
+    pub(super) fn leased(&self, name: &Arc<str>) {
+        let now = Instant::now();
+        self.0.lock().entry(name.clone()).or_insert(Activity { first: now, last: now }).last = now;
+    }
+
+    /// Records that a consumer has completed an item, or has none to complete.
+    pub(super) fn clear(&self, name: &str) {
+        self.0.lock().remove(name);
+    }
+}
+
+impl Tree {
+    /// Returns the name, the waiting time and the state of each consumer whose workers have completed no pending item
+    /// for `after`. Call it every few seconds, because it also notices when a worker has nothing to do.
+    #[doc(hidden)]
+    pub fn stalled_consumers(&self, after: Duration) -> Vec<(String, Duration, ConsumerState)> {
+        let mut tracked = self.0.consumers.activity.0.lock().clone();
+        tracked.retain(|_, activity| activity.first.elapsed() >= EXAMINED_AFTER);
+        let stalled = tracked.into_iter().filter_map(|(name, activity)| {
+            let (state, waited) = (self.consumer(&*name).busy_state(activity)?, activity.first.elapsed());
+            (waited >= after).then(|| (name.to_string(), waited, state))
+        });
+        stalled.collect()
+    }
+}
+
+impl Consumer {
+    /// Returns the state if a worker is busy with a pending item. Otherwise updates or removes the consumer's entry.
+    fn busy_state(&self, activity: Activity) -> Option<ConsumerState> {
+        let (tracked, inactive) = (&self.tree.0.consumers.activity, activity.last.elapsed());
+        let current = self.own_record().and_then(|(record, _)| {
+            Ok((self.state(&record)?, !matches!(self.next(&record, None)?, Next::Nothing)))
+        });
+        match current {
+            Ok((state @ (ConsumerState::Leased(_) | ConsumerState::BackingOff { .. }), true)) => {
+                return Some(state);
+            }
+            Ok((ConsumerState::Waking, true)) if inactive < ABANDONED_AFTER => {
+                return (inactive < RETURNS_WITHIN).then_some(ConsumerState::Waking);
+            }
+            // The worker holds the lease and waits for items, so its time starts again.
+            Ok((ConsumerState::Leased(_), false)) => {
+                tracked.clear(&self.name);
+                tracked.leased(&self.name);
+            }
+            _ => tracked.clear(&self.name),
+        }
+        None
+    }
+}

@@ -1,0 +1,51 @@
+//! [`StallTimers`] measures for how long pending work has made no progress. Does no I/O.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// For each component with pending work, its position and the time at which it was first seen there.
+pub(super) struct StallTimers<K>(BTreeMap<K, (u64, Instant)>);
+
+impl<K> Default for StallTimers<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> StallTimers<K> {
+    /// Takes the position of every component that has pending work, and returns how long each has been at it.
+    ///
+    /// A component's timer restarts when its position changes, or after a call that does not include it.
+    pub(super) fn observe(
+        &mut self,
+        pending: impl IntoIterator<Item = (K, u64)>,
+        now: Instant,
+    ) -> Vec<Duration> {
+        let before = std::mem::take(&mut self.0);
+        let waited = pending.into_iter().map(|(key, position)| {
+            let since = before.get(&key).filter(|(was, _)| *was == position).map_or(now, |(_, since)| *since);
+            self.0.insert(key, (position, since));
+            now.saturating_duration_since(since)
+        });
+        waited.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timer_runs_only_while_there_is_work_and_the_position_stays() {
+        let (mut timers, start) = (StallTimers::default(), Instant::now());
+        let mut at = |second, pending: &[(&'static str, u64)]| -> Vec<u64> {
+            let waited = timers.observe(pending.iter().copied(), start + Duration::from_secs(second));
+            waited.iter().map(Duration::as_secs).collect()
+        };
+        assert_eq!(at(0, &[("stuck", 1), ("moving", 1), ("idle", 1)]), [0, 0, 0]);
+        assert_eq!(at(10, &[("stuck", 1), ("moving", 2)]), [10, 0]);
+        assert_eq!(at(25, &[("stuck", 1), ("moving", 2), ("idle", 1)]), [25, 15, 0]);
+    }
+}

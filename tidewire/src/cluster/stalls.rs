@@ -1,0 +1,211 @@
+//! Finds work that makes no progress, and describes its cause and the remedy for the site's health.
+//!
+//! Links and sinks are judged by their positions, not by their states, so a failure that has no state of its own is
+//! reported too. A background task samples the positions, because nobody may ask for the status for hours.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::tree::{ConsumerState, Tree};
+use tokio::time::{Instant, sleep};
+
+use super::handle::Cluster;
+use crate::status::{Direction, PeerState, PeerStatus, SinkStatus, WaitingStatus};
+
+/// The time between two samples.
+const SAMPLE_EVERY: Duration = Duration::from_secs(5);
+/// How long work may make no progress before it is reported. This leaves time for sampling and for delayed
+/// acknowledgements, so that every stall is reported within a minute.
+const STALLED_AFTER: Duration = Duration::from_secs(30);
+/// The same for consumers, whose workers may need a while for one item.
+const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
+
+/// A link or sink, by its tree and its name.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Delivery {
+    Send(String, String),
+    Receive(String, String),
+    Sink(String, String),
+}
+
+impl Cluster {
+    /// Starts the tasks that sample progress and that retry a failed renewal of the clock's ceiling.
+    pub(super) fn watch_progress(&self) {
+        let (inner, clock, stop) = (Arc::downgrade(&self.0), self.0.clock.clone(), self.stop_token());
+        let sampling = async move {
+            loop {
+                sleep(SAMPLE_EVERY).await;
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                cluster.stalls(&cluster.0.links.status(), &cluster.0.sinks.status());
+            }
+        };
+        let renewing = async move {
+            loop {
+                sleep(SAMPLE_EVERY).await;
+                clock.retry_renewal().await;
+            }
+        };
+        self.0.tasks.spawn("progress watch", async move {
+            tokio::select! { biased;
+                () = stop.cancelled() => {}
+                () = sampling => {}
+                () = renewing => {}
+            }
+        });
+    }
+
+    /// Takes a sample, and returns a health reason for everything that is stalled.
+    pub(super) fn stalls(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<String> {
+        let mut reasons = Vec::new();
+        for tree in self.trees() {
+            reasons.extend(stalled_writer(&tree));
+            reasons.extend(self.long_waits(&tree));
+            reasons.extend(stalled_consumers(&tree));
+        }
+        let links: Vec<&PeerStatus> = links.iter().filter(|link| link.lag.entries > 0).collect();
+        let sinks: Vec<&SinkStatus> = sinks.iter().filter(|sink| sink.lag.entries > 0).collect();
+        let link_positions = links.iter().map(|link| {
+            let kind = if link.direction == Direction::Send { Delivery::Send } else { Delivery::Receive };
+            (kind(link.tree.clone(), link.id.clone()), self.0.links.position(link).unwrap_or_default())
+        });
+        let sink_positions =
+            sinks.iter().map(|sink| (Delivery::Sink(sink.tree.clone(), sink.name.clone()), sink.delivered));
+        let positions: Vec<_> = link_positions.chain(sink_positions).collect();
+        let waited = self.0.stall_timers.lock().observe(positions, Instant::now());
+        let (of_links, of_sinks) = waited.split_at(links.len());
+        let stalled_links = links.iter().zip(of_links).filter(|(_, waited)| **waited >= STALLED_AFTER);
+        reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
+        let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
+        reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
+        reasons
+    }
+
+    /// Describes a link that has made no progress, unless another health reason already does.
+    fn stalled_link(&self, link: &PeerStatus, waited: Duration) -> Option<String> {
+        let PeerStatus { id, tree, .. } = link;
+        let member = self.peers().into_iter().find(|member| member.id == *id);
+        let advice = match (link.state, link.direction) {
+            (PeerState::Refused, _) => return None,
+            _ if member.as_ref().is_some_and(|member| member.sealed) => return None,
+            (PeerState::Paused, _) if member.is_some_and(|member| member.paused) => {
+                format!("run `tidewire peers resume {id}`")
+            }
+            (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
+            (PeerState::Connecting, Direction::Send) => format!(
+                "check that {id} is running and reachable, or run `tidewire peers seal {id}` if it is gone \
+                 permanently"
+            ),
+            (PeerState::Connecting, Direction::Receive) => {
+                format!("check that {id} is running and can reach this site")
+            }
+            (PeerState::Waiting, Direction::Receive) => {
+                "fix the other problems that this site reports".to_owned()
+            }
+            _ => format!("run `tidewire status` on {id} to see what holds it up"),
+        };
+        let work = if link.direction == Direction::Send { "send" } else { "receive" };
+        let cause = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
+        Some(format!(
+            "peer {id} ({tree}): no progress for {} s, with {} to {work}: {cause}; {advice}",
+            waited.as_secs(),
+            records(link.lag.entries)
+        ))
+    }
+
+    /// Describes each origin whose writes have long been waiting for the writes that they depend on.
+    fn long_waits(&self, tree: &Tree) -> Vec<String> {
+        let name = &tree.identity().tree;
+        let (waiting, now) = (self.0.links.waiting(name), self.0.links.wall.now_millis());
+        let describe = |WaitingStatus { origin, bytes, since_ms, waits_for, .. }| {
+            let seconds = Some(now.saturating_sub(since_ms) / 1_000)
+                .filter(|seconds| *seconds >= STALLED_AFTER.as_secs())?;
+            let sources: Vec<String> =
+                waits_for.from.iter().map(|from| format!("{} is {}", from.peer, from.state.name())).collect();
+            let sources =
+                if sources.is_empty() { "no peer sends them".to_owned() } else { sources.join(", ") };
+            let missing = waits_for.origin;
+            Some(format!(
+                "tree {name}: {bytes} bytes from {origin} have waited {seconds} s for writes from {missing}: \
+                 {sources}; restore the link from {missing}, or set forward = true for this site on a peer that \
+                 has those writes"
+            ))
+        };
+        waiting.into_iter().filter_map(describe).collect()
+    }
+
+    /// Returns a health reason for each tree and sink with dead letters, which wait for an operator.
+    pub(super) fn dead_letter_reasons(&self, sinks: &[SinkStatus]) -> Vec<String> {
+        let now = self.0.clock.wall_millis();
+        let of_trees = self.trees().into_iter().filter_map(|tree| {
+            let (name, letters) = (&tree.identity().tree, tree.dead_letters());
+            let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
+            Some(format!(
+                "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
+                 dead-letters list {name}`, then replay or drop them",
+                records(letters.len() as u64),
+                now.saturating_sub(oldest.first_seen_ms) / 1_000,
+                oldest.reason
+            ))
+        });
+        let of_sinks = sinks.iter().filter(|sink| sink.dead_letters > 0).map(|sink| {
+            let SinkStatus { name, tree, .. } = sink;
+            format!(
+                "dead letters of sink {name} ({tree}): the destination did not accept {}; see `tidewire \
+                 dead-letters list {tree} --sink {name}`, then replay or drop them",
+                records(sink.dead_letters)
+            )
+        });
+        of_trees.chain(of_sinks).collect()
+    }
+}
+
+fn records(count: u64) -> String {
+    if count == 1 { "1 record".to_owned() } else { format!("{count} records") }
+}
+
+/// Describes a log that accepts writes but completes none. A log that rejects writes is reported as failing instead.
+fn stalled_writer(tree: &Tree) -> Option<String> {
+    let (waited, cause) = tree.write_stall(STALLED_AFTER).filter(|_| tree.failure().is_none())?;
+    let (name, seconds) = (&tree.identity().tree, waited.as_secs());
+    Some(format!(
+        "tree {name}: no write has succeeded for {seconds} s: {cause}; check the disk that holds the log"
+    ))
+}
+
+/// Describes a sink that has made no progress, unless its state is already reported as a problem.
+fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
+    let SinkStatus { name, tree, state, .. } = sink;
+    let advice = match (state.as_str(), &sink.reason) {
+        ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}`"),
+        // Snapshot rows do not move the position. The sink itself notices a destination that stops accepting them.
+        ("running", Some(_)) if sink.failures == 0 => return None,
+        ("running", _) => {
+            format!("check its destination, or run `tidewire sinks restart {name} --tree {tree}`")
+        }
+        ("starting", None) => "check its destination and the disk that holds data_dir".to_owned(),
+        _ => return None,
+    };
+    let cause = sink.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
+    Some(format!(
+        "sink {name} ({tree}) is {state} and has delivered nothing for {} s, with {} pending{cause}; {advice}",
+        waited.as_secs(),
+        records(sink.lag.entries)
+    ))
+}
+
+fn stalled_consumers(tree: &Tree) -> Vec<String> {
+    let tree_name = &tree.identity().tree;
+    let describe = |(name, waited, state): (String, Duration, ConsumerState)| {
+        let cause = match state {
+            ConsumerState::Leased(worker) => format!("the worker {worker:?} has not finished its item"),
+            ConsumerState::BackingOff { stream, error, .. } => format!("an item of {stream} failed: {error}"),
+            _ => "its worker keeps returning the item unprocessed".to_owned(),
+        };
+        format!(
+            "consumer {name} of tree {tree_name} has completed no item for {} s: {cause}; check the worker, or \
+             run `tidewire consumers skip {name} --tree {tree_name}`",
+            waited.as_secs()
+        )
+    };
+    tree.stalled_consumers(CONSUMER_STALLED_AFTER).into_iter().map(describe).collect()
+}
