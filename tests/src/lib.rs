@@ -5,15 +5,19 @@
 //! demands that all sites hold the same state and everything that was acknowledged.
 
 mod appends;
+mod arrivals;
 mod clock;
 mod counters;
 mod demands;
 mod history;
 mod interests;
+mod pending_work;
 mod promises;
 mod sequences;
 mod sinks;
 mod site;
+mod site_work;
+mod stall_watcher;
 mod three_sites;
 mod topology;
 mod watch;
@@ -25,6 +29,7 @@ use std::ops::Range;
 pub use appends::{Appends, CONTESTED, Items, stream_items};
 pub use clock::SimClock;
 pub use history::{Entry, History};
+pub use pending_work::WorkKind;
 pub use promises::demand_promises_kept;
 pub use sequences::{Sequences, check_sequences};
 pub use sinks::{forgetful, values};

@@ -10,11 +10,14 @@ use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
-use tidewire_core::meta::MemMeta;
+use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
+use tidewire_core::wal::LogSource;
 
+use crate::arrivals::Arrivals;
 use crate::clock::SimClock;
+use crate::pending_work::{SiteProbe, SiteRun};
 
 /// The tree that simulations replicate.
 pub(crate) const TREE: &str = "t";
@@ -32,6 +35,10 @@ pub struct Site {
     pub faults: DiskFaults,
     disk: MemDisk,
     meta: MemMeta,
+    /// The metadata store of the current run, if the site was asked for one with faults.
+    faulty_meta: Option<FaultyMeta>,
+    log_provider: Option<Arc<dyn LogSource>>,
+    probe: Arc<Mutex<SiteProbe>>,
     peers: Vec<Peer>,
     accepts_clock: bool,
     cluster: Option<Cluster>,
@@ -51,6 +58,9 @@ impl Site {
             clock,
             disk: MemDisk::new(),
             meta: MemMeta::new(),
+            faulty_meta: None,
+            log_provider: None,
+            probe: Arc::default(),
             peers: Vec::new(),
             accepts_clock: false,
             cluster: None,
@@ -119,17 +129,46 @@ impl Site {
         self.accepts_clock = true;
     }
 
+    /// Stores its log with `provider` instead of in files. Call it before the first start.
+    pub fn store_log_with(&mut self, provider: Arc<dyn LogSource>) {
+        self.log_provider = Some(provider);
+    }
+
+    /// Makes [`meta_faults`](Self::meta_faults) available, from the next start.
+    pub fn allow_meta_faults(&mut self) {
+        self.faulty_meta = Some(FaultyMeta::new(Arc::new(self.meta.clone())));
+    }
+
+    /// Returns the handle that injects faults into its metadata store. The faults end when the site restarts.
+    pub fn meta_faults(&self) -> Option<&FaultyMeta> {
+        self.faulty_meta.as_ref()
+    }
+
+    /// Returns its disk, for changing files as another program would.
+    pub fn disk(&self) -> &MemDisk {
+        &self.disk
+    }
+
     /// Starts it.
     ///
     /// # Errors
     /// When it cannot open its files.
     pub async fn start(&mut self) -> Result<(), Error> {
         assert!(self.cluster.is_none(), "a site runs once");
-        let cluster = Cluster::builder(self.config())
+        let (arrivals, mut meta) = (Arrivals::default(), Arc::new(self.meta.clone()) as Arc<dyn MetaStore>);
+        if let Some(faulty) = &mut self.faulty_meta {
+            *faulty = FaultyMeta::new(meta);
+            meta = Arc::new(faulty.clone());
+        }
+        let mut builder = Cluster::builder(self.config());
+        if let Some(provider) = &self.log_provider {
+            builder = builder.log_provider(provider.clone());
+        }
+        let cluster = builder
             .disk(Arc::new(FaultyDisk::over_memory(self.disk.clone(), self.faults.clone())))
-            .meta(Arc::new(self.meta.clone()))
+            .meta(meta)
             .wall(Arc::new(self.clock.clone()))
-            .transport(Arc::new(self.network.endpoint(&self.id)))
+            .transport(Arc::new(arrivals.tap(self.network.endpoint(&self.id))))
             .random(self.random.fork())
             .limits(self.limits.clone())
             .simulated(Duration::from_millis(3))
@@ -139,7 +178,11 @@ impl Site {
         for peer in &self.peers {
             cluster.add_peer(peer.clone()).await?;
         }
-        *self.tree.lock() = Some(cluster.tree(TREE).await?);
+        let tree = cluster.tree(TREE).await?;
+        *self.tree.lock() = Some(tree.clone());
+        let run =
+            SiteRun { cluster: cluster.clone(), tree, arrivals, sinks: Vec::new(), consumers: Vec::new() };
+        self.probe.lock().run = Some(run);
         self.cluster = Some(cluster);
         Ok(())
     }
@@ -164,17 +207,21 @@ impl Site {
         self.tree.lock().take();
         self.disk = self.disk.crash(self.random.next_u64());
         self.meta = self.meta.crash();
+        let run = self.probe.lock().run.take();
         if let Some(cluster) = self.cluster.take() {
             cluster.abort().await;
         }
+        run.inspect(|run| self.probe.lock().note(&run.tree));
     }
 
     /// Stops it in order.
     pub async fn stop(&mut self) {
         self.tree.lock().take();
+        let run = self.probe.lock().run.take();
         if let Some(cluster) = self.cluster.take() {
             cluster.shutdown().await.expect("a clean stop");
         }
+        run.inspect(|run| self.probe.lock().note(&run.tree));
     }
 
     /// Whether it runs.
@@ -201,6 +248,11 @@ impl Site {
     /// The tree, while the site runs; shared with the writers.
     pub fn tree(&self) -> Option<Tree> {
         self.tree.lock().clone()
+    }
+
+    /// Returns the part of the site that the stall watcher observes.
+    pub(crate) fn probe(&self) -> Arc<Mutex<SiteProbe>> {
+        self.probe.clone()
     }
 
     /// Where writers look for the tree.

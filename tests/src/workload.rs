@@ -10,6 +10,7 @@ use tidewire_core::id::Version;
 use tidewire_core::random::Random;
 use tokio::task::JoinSet;
 
+use crate::pending_work::WriteTally;
 use crate::site::Site;
 
 /// The longest rest of a writer between two writes.
@@ -115,6 +116,7 @@ impl Workload {
             for _ in 0..writers {
                 let writer = Writer {
                     tree: site.slot(),
+                    tally: site.probe().lock().writes.clone(),
                     name: site.id().to_string(),
                     keys,
                     mix,
@@ -146,6 +148,7 @@ impl Workload {
 
 struct Writer {
     tree: Arc<Mutex<Option<Tree>>>,
+    tally: WriteTally,
     name: String,
     keys: u64,
     mix: Mix,
@@ -180,7 +183,7 @@ impl Writer {
                     let key = self.key();
                     let keys = vec![key.clone()];
                     let vanishing = Some(self.unanswered.begin(&keys, None));
-                    let answer = tree.delete(key).await;
+                    let answer = self.tally.count(tree.delete(key)).await;
                     Asked { keys, end_key: None, value: None, expires: false, vanishing, answer }
                 }
                 (_, 2) => {
@@ -193,7 +196,7 @@ impl Writer {
                 (Mix::Everything, 4 | 5) => self.put_for_a_while(&tree, value).await,
                 _ => {
                     let key = self.key();
-                    let answer = tree.put(key.clone(), value.clone()).await;
+                    let answer = self.tally.count(tree.put(key.clone(), value.clone())).await;
                     let keys = vec![key];
                     Asked { keys, end_key: None, value: Some(value), expires: false, vanishing: None, answer }
                 }
@@ -234,7 +237,7 @@ impl Writer {
         };
         let expires = expires && value.is_some();
         let vanishing = (expires || value.is_none()).then(|| self.unanswered.begin(&keys, None));
-        let answer = tree.batch(keys.iter().map(operation).collect()).await;
+        let answer = self.tally.count(tree.batch(keys.iter().map(operation).collect())).await;
         Asked { keys, end_key: None, value, expires, vanishing, answer }
     }
 
@@ -246,7 +249,7 @@ impl Writer {
         let to = format!("{last}~");
         let keys = vec![from.clone()];
         let vanishing = Some(self.unanswered.begin(&keys, Some(&to)));
-        let answer = tree.delete_range(from.clone(), to.clone()).await;
+        let answer = self.tally.count(tree.delete_range(from.clone(), to.clone())).await;
         Asked { keys, end_key: Some(to), value: None, expires: false, vanishing, answer }
     }
 
@@ -254,7 +257,7 @@ impl Writer {
         let key = self.key();
         let keys = vec![key.clone()];
         let vanishing = Some(self.unanswered.begin(&keys, None));
-        let answer = tree.put_with(key, value.clone(), self.options()).await;
+        let answer = self.tally.count(tree.put_with(key, value.clone(), self.options())).await;
         Asked { keys, end_key: None, value: Some(value), expires: true, vanishing, answer }
     }
 

@@ -1,5 +1,6 @@
 //! [`World`]: sites, the network between them, faults from a seed, and the final demand.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -9,7 +10,9 @@ use tidewire_core::transport::MemNetwork;
 use tokio::time::Instant;
 
 use crate::clock::SimClock;
+use crate::pending_work::WorkKind;
 use crate::site::Site;
+use crate::stall_watcher::StallWatcher;
 use crate::topology::{Edge, Topology};
 use crate::workload::{Acknowledged, Mix, Workload};
 
@@ -45,6 +48,7 @@ pub struct World {
     /// Snapshots that were asked for and finished.
     pub snapshots: u32,
     began: Instant,
+    watcher: Option<StallWatcher>,
 }
 
 impl World {
@@ -109,7 +113,28 @@ impl World {
             Site::new(name, &network, clock, random.fork(), limits.clone())
         };
         let sites = names.iter().map(site).collect();
-        Self { seed, random, network, sites, trace: Vec::new(), faults: [0; 5], snapshots: 0, began }
+        Self {
+            seed,
+            random,
+            network,
+            sites,
+            trace: Vec::new(),
+            faults: [0; 5],
+            snapshots: 0,
+            began,
+            watcher: None,
+        }
+    }
+
+    /// From now on, demands that health reports all work that makes no progress for a minute. A violation fails the
+    /// test when the world is dropped. The first random [`fault`](Self::fault) calls this too.
+    pub fn watch_stalls(&mut self) {
+        self.watcher.get_or_insert_with(|| StallWatcher::start(self.seed, &self.sites));
+    }
+
+    /// Returns the kinds of work that the watcher has seen stuck for a minute, each with the index of its site.
+    pub fn stalls(&self) -> BTreeSet<(usize, WorkKind)> {
+        self.watcher.as_ref().map(StallWatcher::stalls).unwrap_or_default()
     }
 
     /// Starts every site that is down.
@@ -174,6 +199,7 @@ impl World {
 
     /// Does one thing that goes wrong in a random place, or ends one.
     pub async fn fault(&mut self) {
+        self.watch_stalls();
         let at = usize::try_from(self.random.below(self.sites.len() as u64)).expect("few sites");
         let other = (at + 1 + usize::try_from(self.random.below(self.sites.len() as u64 - 1)).expect("few"))
             % self.sites.len();
@@ -250,6 +276,7 @@ impl World {
         self.network.heal_all();
         for site in &self.sites {
             site.faults.heal();
+            site.meta_faults().inspect(|faults| faults.heal());
             site.clock.set_offset(0);
         }
         self.start_all().await;

@@ -2,6 +2,7 @@
 
 mod frames;
 mod golden;
+mod health;
 mod hours;
 mod minutes;
 mod replication;

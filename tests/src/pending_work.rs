@@ -1,0 +1,213 @@
+//! Measures the pending work of a site and its progress, without using the site's status, metrics or health.
+//!
+//! The measurements come from the contents of trees and destinations, from the frames on the network, and from the
+//! results that writers get.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidewire::config::Forward;
+use tidewire::{Cluster, Error, Tree};
+use tidewire_core::id::OriginTag;
+use tidewire_core::record::Kind;
+use tidewire_core::sink::MemDestination;
+use tidewire_core::tree::{ApplyTarget, LogView};
+
+use crate::arrivals::Arrivals;
+use crate::sinks::values;
+use crate::site::TREE;
+
+/// A kind of component that can have pending work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WorkKind {
+    /// A site has writes that a peer it sends to lacks.
+    Sending,
+    /// Pages have reached a site and are not applied. This includes writes that wait for their dependencies.
+    Receiving,
+    /// A tree has asked for a seed.
+    Seed,
+    /// A sink's destination differs from the tree.
+    Sink,
+    /// A tree has dead letters.
+    DeadLetters,
+    /// A stream has items that a consumer's handler has not completed.
+    Consumer,
+    /// Writers are waiting or getting errors.
+    Writer,
+}
+
+/// Work that a component has not finished.
+pub(crate) struct PendingWork {
+    pub(crate) kind: WorkKind,
+    pub(crate) name: String,
+    /// A number that changes when the component makes progress.
+    pub(crate) position: u64,
+    /// A health reason about this work contains one of these texts.
+    pub(crate) mentions: Vec<String>,
+}
+
+/// For each origin, the number of its records that a site holds.
+pub(crate) type RecordCounts = BTreeMap<OriginTag, u64>;
+
+/// Counts the results of the writes on a site. Clones share their state.
+#[derive(Clone, Default)]
+pub(crate) struct WriteTally(Arc<Mutex<WriteCounts>>);
+
+#[derive(Default)]
+struct WriteCounts {
+    acknowledged: u64,
+    /// Whether a write has failed since the last measurement.
+    has_failed: bool,
+    /// Each write in progress holds a clone, which also covers writes that are dropped.
+    in_progress: Arc<()>,
+}
+
+impl WriteTally {
+    pub(crate) async fn count<T>(&self, write: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        let _in_progress = self.0.lock().in_progress.clone();
+        let result = write.await;
+        let mut counts = self.0.lock();
+        counts.acknowledged += u64::from(result.is_ok());
+        counts.has_failed |= result.is_err();
+        result
+    }
+
+    fn pending(&self) -> Option<PendingWork> {
+        let mut counts = self.0.lock();
+        let has_work = std::mem::take(&mut counts.has_failed) || Arc::strong_count(&counts.in_progress) > 1;
+        let mentions =
+            ["the write did not happen", "no write has succeeded", "writes are rejected", "writes hang"];
+        has_work.then(|| work(WorkKind::Writer, TREE, counts.acknowledged, mentions.map(str::to_owned)))
+    }
+}
+
+/// One run of a site, from its start to its crash or shutdown.
+pub(crate) struct SiteRun {
+    pub(crate) cluster: Cluster,
+    pub(crate) tree: Tree,
+    pub(crate) arrivals: Arrivals,
+    pub(crate) sinks: Vec<(String, MemDestination)>,
+    /// Each consumer reads the stream with its own name.
+    pub(crate) consumers: Vec<String>,
+}
+
+/// The part of a site that the stall watcher observes.
+#[derive(Default)]
+pub(crate) struct SiteProbe {
+    pub(crate) run: Option<SiteRun>,
+    pub(crate) writes: WriteTally,
+    /// The most that the site has ever held. Its peers cannot know if it has lost records since.
+    held: RecordCounts,
+}
+
+/// The key under which a consumer's handler stores the number of its last completed item.
+pub(crate) fn completed_key(consumer: &str) -> String {
+    format!("completed/{consumer}")
+}
+
+fn work(kind: WorkKind, name: &str, position: u64, mentions: impl Into<Vec<String>>) -> PendingWork {
+    PendingWork { kind, name: name.to_owned(), position, mentions: mentions.into() }
+}
+
+fn record_counts(tree: &Tree) -> RecordCounts {
+    let progress = tree.progress();
+    let replicated = progress.watermarks.iter().map(|(origin, marks)| (origin, marks.covered()));
+    replicated.chain([(tree.identity().origin(), tree.tails().covered())]).collect()
+}
+
+impl SiteProbe {
+    /// Notes the records that `tree` holds.
+    pub(crate) fn note(&mut self, tree: &Tree) {
+        for (origin, count) in record_counts(tree) {
+            let held = self.held.entry(origin).or_default();
+            *held = count.max(*held);
+        }
+    }
+
+    /// Returns the records that the site holds, or held before it went down.
+    pub(crate) fn held(&mut self) -> RecordCounts {
+        if let Some(tree) = self.run.as_ref().map(|run| run.tree.clone()) {
+            self.note(&tree);
+        }
+        self.held.clone()
+    }
+
+    /// Returns all pending work of the site. `held` has the records of every site, by the site's own origin.
+    pub(crate) fn pending(&self, held: &BTreeMap<String, (OriginTag, RecordCounts)>) -> Vec<PendingWork> {
+        let Some(run) = &self.run else { return Vec::new() };
+        let mut pending = run.sending(held);
+        pending.extend(run.receiving());
+        pending.extend(
+            run.tree.seed_wish().map(|_| work(WorkKind::Seed, TREE, 0, [format!("tree {TREE}: reseeding")])),
+        );
+        pending.extend(run.sinks.iter().filter_map(|(name, destination)| run.sink(name, destination)));
+        let letters = run.tree.dead_letters().len() as u64;
+        let mention = format!("dead letters of tree {TREE}");
+        pending.extend((letters > 0).then(|| work(WorkKind::DeadLetters, TREE, letters, [mention])));
+        pending.extend(run.consumers.iter().filter_map(|name| run.consumer(name)));
+        pending.extend(self.writes.pending());
+        pending
+    }
+}
+
+impl SiteRun {
+    fn sending(&self, held: &BTreeMap<String, (OriginTag, RecordCounts)>) -> Vec<PendingWork> {
+        let (here, own) = (record_counts(&self.tree), self.tree.identity().origin());
+        let peers =
+            self.cluster.peers().into_iter().filter(|member| !member.sealed).filter_map(|member| member.peer);
+        let behind = peers.filter(|peer| peer.send).filter_map(|peer| {
+            let (receiver, there) = held.get(&peer.id)?;
+            let is_sent =
+                |origin: OriginTag| origin == own || peer.forward == Forward::Always && origin != *receiver;
+            let sent = || here.iter().filter(|(origin, _)| is_sent(**origin));
+            let delivered: u64 =
+                sent().map(|(origin, count)| there.get(origin).map_or(0, |held| *held.min(count))).sum();
+            let mention = format!("peer {} ({TREE}): ", peer.id);
+            (delivered < sent().map(|(_, count)| count).sum())
+                .then(|| work(WorkKind::Sending, &peer.id, delivered, [mention]))
+        });
+        behind.collect()
+    }
+
+    fn receiving(&self) -> Vec<PendingWork> {
+        let marks = self.tree.progress().watermarks;
+        let behind = self.arrivals.by_peer().into_iter().filter_map(|(peer, ends)| {
+            let applied =
+                |(origin, partition)| marks.origin(origin).map_or(0, |marks| marks.get(partition).next.get());
+            let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
+            let mention = format!("peer {peer} ({TREE}): ");
+            (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, position, [mention]))
+        });
+        behind.collect()
+    }
+
+    fn sink(&self, name: &str, destination: &MemDestination) -> Option<PendingWork> {
+        let (changes, mut delivered) = (destination.changes(), BTreeMap::new());
+        for change in &changes {
+            match change.kind {
+                Kind::Set => delivered.insert(change.key.to_vec(), change.value.to_vec()),
+                _ => delivered.remove(&change.key[..]),
+            };
+        }
+        let mention = format!("sink {name} ({TREE})");
+        (delivered != values(&self.tree)).then(|| work(WorkKind::Sink, name, changes.len() as u64, [mention]))
+    }
+
+    fn consumer(&self, name: &str) -> Option<PendingWork> {
+        let last = self.tree.stream(name).info().ok()??.last.number;
+        let completed = self.tree.get(completed_key(name));
+        let completed =
+            completed.and_then(|found| std::str::from_utf8(&found.value).ok()?.parse::<u64>().ok());
+        // A consumer that cannot store its lease or its progress is stuck for the same reason as every writer.
+        let mentions = [
+            &format!("consumer {name} of tree {TREE}"),
+            "the write did not happen",
+            "writes are rejected",
+            "writes hang",
+        ];
+        (completed != Some(last)).then(|| {
+            work(WorkKind::Consumer, name, completed.unwrap_or_default(), mentions.map(str::to_owned))
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! [`StallWatcher`]: fails a simulation if work makes no progress for a minute and its site's health does not name it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire::status::HealthState;
+use tidewire_core::id::ClusterId;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::pending_work::{PendingWork, SiteProbe, WorkKind};
+use crate::site::Site;
+
+/// How long work may be stuck before health has to report it.
+const MINUTE: Duration = Duration::from_secs(60);
+/// The time between two measurements.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The position of each piece of pending work and since when it has been there. A restart of a site starts new timers.
+type Timers = BTreeMap<(u64, WorkKind, String), (u64, Instant)>;
+
+#[derive(Default)]
+struct Findings {
+    /// The kinds of work that were stuck for a minute, by the index of their site.
+    stalls: BTreeSet<(usize, WorkKind)>,
+    /// The first stall that health did not report.
+    unreported: Option<String>,
+}
+
+/// A task that watches all sites of a world. Dropping the watcher fails the test if it found an unreported stall.
+pub(crate) struct StallWatcher {
+    seed: u64,
+    findings: Arc<Mutex<Findings>>,
+    task: JoinSet<()>,
+}
+
+impl StallWatcher {
+    pub(crate) fn start(seed: u64, sites: &[Site]) -> Self {
+        let probes: Vec<_> = sites.iter().map(|site| (site.id().clone(), site.probe())).collect();
+        let (findings, mut task) = (Arc::<Mutex<Findings>>::default(), JoinSet::new());
+        let shared = findings.clone();
+        task.spawn(async move {
+            let mut timers = Timers::new();
+            loop {
+                sleep(INTERVAL).await;
+                timers = measure(&probes, &timers, &mut shared.lock());
+            }
+        });
+        Self { seed, findings, task }
+    }
+
+    pub(crate) fn stalls(&self) -> BTreeSet<(usize, WorkKind)> {
+        self.findings.lock().stalls.clone()
+    }
+}
+
+impl Drop for StallWatcher {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            let unreported = self.findings.lock().unreported.take();
+            assert!(unreported.is_none(), "seed {}: {}", self.seed, unreported.unwrap_or_default());
+            assert!(self.task.try_join_next().is_none(), "seed {}: the stall watcher panicked", self.seed);
+        }
+    }
+}
+
+/// Measures every site, checks the health of those with stuck work, and returns the new timers.
+fn measure(
+    probes: &[(ClusterId, Arc<Mutex<SiteProbe>>)],
+    before: &Timers,
+    findings: &mut Findings,
+) -> Timers {
+    let held = probes.iter().map(|(id, probe)| (id.to_string(), (id.tag(), probe.lock().held()))).collect();
+    let mut timers = Timers::new();
+    for (at, (id, probe)) in probes.iter().enumerate() {
+        let probe = probe.lock();
+        let Some(cluster) = probe.run.as_ref().map(|run| &run.cluster) else { continue };
+        for PendingWork { kind, name, position, mentions } in probe.pending(&held) {
+            let key = (cluster.boot().get(), kind, name.clone());
+            let unmoved = before.get(&key).filter(|(was, _)| *was == position);
+            let since = unmoved.map_or_else(Instant::now, |(_, since)| *since);
+            timers.insert(key, (position, since));
+            if since.elapsed() < MINUTE {
+                continue;
+            }
+            findings.stalls.insert((at, kind));
+            let health = cluster.status().health;
+            let is_named =
+                health.reasons.iter().any(|reason| mentions.iter().any(|text| reason.contains(text)));
+            if health.state == HealthState::Ok || !is_named {
+                findings.unreported.get_or_insert(format!(
+                    "on site {id}, {kind:?} {name} has had work and made no progress for {:?}, but no health \
+                     reason contains any of {mentions:?}: {health:?}",
+                    since.elapsed()
+                ));
+            }
+        }
+    }
+    timers
+}

@@ -1,0 +1,141 @@
+//! Long faults of links, of the writes that they carry, and of seeds.
+
+use tidewire::status::HealthState;
+use tidewire_core::disk::DiskOperation;
+use tidewire_core::limits::Limits;
+use tidewire_tests::{Edge, WorkKind, World, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
+
+fn cut(world: &World, one: usize, other: usize) {
+    world.network.cut(world.sites[one].id(), world.sites[other].id());
+}
+
+#[test]
+fn f42_an_unreachable_peer_is_reported_once_writes_wait_for_it() {
+    virtual_time(async {
+        let mut world = watched(World::new(1, 2)).await;
+        cut(&world, 0, 1);
+        sleep(90 * SECOND).await;
+        assert_eq!(health(&world, 0).state, HealthState::Ok, "there is nothing to send");
+        write_for(&world, &[0], STUCK_SECONDS).await;
+        demand_stall(
+            &world,
+            0,
+            WorkKind::Sending,
+            &["peer b (t)", "66 records to send", "no answer", "reachable"],
+        );
+        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn a_link_that_is_always_behind_but_moving_is_healthy() {
+    virtual_time(async {
+        let world = watched(World::new(2, 2)).await;
+        world.network.set_delay(world.sites[0].id(), world.sites[1].id(), 2 * SECOND, 2 * SECOND);
+        for _ in 0..12 {
+            write_for(&world, &[0, 1], 10).await;
+            let status = world.sites[0].cluster().expect("it runs").status();
+            assert!(status.peers.iter().any(|link| link.lag.entries > 0), "{:?}", status.peers);
+            assert_eq!(status.health.reasons, [""; 0]);
+        }
+    });
+}
+
+#[test]
+fn both_ends_of_a_paused_link_say_where_to_resume_it() {
+    virtual_time(async {
+        let mut world = watched(World::new(3, 2)).await;
+        let a = world.sites[0].cluster().expect("it runs").clone();
+        a.pause_peer("b").await.expect("paused");
+        write_for(&world, &[0, 1], STUCK_SECONDS).await;
+        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "`tidewire peers resume b`"]);
+        demand_stall(&world, 1, WorkKind::Sending, &["peer a (t)", "`tidewire peers resume b` on a"]);
+        a.resume_peer("b").await.expect("resumed");
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn both_ends_of_a_link_report_a_receiver_that_cannot_write_its_log() {
+    virtual_time(async {
+        let mut world = watched(World::new(4, 2)).await;
+        write_for(&world, &[0], 2).await;
+        world.sites[1].faults.fail_all(DiskOperation::Sync);
+        write_for(&world, &[0], STUCK_SECONDS).await;
+        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "log_failing"]);
+        demand_stall(&world, 1, WorkKind::Receiving, &["peer a (t)", "to receive", "log_failing"]);
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn writes_that_wait_for_their_causes_name_the_missing_site_even_after_their_sender_is_gone() {
+    virtual_time(async {
+        let mut world = watched(World::new(5, 3)).await;
+        cut(&world, 0, 2);
+        write_for(&world, &[0], 1).await;
+        write_for(&world, &[1], STUCK_SECONDS).await;
+        demand_stall(
+            &world,
+            2,
+            WorkKind::Receiving,
+            &["from b have waited", "writes from a", "restore the link"],
+        );
+        demand_stall(&world, 1, WorkKind::Sending, &["peer c (t)", "holding back"]);
+        world.sites[1].crash().await;
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 2, WorkKind::Receiving, &["peer b (t)", "b is not connected"]);
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn a_relay_reports_the_first_writes_of_an_origin_that_it_cannot_forward() {
+    virtual_time(async {
+        let chain = [(0, 1), (1, 2)].map(|(from, to)| Edge { from, to, forward: true });
+        let mut world = World::of_edges(6, 3, &chain, &Limits::tiny());
+        // The session from b to c opens before b has heard of a.
+        world.start(2).await;
+        world.start(1).await;
+        sleep(5 * SECOND).await;
+        cut(&world, 1, 2);
+        let mut world = watched(world).await;
+        write_for(&world, &[0], STUCK_SECONDS).await;
+        demand_stall(&world, 1, WorkKind::Sending, &["peer c (t)", "to send"]);
+        world.heal().await;
+        world.demand_convergence(120 * SECOND).await;
+        assert_eq!(health(&world, 1).reasons, [""; 0]);
+    });
+}
+
+#[test]
+fn a_seed_that_does_not_arrive_is_reported() {
+    virtual_time(async {
+        let mut world = watched(World::new(7, 2)).await;
+        write_for(&world, &[0], 2).await;
+        cut(&world, 0, 1);
+        world.sites[1].cluster().expect("it runs").reseed("a", None).await.expect("requested");
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 1, WorkKind::Seed, &["waiting for a to send a snapshot", "tidewire peers list"]);
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn a_dead_letter_is_reported_until_it_is_settled() {
+    virtual_time(async {
+        let mut world = World::new(8, 2);
+        world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+        let world = watched(world).await;
+        world.tree(0).put("large", vec![1; 4_096]).await.expect("written");
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 1, WorkKind::DeadLetters, &["1 record", "`tidewire dead-letters list t`"]);
+        let tree = world.tree(1);
+        tree.drop_letter(tree.dead_letters()[0].dot()).await.expect("dropped");
+        assert_eq!(health(&world, 1).reasons, [""; 0]);
+    });
+}

@@ -1,0 +1,149 @@
+//! Long faults of sinks and consumers.
+
+use std::future::{pending, ready};
+
+use tidewire::{Claimed, ConsumerOptions, Outcome, Source};
+use tidewire_core::error::SinkErrorKind;
+use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
+use tidewire_tests::{WorkKind, World, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
+
+#[test]
+fn f42_a_sink_is_reported_whichever_of_its_calls_fails_or_hangs() {
+    let faults = [
+        (SinkFault::Hang, "stalled"),
+        (SinkFault::Fail(SinkErrorKind::Destination), "an injected fault"),
+        (SinkFault::Fail(SinkErrorKind::Config), "halted"),
+        (SinkFault::Fail(SinkErrorKind::Record), "an injected fault"),
+    ];
+    for call in [SinkCall::Resume, SinkCall::Write] {
+        for (fault, cause) in faults {
+            virtual_time(async {
+                let (world, script) = (watched(World::new(1, 1)).await, SinkFaults::new());
+                script.order_next(call, 1_000, fault);
+                world.sites[0].add_sink("out", &script).await;
+                write_for(&world, &[0], STUCK_SECONDS).await;
+                demand_stall(&world, 0, WorkKind::Sink, &["sink out (t)", cause]);
+            });
+        }
+    }
+}
+
+#[test]
+fn a_paused_sink_with_pending_records_is_reported_and_leaves_the_site_ready() {
+    virtual_time(async {
+        let mut world = watched(World::new(2, 1)).await;
+        world.sites[0].add_sink("out", &SinkFaults::new()).await;
+        let cluster = world.sites[0].cluster().expect("it runs").clone();
+        cluster.pause_sink("t", "out").await.expect("paused");
+        write_for(&world, &[0], STUCK_SECONDS).await;
+        demand_stall(&world, 0, WorkKind::Sink, &["is paused", "`tidewire sinks resume out --tree t`"]);
+        assert_eq!(cluster.readiness(), Ok(()));
+        cluster.resume_sink("t", "out").await.expect("resumed");
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn the_dead_letters_of_a_sink_are_reported() {
+    virtual_time(async {
+        let (world, script) = (watched(World::new(3, 1)).await, SinkFaults::new());
+        script.reject(|change| change.key == "bad");
+        let mut options = tidewire::SinkOptions::default();
+        options.settings.pump.on_poison = tidewire::plugin::OnPoison::DeadLetter;
+        let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+        world.sites[0]
+            .cluster()
+            .expect("it runs")
+            .add_sink_with("t", "out", sink, options)
+            .await
+            .expect("added");
+        world.tree(0).put("bad", "1").await.expect("written");
+        write_for(&world, &[0], 60).await;
+        let reasons = health(&world, 0).reasons;
+        assert!(
+            matches!(&reasons[..], [reason] if reason.contains("dead-letters list t --sink out")),
+            "{reasons:?}"
+        );
+    });
+}
+
+/// Runs a consumer with this handler over one item, and demands a reason that contains `cause`.
+fn demand_stuck_consumer<W>(handler: fn() -> W, cause: &str)
+where
+    W: Future<Output = Outcome> + Send + 'static,
+{
+    virtual_time(async {
+        let world = watched(World::new(4, 1)).await;
+        world.sites[0].consume("jobs", handler).await;
+        world.tree(0).stream("jobs").append("item").await.expect("appended");
+        sleep(70 * SECOND).await;
+        demand_stall(
+            &world,
+            0,
+            WorkKind::Consumer,
+            &["consumer jobs of tree t", cause, "`tidewire consumers "],
+        );
+        world.tree(0).consumer("jobs").skip("").await.expect("skipped");
+        assert_eq!(health(&world, 0).reasons, [""; 0]);
+    });
+}
+
+#[test]
+fn a_consumer_whose_handler_hangs_fails_or_postpones_is_reported() {
+    demand_stuck_consumer(pending, "has not finished its item");
+    demand_stuck_consumer(|| ready(Outcome::failed("no printer")), "is paused");
+    let retry_later = || ready(Outcome::Retry { error: "no paper".to_owned(), after: Some(3_600 * SECOND) });
+    demand_stuck_consumer(retry_later, "failed: no paper");
+    let postpone = || async {
+        sleep(SECOND).await;
+        Outcome::Release
+    };
+    demand_stuck_consumer(postpone, "has completed no item");
+}
+
+#[test]
+fn a_slow_consumer_and_one_without_a_worker_are_healthy() {
+    virtual_time(async {
+        let world = watched(World::new(5, 1)).await;
+        let slow = || async {
+            sleep(40 * SECOND).await;
+            Outcome::Ack
+        };
+        world.sites[0].consume("jobs", slow).await;
+        let unattended = ConsumerOptions::new(Source::stream("jobs"));
+        world.tree(0).consumer("nightly").create(unattended).await.expect("created");
+        for _ in 0..4 {
+            world.tree(0).stream("jobs").append("item").await.expect("appended");
+        }
+        for _ in 0..50 {
+            sleep(3 * SECOND).await;
+            assert_eq!(health(&world, 0).reasons, [""; 0]);
+        }
+    });
+}
+
+#[test]
+fn a_worker_that_only_renews_its_lease_is_reported_while_an_item_is_pending() {
+    virtual_time(async {
+        let world = watched(World::new(6, 1)).await;
+        let (stream, consumer) = (world.tree(0).stream("jobs"), world.tree(0).consumer("jobs"));
+        consumer.create(ConsumerOptions::new(Source::stream("jobs"))).await.expect("created");
+        let first = stream.append("item").await.expect("appended");
+        let Claimed::Leased(lease) = consumer.claim("w1").await.expect("claimed") else { panic!("no lease") };
+        consumer.acknowledge(lease.epoch, &[("jobs".to_owned(), first)], false).await.expect("acknowledged");
+        let reasons_after = async |seconds: u32| {
+            for _ in 0..seconds / 10 {
+                consumer.renew(lease.epoch).expect("renewed");
+                sleep(10 * SECOND).await;
+            }
+            health(&world, 0).reasons.join("; ")
+        };
+        assert_eq!(reasons_after(90).await, "", "there is nothing to do");
+        stream.append("item").await.expect("appended");
+        assert_eq!(reasons_after(20).await, "", "the idle time does not count");
+        assert!(reasons_after(40).await.contains("the worker \"w1\" has not finished"));
+    });
+}
