@@ -1,6 +1,7 @@
 //! [`FaultyStorage`], which adds fault injection to any log provider.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -178,6 +179,10 @@ impl WalStorage for FaultyStorage {
 
     fn files(&self) -> io::Result<Option<Vec<CopiedFile>>> {
         self.inner.files()
+    }
+
+    fn lost_file(&self) -> Option<PathBuf> {
+        self.inner.lost_file()
     }
 
     fn bytes_after(&self, lsn: Lsn) -> u64 {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -96,6 +97,11 @@ impl WalStorage for Called {
         Ok(None)
     }
 
+    fn lost_file(&self) -> Option<PathBuf> {
+        self.note("lost_file");
+        None
+    }
+
     fn bytes_after(&self, _: Lsn) -> u64 {
         self.note("bytes_after");
         0
@@ -161,6 +167,7 @@ async fn a_provider_with_faults_passes_on_every_call_of_the_contract() {
     log.hlc_near(lsn);
     log.partition(key);
     assert!(log.files().expect("answered").is_none());
+    log.lost_file();
     log.bytes_after(lsn);
     log.first_uncovered(key.0, None);
     log.trimmed_end(key.0, key.1);
