@@ -83,7 +83,7 @@ impl ShipperHandle {
         status
     }
 
-    /// Returns a number that grows whenever the peer acknowledges more records or a seed advances.
+    /// Returns how often the peer has acknowledged more records since this shipper was created.
     #[doc(hidden)]
     pub fn advances(&self) -> u64 {
         self.board.advances()

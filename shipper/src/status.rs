@@ -101,10 +101,8 @@ struct CurrentStatus {
     behind_since_ms: Option<u64>,
     /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
-    /// The number of times that the peer has acknowledged more records, or that a seed got further than before.
+    /// The number of times that the peer has acknowledged more records.
     advances: u64,
-    /// The furthest that any attempt at the current seed has got, in bytes.
-    seeded_bytes: u64,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -138,13 +136,13 @@ impl StatusBoard {
             behind_since_ms: None,
             noticed_ms: None,
             advances: 0,
-            seeded_bytes: 0,
         };
         let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
         Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
     }
 
-    /// Returns a number that grows whenever the peer gets further. Reconnecting does not change it.
+    /// Returns how often the peer has acknowledged more records. Reconnecting does not count, and neither does sending
+    /// a seed, which the peer may never import.
     pub(crate) fn advances(&self) -> u64 {
         self.now.lock().advances
     }
@@ -156,7 +154,7 @@ impl StatusBoard {
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
         (now.peer, now.acked) = (Some(peer), Some(cursor));
-        (now.sessions, now.seeded_bytes) = (now.sessions + 1, 0);
+        now.sessions += 1;
         now.left_out != before
     }
 
@@ -207,8 +205,6 @@ impl StatusBoard {
     pub(crate) fn seeding(&self, peer: &ClusterId, bytes: u64) {
         let mut now = self.now.lock();
         (now.state, now.failure) = (ShipperState::Waiting, None);
-        now.advances += u64::from(bytes > now.seeded_bytes);
-        now.seeded_bytes = now.seeded_bytes.max(bytes);
         now.reason = Some(format!("{peer} is being seeded: {bytes} bytes of a snapshot have been sent"));
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire::status::HealthState;
+use tidewire::status::{Health, HealthState};
 use tidewire_core::id::ClusterId;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -18,8 +18,16 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// The time between two measurements.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// The position of each piece of pending work and since when it has been there. A restart of a site starts new timers.
-type Timers = BTreeMap<(u64, WorkKind, String), (u64, Instant)>;
+/// The timer of each piece of pending work, by its site's boot id. A restart of a site starts new timers.
+type Timers = BTreeMap<(u64, WorkKind, String), Timer>;
+
+struct Timer {
+    position: u64,
+    since: Instant,
+    /// Set if health did not report the stall. It counts once the next measurement shows that the work was still stuck,
+    /// because a failed write is noticed after the fact, when its cause may be gone.
+    unreported: Option<String>,
+}
 
 #[derive(Default)]
 struct Findings {
@@ -77,26 +85,32 @@ fn measure(
     for (at, (id, probe)) in probes.iter().enumerate() {
         let probe = probe.lock();
         let Some(cluster) = probe.run.as_ref().map(|run| &run.cluster) else { continue };
-        for PendingWork { kind, name, position, mentions } in probe.pending(&held) {
-            let key = (cluster.boot().get(), kind, name.clone());
-            let unmoved = before.get(&key).filter(|(was, _)| *was == position);
-            let since = unmoved.map_or_else(Instant::now, |(_, since)| *since);
-            timers.insert(key, (position, since));
-            if since.elapsed() < MINUTE {
-                continue;
+        for work in probe.pending(&held) {
+            let key = (cluster.boot().get(), work.kind, work.name.clone());
+            let unmoved = before.get(&key).filter(|timer| timer.position == work.position);
+            if findings.unreported.is_none() {
+                findings.unreported = unmoved.and_then(|timer| timer.unreported.clone());
             }
-            findings.stalls.insert((at, kind));
-            let health = cluster.status().health;
-            let is_named =
-                health.reasons.iter().any(|reason| mentions.iter().any(|text| reason.contains(text)));
-            if health.state == HealthState::Ok || !is_named {
-                findings.unreported.get_or_insert(format!(
-                    "on site {id}, {kind:?} {name} has had work and made no progress for {:?}, but no health \
-                     reason contains any of {mentions:?}: {health:?}",
-                    since.elapsed()
-                ));
+            let since = unmoved.map_or_else(Instant::now, |timer| timer.since);
+            let mut timer = Timer { position: work.position, since, unreported: None };
+            if since.elapsed() >= MINUTE {
+                findings.stalls.insert((at, work.kind));
+                timer.unreported = check_health(id, &cluster.status().health, &work, since.elapsed());
             }
+            timers.insert(key, timer);
         }
     }
     timers
+}
+
+/// Returns a complaint unless a health reason names the stuck work.
+fn check_health(site: &ClusterId, health: &Health, work: &PendingWork, stuck: Duration) -> Option<String> {
+    let PendingWork { kind, name, mentions, .. } = work;
+    let is_named = health.reasons.iter().any(|reason| mentions.iter().any(|text| reason.contains(text)));
+    (health.state == HealthState::Ok || !is_named).then(|| {
+        format!(
+            "on site {site}, {kind:?} {name} has had work and made no progress for {stuck:?}, but no health \
+             reason contains any of {mentions:?}: {health:?}"
+        )
+    })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tidewire::Outcome;
+use tidewire::{Outcome, Start};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::sink::{SinkCall, SinkFault, SinkFaults};
@@ -90,6 +90,8 @@ fn whatever_is_stuck_for_a_minute_among_long_faults_shows_in_health() {
             world.sites.iter().for_each(|site| site.faults.heal());
             a.resume_peer("b").await.expect("resumed");
             a.resume_sink("t", "out").await.expect("resumed");
+            // These logs are trimmed within seconds, so the sink may have lost its position.
+            a.reset_sink("t", "out", Start::Beginning).await.expect("reset");
             demand_recovery(&mut world).await;
         });
     }

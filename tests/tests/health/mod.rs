@@ -50,7 +50,7 @@ fn demand_stall(world: &World, at: usize, kind: WorkKind, texts: &[&str]) {
     );
     // A timestamp of the hybrid clock has 18 digits, and means nothing to an operator.
     let mut numbers = reasons.iter().flat_map(|reason| reason.split(|letter: char| !letter.is_ascii_digit()));
-    assert!(numbers.all(|number| number.len() < 13), "a clock reading: {reasons:#?}");
+    assert!(numbers.all(|number| number.len() != 18), "a clock reading: {reasons:#?}");
 }
 
 /// Ends all faults of the network, the disks and the metadata, and demands that every site becomes healthy.

@@ -17,7 +17,8 @@ impl<K> Default for StallTimers<K> {
 impl<K: Ord> StallTimers<K> {
     /// Takes the position of every component that has pending work, and returns how long each has been at it.
     ///
-    /// A component's timer restarts when its position changes, or after a call that does not include it.
+    /// A component's timer restarts when its position changes, or after a call that does not include it. A position of
+    /// zero is not a change: a link or sink that an operator has restarted counts from zero again.
     pub(super) fn observe(
         &mut self,
         pending: impl IntoIterator<Item = (K, u64)>,
@@ -25,7 +26,8 @@ impl<K: Ord> StallTimers<K> {
     ) -> Vec<Duration> {
         let before = std::mem::take(&mut self.0);
         let waited = pending.into_iter().map(|(key, position)| {
-            let since = before.get(&key).filter(|(was, _)| *was == position).map_or(now, |(_, since)| *since);
+            let unmoved = before.get(&key).filter(|(was, _)| position == 0 || position == *was);
+            let (position, since) = unmoved.copied().unwrap_or((position, now));
             self.0.insert(key, (position, since));
             now.saturating_duration_since(since)
         });
@@ -47,5 +49,6 @@ mod tests {
         assert_eq!(at(0, &[("stuck", 1), ("moving", 1), ("idle", 1)]), [0, 0, 0]);
         assert_eq!(at(10, &[("stuck", 1), ("moving", 2)]), [10, 0]);
         assert_eq!(at(25, &[("stuck", 1), ("moving", 2), ("idle", 1)]), [25, 15, 0]);
+        assert_eq!(at(30, &[("stuck", 0)]), [30], "a restart is no progress");
     }
 }

@@ -106,7 +106,7 @@ impl Cluster {
         let work = if link.direction == Direction::Send { "send" } else { "receive" };
         let cause = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
         Some(format!(
-            "peer {id} ({tree}): no progress for {} s, with {} to {work}: {cause}; {advice}",
+            "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}; {advice}",
             waited.as_secs(),
             records(link.lag.entries)
         ))
