@@ -177,9 +177,12 @@ fn last_write_gap(held: Hlc, here: Hlc) -> String {
     if held == Hlc::ZERO || here == Hlc::ZERO || held == here {
         return String::new();
     }
-    let gap = Duration::from_millis(held.millis().abs_diff(here.millis())).as_secs_f64();
+    let gap = match held.millis().abs_diff(here.millis()) {
+        0 => "less than 1 ms".to_owned(),
+        millis => format!("{:.3} s", Duration::from_millis(millis).as_secs_f64()),
+    };
     let side = if here < held { "before" } else { "after" };
-    format!(", the last of which was written {gap:.3} s {side} the peer's last")
+    format!(", the last of which was written {gap} {side} the peer's last")
 }
 
 impl ShipError {

@@ -68,7 +68,7 @@ async fn f55_another_record_at_the_same_place_is_also_a_log_that_went_back() {
     let (shipper, reason) = refuses(&rig, &mut peer, welcome).await;
     assert_eq!(shipper.status().state, ShipperState::Refused);
     assert!(
-        reason.contains(&tail.hlc.next().to_string()) && reason.contains(&tail.hlc.to_string()),
+        reason.contains("the last of which was written less than 1 ms before the peer's last"),
         "{reason}"
     );
 }
