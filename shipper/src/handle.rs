@@ -81,6 +81,12 @@ impl ShipperHandle {
         status
     }
 
+    /// Returns how often the peer has acknowledged more records since this shipper was created.
+    #[doc(hidden)]
+    pub fn advances(&self) -> u64 {
+        self.board.advances()
+    }
+
     /// Returns the error that ended the last session or connection attempt. Returns `None` once a new session is open,
     /// and while the shipper is paused.
     pub fn failure(&self) -> Option<ShipError> {

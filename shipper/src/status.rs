@@ -8,13 +8,15 @@ use serde::{Deserialize, Serialize};
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{ClusterId, Hlc, Lsn};
+use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag};
 use tidewire_core::tree::LogView;
 use tokio::time::Instant;
 
 use crate::error::ShipError;
+use crate::forward::Forward;
 use crate::metrics::PeerMetrics;
 use crate::session::ledger::PeerMarks;
+use crate::sink::ShipperConfig;
 
 /// The state of a shipper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -101,6 +103,8 @@ struct CurrentStatus {
     behind_since_ms: Option<u64>,
     /// When the peer was first seen lagging at its current position. Used if the log has no write time for it.
     noticed_ms: Option<u64>,
+    /// The number of times that the peer has acknowledged more records.
+    advances: u64,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -109,12 +113,14 @@ pub(crate) struct StatusBoard {
     log: Arc<dyn LogView>,
     wall: Arc<dyn WallClock>,
     metrics: PeerMetrics,
+    /// The peer's own origin, if the link forwards the writes of all other origins.
+    forwards_all_but: Option<OriginTag>,
 }
 
 impl StatusBoard {
     pub(crate) fn new(
         log: Arc<dyn LogView>,
-        wall: Arc<dyn WallClock>,
+        config: &ShipperConfig,
         metrics: PeerMetrics,
         checkpoint: Option<Cursor>,
     ) -> Self {
@@ -132,8 +138,16 @@ impl StatusBoard {
             sessions: 0,
             behind_since_ms: None,
             noticed_ms: None,
+            advances: 0,
         };
-        Self { now: Mutex::new(now), log, wall, metrics }
+        let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
+        Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
+    }
+
+    /// Returns how often the peer has acknowledged more records. Reconnecting does not count, and neither does sending
+    /// a seed, which the peer may never import.
+    pub(crate) fn advances(&self) -> u64 {
+        self.now.lock().advances
     }
 
     /// Records that a session has opened. Returns whether the excluded origins or their reasons have changed.
@@ -184,6 +198,10 @@ impl StatusBoard {
                 (waits, _) => waits,
             };
             if now.peer.as_ref() != Some(peer) {
+                let covered =
+                    |marks: &PeerMarks| marks.values().map(OriginMarks::covered).fold(0, u64::saturating_add);
+                now.advances +=
+                    u64::from(now.peer.as_ref().is_some_and(|before| covered(before) < covered(peer)));
                 now.peer = Some(peer.clone());
             }
             now.acked = Some(cursor);
@@ -226,15 +244,20 @@ impl StatusBoard {
 
     /// The status now. Also brings the gauges up to date.
     pub(crate) fn read(&self) -> ShipperStatus {
-        let (peer, acked) = {
+        let (peer, acked, is_open) = {
             let now = self.now.lock();
-            (now.peer.clone(), now.acked)
+            (
+                now.peer.clone(),
+                now.acked,
+                matches!(now.state, ShipperState::Streaming | ShipperState::Waiting),
+            )
         };
         let end = self.log.end();
         let acked = acked.filter(|acked| acked.incarnation == end.incarnation);
         let from = acked.map_or(Lsn::ZERO, |acked| acked.lsn);
         let entries = match &peer {
-            Some(peer) => self.behind(peer),
+            Some(peer) if is_open => self.behind(peer),
+            Some(peer) => self.behind(peer) + self.unannounced(peer),
             None => end.lsn.since(from),
         };
         let mut lag = Lag { entries, bytes: self.log.bytes_after(from), seconds: 0 };
@@ -259,6 +282,14 @@ impl StatusBoard {
             last_ack: now.last_ack.map(|at| at.elapsed()),
             sessions: now.sessions,
         }
+    }
+
+    /// Counts the records of origins that a relay has learned of since its last session. The next session offers them.
+    fn unannounced(&self, peer: &PeerMarks) -> u64 {
+        let Some(receiver) = self.forwards_all_but else { return 0 };
+        let (own, marks) = (self.log.identity().origin(), self.log.standing().progress.watermarks);
+        let is_new = |origin: &OriginTag| ![own, receiver].contains(origin) && !peer.contains_key(origin);
+        marks.iter().filter(|(origin, _)| is_new(origin)).map(|(_, marks)| marks.covered()).sum()
     }
 
     /// Records of the log that a peer does not cover.

@@ -23,6 +23,7 @@ mod settling;
 mod source;
 mod upkeep;
 mod transfer;
+mod stalls;
 mod waking;
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use super::handle::ConsumerOptions;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
+use super::stalls::WorkerActivity;
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
 use crate::record::{Group, Kind};
@@ -102,6 +103,7 @@ pub(in crate::tree) struct Consumers {
     pub(super) by_name: Mutex<HashMap<Arc<str>, Weak<Slot>>>,
     /// The slots of the consumers that exist. Only these are kept without a handle, and follow their streams.
     pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
+    pub(super) activity: WorkerActivity,
     /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
     /// The consumers that the background task has to visit.
@@ -119,6 +121,7 @@ impl Consumers {
             gauges: metrics.of(tree),
             by_name: Mutex::default(),
             existing: Mutex::default(),
+            activity: WorkerActivity::default(),
             is_used: AtomicBool::new(false),
             due: Mutex::default(),
             stirred: Latest::new(0),
