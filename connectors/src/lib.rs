@@ -16,6 +16,12 @@ pub mod jsonl;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 mod key_prefixes;
+// Like `accept`, these two are public only for the `tidewire` crate.
+#[cfg(feature = "tls")]
+#[doc(hidden)]
+pub mod proxy;
+#[doc(hidden)]
+pub mod text_file;
 #[cfg(feature = "tls")]
 pub mod tls;
 pub mod transports;

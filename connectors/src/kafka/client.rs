@@ -137,13 +137,16 @@ fn secure(config: &KafkaConfig, client: &mut ClientConfig) -> Result<(), SinkErr
     };
     client.set("security.protocol", protocol);
     let files = [
-        ("ssl.ca.location", &security.ca_file),
-        ("ssl.certificate.location", &security.certificate_file),
-        ("ssl.key.location", &security.key_file),
+        ("ssl.ca", &security.ca_file),
+        ("ssl.certificate", &security.certificate_file),
+        ("ssl.key", &security.key_file),
     ];
     for (key, file) in files {
         if let Some(file) = file {
-            client.set(key, file.to_string_lossy());
+            match crate::text_file::read_if_converted(file) {
+                Some(text) => client.set(format!("{key}.pem"), text),
+                None => client.set(format!("{key}.location"), file.to_string_lossy()),
+            };
         }
     }
     if let Some(mechanism) = &security.mechanism {
@@ -153,8 +156,7 @@ fn secure(config: &KafkaConfig, client: &mut ClientConfig) -> Result<(), SinkErr
         client.set("sasl.username", username);
     }
     if let Some(file) = &security.password_file {
-        #[expect(clippy::disallowed_methods, reason = "a secret of the machine, which no Disk knows")]
-        let password = std::fs::read_to_string(file).map_err(|error| {
+        let password = crate::text_file::read(file).map_err(|error| {
             let said = format!(
                 "the password file {} cannot be read; check the path and the permissions",
                 file.display()

@@ -6,17 +6,23 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use tidewire_core::error::LinkError;
+use rustls::sign::SingleCertAndKey;
+use rustls::{CertificateError, ClientConfig, ServerConfig};
+use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::transport::PeerIdentity;
 
+use super::authorities::Authorities;
 use super::certificate::identity_of;
-use super::issuer_check::IssuerCheck;
-use super::pem;
-use super::renewal::Renewable;
+use super::details::Purpose;
+use super::explanation::explain;
+use super::inventory::Inventory;
+use super::renewal::{LastRenewal, Renewable, check_renewal};
+use super::report::{CertificateReport, Defect, DefectKind};
+use super::verifiers::{ClientVerifier, ServerVerifier};
+use super::{key_pair, pem};
 
 /// The protocol that links speak above TLS.
 const HTTP2: &[u8] = b"h2";
@@ -37,8 +43,9 @@ pub struct TlsFiles {
 struct Loaded {
     texts: [Vec<u8>; 3],
     chain: Vec<CertificateDer<'static>>,
-    issuers: Arc<IssuerCheck>,
-    callers: Arc<dyn ClientCertVerifier>,
+    inventory: Inventory,
+    authorities: Arc<Authorities>,
+    callers: Arc<ClientVerifier>,
     identity: PeerIdentity,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
@@ -48,6 +55,7 @@ struct Loaded {
 pub struct Credentials {
     files: TlsFiles,
     loaded: Mutex<Arc<Loaded>>,
+    last_renewal: LastRenewal,
 }
 
 impl std::fmt::Debug for Credentials {
@@ -63,28 +71,31 @@ impl Credentials {
     /// Returns a `Config` error that names the unusable file and the reason.
     pub fn read(files: TlsFiles) -> Result<Self, LinkError> {
         let loaded = Loaded::of(&files, files.texts()?)?;
-        Ok(Self { files, loaded: Mutex::new(Arc::new(loaded)) })
+        Ok(Self { files, loaded: Mutex::new(Arc::new(loaded)), last_renewal: LastRenewal::default() })
     }
 
     /// Reloads the files and returns `true` if they have changed. Open connections are not affected.
     ///
-    /// If the current certificate passes [`check_issuer`](Self::check_issuer), a new one must pass it too.
+    /// A new certificate must pass each check of [`check_issuer`](Self::check_issuer) that the current one passes,
+    /// unless the current one has expired.
     ///
     /// # Errors
     /// Fails like [`read`](Self::read), or if the new certificate is rejected. The previous credentials then stay in
     /// use.
     pub fn refresh(&self) -> Result<bool, LinkError> {
-        let texts = self.files.texts()?;
-        if self.loaded.lock().texts == texts {
-            return Ok(false);
-        }
-        let loaded = Arc::new(Loaded::of(&self.files, texts)?);
-        let is_renewed = self.loaded.lock().texts[0] != loaded.texts[0];
-        if is_renewed && self.check_issuer().is_ok() {
-            loaded.check_issuer(&self.files)?;
-        }
-        *self.loaded.lock() = loaded;
-        Ok(true)
+        self.last_renewal.run(|| {
+            let (texts, current) = (self.files.texts()?, self.loaded.lock().clone());
+            if current.texts == texts {
+                return Ok(false);
+            }
+            let renewed = Loaded::of(&self.files, texts)?;
+            // A change to the authorities alone always applies, so that one can be withdrawn.
+            if current.chain != renewed.chain {
+                check_renewal(&current.report(&self.files), &renewed.report(&self.files))?;
+            }
+            *self.loaded.lock() = Arc::new(renewed);
+            Ok(true)
+        })
     }
 
     /// Returns the names in this site's certificate and its expiry time.
@@ -92,13 +103,16 @@ impl Credentials {
         self.loaded.lock().identity.clone()
     }
 
-    /// Checks that this site's certificate was issued by a trusted authority and is currently valid.
+    /// Checks that this site's certificate was issued by a trusted authority, is currently valid, and allows both
+    /// server and client authentication.
     ///
     /// # Errors
     /// Returns a `Config` error with the reason.
     pub fn check_issuer(&self) -> Result<(), LinkError> {
-        let loaded = self.loaded.lock().clone();
-        loaded.check_issuer(&self.files)
+        match self.report().defects.into_iter().next() {
+            Some(defect) => Err(LinkError::new(LinkErrorKind::Config, defect.message)),
+            None => Ok(()),
+        }
     }
 
     /// Verifies a client's certificate again, against the current authorities and the current time.
@@ -127,6 +141,11 @@ impl Renewable for Credentials {
     fn identity(&self) -> PeerIdentity {
         Self::identity(self)
     }
+
+    fn report(&self) -> CertificateReport {
+        let loaded = self.loaded.lock().clone();
+        CertificateReport { refused_renewal: self.last_renewal.refusal(), ..loaded.report(&self.files) }
+    }
 }
 
 impl TlsFiles {
@@ -136,39 +155,54 @@ impl TlsFiles {
 }
 
 impl Loaded {
-    fn check_issuer(&self, files: &TlsFiles) -> Result<(), LinkError> {
-        let [own, others @ ..] = self.chain.as_slice() else {
-            return Err(pem::unfit(&files.certificate, &"is empty"));
-        };
-        let checked = self.issuers.check(own, others, UnixTime::now());
-        checked.map_err(|error| pem::unfit(&files.certificate, &error))
-    }
-
     fn of(files: &TlsFiles, texts: [Vec<u8>; 3]) -> Result<Self, LinkError> {
         let [certificate, key, ca] = &texts;
-        let chain = pem::certificates(&files.certificate, certificate)?;
+        let pair = key_pair::load((&files.certificate, certificate), (&files.key, key))?;
+        let chain = pair.cert.clone();
         let identity = identity_of(&chain[0]).map_err(|error| pem::unfit(&files.certificate, &error))?;
-        let key = pem::key(&files.key, key)?;
-        let mut roots = RootCertStore::empty();
-        for authority in pem::certificates(&files.ca, ca)? {
-            roots.add(authority).map_err(|error| pem::unfit(&files.ca, &error))?;
+        let authorities = Arc::new(Authorities::parse(&files.ca, ca)?);
+        let inventory =
+            Inventory::new(Some((&files.certificate, &chain)), Some((&files.ca, &authorities.certificates)));
+        let callers =
+            ClientVerifier::new(authorities.clone()).map_err(|error| pem::unfit(&files.ca, &error))?;
+        let (callers, pair) = (Arc::new(callers), Arc::new(SingleCertAndKey::from(pair)));
+        let unfit = |error: rustls::Error| pem::unfit(&files.certificate, &error);
+        let server = Arc::new(server(callers.clone(), pair.clone()).map_err(unfit)?);
+        let client = Arc::new(client(authorities.clone(), pair).map_err(unfit)?);
+        Ok(Self { texts, chain, inventory, authorities, callers, identity, server, client })
+    }
+
+    fn report(&self, files: &TlsFiles) -> CertificateReport {
+        let mut report = self.inventory.report(&[Purpose::Server, Purpose::Client]);
+        let has = |kind| report.defects.iter().any(|defect| defect.kind == kind);
+        // Verification stops at the first defect, so it would only repeat one about the dates.
+        if !has(DefectKind::Expired) && !has(DefectKind::NotValidYet) {
+            let purpose = if has(DefectKind::NotForServers) { Purpose::Client } else { Purpose::Server };
+            report.defects.extend(self.verify_own_chain(files, purpose));
         }
-        let (roots, provider) = (Arc::new(roots), Arc::new(cryptography()));
-        let issuers = Arc::new(IssuerCheck { roots: roots.clone(), provider: provider.clone() });
-        let pair = |error: rustls::Error| pem::no_pair(&files.certificate, &files.key, &error);
-        let callers = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
-            .build()
-            .map_err(|error| pem::unfit(&files.ca, &error))?;
-        let server = server(&callers, &provider, chain.clone(), key.clone_key()).map_err(pair)?;
-        let client = client(&issuers, chain.clone(), key).map_err(pair)?;
-        Ok(Self {
-            texts,
-            chain,
-            issuers,
-            callers,
-            identity,
-            server: Arc::new(server),
-            client: Arc::new(client),
+        report
+    }
+
+    /// Verifies this site's certificate as a peer with the same authorities would.
+    fn verify_own_chain(&self, files: &TlsFiles, purpose: Purpose) -> Option<Defect> {
+        let ((own, others), now) = (self.chain.split_first()?, UnixTime::now());
+        let error = match purpose {
+            Purpose::Server => self.authorities.verify_server(own, others, now).err()?,
+            Purpose::Client => self.callers.verify_client_cert(own, others, now).err()?,
+        };
+        let (file, ca) = (files.certificate.display(), files.ca.display().to_string());
+        let is = |expected| error == rustls::Error::InvalidCertificate(expected);
+        let why = explain(&error, &ca);
+        self.inventory.unsupported_issuer().or_else(|| {
+            Some(if is(CertificateError::UnknownIssuer) || is(CertificateError::BadSignature) {
+                let issuer = self.inventory.last_issuer().unwrap_or_default();
+                Defect {
+                    kind: DefectKind::UnknownIssuer,
+                    message: format!("{file}, issued by {issuer:?}: {why}"),
+                }
+            } else {
+                Defect { kind: DefectKind::Unverifiable, message: format!("{file}: {why}") }
+            })
         })
     }
 }
@@ -182,32 +216,23 @@ pub fn cryptography() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
 
-fn server(
-    callers: &Arc<dyn ClientCertVerifier>,
-    provider: &Arc<CryptoProvider>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-) -> Result<ServerConfig, rustls::Error> {
-    let mut config = ServerConfig::builder_with_provider(provider.clone())
+fn server(callers: Arc<ClientVerifier>, pair: Arc<SingleCertAndKey>) -> Result<ServerConfig, rustls::Error> {
+    let mut config = ServerConfig::builder_with_provider(Arc::new(cryptography()))
         .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(callers.clone())
-        .with_single_cert(chain, key)?;
+        .with_client_cert_verifier(callers)
+        .with_cert_resolver(pair);
     config.alpn_protocols = vec![HTTP2.to_vec()];
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     Ok(config)
 }
 
-fn client(
-    issuers: &Arc<IssuerCheck>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-) -> Result<ClientConfig, rustls::Error> {
-    let mut config = ClientConfig::builder_with_provider(issuers.provider.clone())
+fn client(authorities: Arc<Authorities>, pair: Arc<SingleCertAndKey>) -> Result<ClientConfig, rustls::Error> {
+    let mut config = ClientConfig::builder_with_provider(Arc::new(cryptography()))
         .with_safe_default_protocol_versions()?
         .dangerous()
-        .with_custom_certificate_verifier(issuers.clone())
-        .with_client_auth_cert(chain, key)?;
+        .with_custom_certificate_verifier(Arc::new(ServerVerifier::for_sites(authorities)))
+        .with_client_cert_resolver(pair);
     config.alpn_protocols = vec![HTTP2.to_vec()];
     config.resumption = Resumption::disabled();
     Ok(config)

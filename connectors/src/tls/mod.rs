@@ -1,19 +1,40 @@
-//! TLS certificates for replication links and for the HTTP API.
+//! TLS certificates for replication links, the HTTP API, sinks and the command line.
 //!
 //! Certificates are loaded from files and reloaded when the files change. Both ends of a link present a certificate
-//! from an authority that the other end trusts. The names that it must contain are checked by the code that knows which
-//! site to expect (see [`CertificateNames`](tidewire_core::transport::CertificateNames)). TLS session resumption is
-//! disabled, because a resumed session does not verify the certificate again.
+//! that the other end trusts. The names that it must contain are checked by the code that knows which site to expect
+//! (see [`CertificateNames`](tidewire_core::transport::CertificateNames)). TLS session resumption is disabled on links,
+//! because a resumed session does not verify the certificate again.
 
+mod authorities;
 mod certificate;
+mod client;
+mod client_files;
 mod credentials;
-mod issuer_check;
+mod details;
+mod explanation;
+mod inventory;
+mod key_pair;
 mod pem;
 mod renewal;
+mod report;
 mod server_certificate;
+#[cfg(test)]
+mod test_certificates;
+#[cfg(test)]
+mod tests;
+mod verifiers;
 
 pub use credentials::{Credentials, TlsFiles, cryptography};
 pub use renewal::{Renewable, keep_current};
 pub use server_certificate::ServerCertificate;
+// Public only so that the `tidewire` crate can use them.
+#[doc(hidden)]
+pub use {
+    client::{BlockingTlsStream, TlsClient},
+    client_files::ClientFiles,
+    explanation::explain_failure,
+    renewal::renew_now,
+    report::{CertificateReport, ChainRole, Defect, DefectKind, Expiry},
+};
 
 pub(crate) use certificate::peer_identity;

@@ -6,10 +6,11 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tidewire_core::error::{LinkError, LinkErrorKind};
 
-/// The contents of a file.
-#[expect(clippy::disallowed_methods, reason = "certificates are no data of the cluster")]
+use crate::text_file;
+
+/// The contents of a file. Only this error has an I/O error as its source.
 pub(super) fn read(path: &Path) -> Result<Vec<u8>, LinkError> {
-    std::fs::read(path).map_err(|error| unfit(path, &error).with_source(error))
+    text_file::read_bytes(path).map_err(|error| unfit(path, &"cannot be read").with_source(error))
 }
 
 /// Returns the error for an unusable file.
@@ -17,24 +18,28 @@ pub(super) fn unfit(path: &Path, why: &dyn std::fmt::Display) -> LinkError {
     LinkError::new(LinkErrorKind::Config, format!("{}: {why}", path.display()))
 }
 
-/// Returns the error for a certificate that does not match the key.
-pub(super) fn no_pair(certificate: &Path, key: &Path, error: &rustls::Error) -> LinkError {
-    unfit(certificate, &format!("does not match the key in {}: {error}", key.display()))
-}
-
 /// Parses the certificates in a file. There must be at least one.
 pub(super) fn certificates(path: &Path, text: &[u8]) -> Result<Vec<CertificateDer<'static>>, LinkError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
     match all {
-        Ok(all) if all.is_empty() => {
-            Err(unfit(path, &"contains no PEM certificate (-----BEGIN CERTIFICATE-----)"))
-        }
-        all => all.map_err(|error| unfit(path, &error)),
+        Ok(all) if all.is_empty() => Err(unfit(
+            path,
+            &"contains no PEM certificate (-----BEGIN CERTIFICATE-----); if it is in the DER format, convert \
+              it with `openssl x509 -inform der -in FILE -out NEW_FILE`",
+        )),
+        all => all.map_err(|error| unfit(path, &format!("contains a damaged PEM section: {error}"))),
     }
 }
 
 /// The private key of a file.
 pub(super) fn key(path: &Path, text: &[u8]) -> Result<PrivateKeyDer<'static>, LinkError> {
+    let contains = |marker: &[u8]| text.windows(marker.len()).any(|window| window == marker);
+    if contains(b"BEGIN ENCRYPTED PRIVATE KEY") || contains(b"Proc-Type: 4,ENCRYPTED") {
+        let why = "the private key is encrypted with a passphrase, which is not supported; decrypt it with \
+            `openssl pkey -in FILE -out NEW_FILE`";
+        return Err(unfit(path, &why));
+    }
+    // The parser's error is left out, because it can quote a line of the file.
     PrivateKeyDer::from_pem_slice(text)
-        .map_err(|error| unfit(path, &format!("contains no PEM private key: {error}")))
+        .map_err(|_| unfit(path, &"contains no PEM private key (-----BEGIN PRIVATE KEY-----)"))
 }

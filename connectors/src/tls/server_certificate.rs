@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rustls::ServerConfig;
+use rustls::sign::SingleCertAndKey;
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::PeerIdentity;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -14,12 +15,16 @@ use tokio_rustls::server::TlsStream;
 
 use super::certificate::identity_of;
 use super::credentials::cryptography;
-use super::pem;
-use super::renewal::Renewable;
+use super::details::Purpose;
+use super::inventory::Inventory;
+use super::renewal::{LastRenewal, Renewable, check_renewal};
+use super::report::CertificateReport;
+use super::{key_pair, pem};
 
 struct Loaded {
     texts: [Vec<u8>; 2],
     identity: PeerIdentity,
+    inventory: Inventory,
     server: Arc<ServerConfig>,
 }
 
@@ -28,6 +33,7 @@ pub struct ServerCertificate {
     certificate: PathBuf,
     key: PathBuf,
     loaded: Mutex<Arc<Loaded>>,
+    last_renewal: LastRenewal,
 }
 
 impl std::fmt::Debug for ServerCertificate {
@@ -44,7 +50,7 @@ impl ServerCertificate {
     pub fn read(certificate: PathBuf, key: PathBuf) -> Result<Self, LinkError> {
         let texts = [pem::read(&certificate)?, pem::read(&key)?];
         let loaded = Mutex::new(Arc::new(Loaded::of(&certificate, &key, texts)?));
-        Ok(Self { certificate, key, loaded })
+        Ok(Self { certificate, key, loaded, last_renewal: LastRenewal::default() })
     }
 
     /// Performs the TLS handshake with a client. Cancelling the future closes the connection.
@@ -60,30 +66,44 @@ impl ServerCertificate {
 
 impl Renewable for ServerCertificate {
     fn refresh(&self) -> Result<bool, LinkError> {
-        let texts = [pem::read(&self.certificate)?, pem::read(&self.key)?];
-        if self.loaded.lock().texts == texts {
-            return Ok(false);
-        }
-        let loaded = Arc::new(Loaded::of(&self.certificate, &self.key, texts)?);
-        *self.loaded.lock() = loaded;
-        Ok(true)
+        self.last_renewal.run(|| {
+            let texts = [pem::read(&self.certificate)?, pem::read(&self.key)?];
+            let current = self.loaded.lock().clone();
+            if current.texts == texts {
+                return Ok(false);
+            }
+            let renewed = Loaded::of(&self.certificate, &self.key, texts)?;
+            check_renewal(&current.report(), &renewed.report())?;
+            *self.loaded.lock() = Arc::new(renewed);
+            Ok(true)
+        })
     }
 
     fn identity(&self) -> PeerIdentity {
         self.loaded.lock().identity.clone()
     }
+
+    fn report(&self) -> CertificateReport {
+        let loaded = self.loaded.lock().clone();
+        CertificateReport { refused_renewal: self.last_renewal.refusal(), ..loaded.report() }
+    }
 }
 
 impl Loaded {
     fn of(certificate: &Path, key: &Path, texts: [Vec<u8>; 2]) -> Result<Self, LinkError> {
-        let chain = pem::certificates(certificate, &texts[0])?;
-        let identity = identity_of(&chain[0]).map_err(|error| pem::unfit(certificate, &error))?;
-        let private = pem::key(key, &texts[1])?;
-        let server = ServerConfig::builder_with_provider(Arc::new(cryptography()))
+        let pair = key_pair::load((certificate, &texts[0]), (key, &texts[1]))?;
+        let identity = identity_of(&pair.cert[0]).map_err(|error| pem::unfit(certificate, &error))?;
+        let inventory = Inventory::new(Some((certificate, &pair.cert)), None);
+        let mut server = ServerConfig::builder_with_provider(Arc::new(cryptography()))
             .with_safe_default_protocol_versions()
-            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, private));
-        let mut server = server.map_err(|error| pem::no_pair(certificate, key, &error))?;
+            .map_err(|error| pem::unfit(certificate, &error))?
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
         server.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { texts, identity, server: Arc::new(server) })
+        Ok(Self { texts, identity, inventory, server: Arc::new(server) })
+    }
+
+    fn report(&self) -> CertificateReport {
+        self.inventory.report(&[Purpose::Server])
     }
 }

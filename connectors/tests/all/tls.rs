@@ -239,6 +239,11 @@ async fn links_leave_a_connection_that_is_old_or_was_made_with_another_certifica
     let (third, _) = called(&old, &address, &mut *listener).await;
     tokio::time::sleep(Duration::from_millis(20)).await;
     assert!(third.receiver.is_outdated());
+
+    let age_first = transport().renewing_after(Duration::from_millis(10)).with_tls(credentials, false);
+    let (fourth, _) = called(&age_first, &address, &mut *listener).await;
+    tokio::time::sleep(Duration::from_millis(20)).await;
+    assert!(fourth.receiver.is_outdated(), "the order of the two calls does not matter");
 }
 
 #[tokio::test]

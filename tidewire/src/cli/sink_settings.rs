@@ -61,8 +61,8 @@ pub(super) fn change(args: &ChangeSinkArgs, out: &mut dyn Write) -> Result<(), C
 
 /// Reads the settings of one sink from a file, with or without the `[[sinks]]` header.
 fn read(file: &Path) -> Result<Value, String> {
-    #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-    let text = std::fs::read_to_string(file).map_err(|error| format!("cannot be read: {error}"))?;
+    let text =
+        tidewire_connectors::text_file::read(file).map_err(|error| format!("cannot be read: {error}"))?;
     let whole: toml::Table = text.parse().map_err(|error: toml::de::Error| error.to_string())?;
     let whole = json!(whole);
     match whole.get("sinks").and_then(Value::as_array).map(Vec::as_slice) {

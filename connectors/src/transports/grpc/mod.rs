@@ -71,6 +71,7 @@ pub struct GrpcTransport {
     connections: connections::Connections,
     pending: Arc<PendingConnections>,
     tls: Option<TlsTerms>,
+    max_connection_age: Duration,
 }
 
 impl GrpcTransport {
@@ -81,7 +82,14 @@ impl GrpcTransport {
     pub fn new(config: GrpcConfig) -> Result<Self, LinkError> {
         let connections = connections::Connections::default();
         let (config, lingering) = (config.validate()?, Tasks::new(Threads::Spawn));
-        Ok(Self { config, lingering, connections, pending: Arc::default(), tls: None })
+        Ok(Self {
+            config,
+            lingering,
+            connections,
+            pending: Arc::default(),
+            tls: None,
+            max_connection_age: MAX_CONNECTION_AGE,
+        })
     }
 
     /// Enables mutual TLS, in which both ends of a link authenticate with certificates.
@@ -90,15 +98,16 @@ impl GrpcTransport {
     /// `true`.
     #[must_use]
     pub fn with_tls(self, credentials: Arc<Credentials>, plaintext: bool) -> Self {
-        Self { tls: Some(TlsTerms { credentials, plaintext, max_age: MAX_CONNECTION_AGE }), ..self }
+        Self { tls: Some(TlsTerms { credentials, plaintext, max_age: self.max_connection_age }), ..self }
     }
 
     /// Sets the maximum age of an outgoing TLS connection, after which its links move to a new one. Defaults to
     /// [`MAX_CONNECTION_AGE`].
     ///
-    /// This has no effect unless [`with_tls`](Self::with_tls) was called first.
+    /// It can be called before or after [`with_tls`](Self::with_tls). Connections without TLS have no maximum age.
     #[must_use]
     pub fn renewing_after(mut self, max_age: Duration) -> Self {
+        self.max_connection_age = max_age;
         self.tls.iter_mut().for_each(|terms| terms.max_age = max_age);
         self
     }

@@ -19,7 +19,7 @@ use tonic::codegen::{BoxFuture, Service, StdError};
 
 use super::accepted_stream::TlsTerms;
 use super::config::CONNECT_TIMEOUT;
-use crate::tls::{Credentials, peer_identity};
+use crate::tls::{Credentials, explain_failure, peer_identity};
 
 /// The server identity and the lifetime of an outgoing TLS connection.
 #[derive(Debug)]
@@ -78,7 +78,9 @@ impl TlsDialer {
 
     async fn secure(self, tcp: TcpStream, host: &str) -> Result<TlsStream<TcpStream>, StdError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-        let stream = TlsConnector::from(self.lease.client.clone()).connect(name, tcp).await?;
+        let stream = TlsConnector::from(self.lease.client.clone()).connect(name, tcp).await;
+        let stream =
+            stream.map_err(|error| explain_failure(&error, "tls.ca").map_or(error.into(), StdError::from))?;
         let identity = peer_identity(stream.get_ref().1)?;
         if *self.lease.identity.get_or_init(|| identity.clone()) != identity {
             return Err("the server presented a different certificate after reconnecting".into());

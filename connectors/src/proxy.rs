@@ -1,0 +1,170 @@
+//! [`Proxy`]: the HTTP proxy that the environment selects for a destination.
+
+use std::net::IpAddr;
+
+use hyper_util::client::proxy::matcher::Matcher;
+
+/// An HTTP proxy. It does not implement `Debug`, because it may contain a password.
+#[derive(Clone)]
+pub struct Proxy {
+    /// The value of the variable, including any user name and password.
+    pub url: String,
+    /// The host, without the brackets of an IPv6 address.
+    pub host: String,
+    /// The port.
+    pub port: u16,
+    /// Whether the connection to the proxy itself uses TLS.
+    pub is_secure: bool,
+    /// The value of the `Proxy-Authorization` header.
+    pub authorization: Option<Vec<u8>>,
+    variable: &'static str,
+}
+
+impl std::fmt::Display for Proxy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the proxy {}:{} ({})", self.host, self.port, self.variable)
+    }
+}
+
+impl Proxy {
+    /// Returns the proxy for a destination, or `None` to connect directly. An IPv6 `host` has no brackets.
+    ///
+    /// # Errors
+    /// Returns a message if the variable that applies does not name an HTTP proxy.
+    pub fn from_environment(is_secure: bool, host: &str, port: u16) -> Result<Option<Self>, String> {
+        Self::select(is_secure, host, port, |name| std::env::var(name).ok())
+    }
+
+    pub(crate) fn select(
+        is_secure: bool,
+        host: &str,
+        port: u16,
+        environment: impl Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, String> {
+        let first_set = |names: &[&'static str]| {
+            let mut values =
+                names.iter().filter_map(|name| Some((*name, environment(name)?.trim().to_owned())));
+            values.find(|(_, value)| !value.is_empty())
+        };
+        let for_scheme =
+            if is_secure { ["https_proxy", "HTTPS_PROXY"] } else { ["http_proxy", "HTTP_PROXY"] };
+        let Some((variable, url)) = first_set(&for_scheme).or_else(|| first_set(&["all_proxy", "ALL_PROXY"]))
+        else {
+            return Ok(None);
+        };
+        let exceptions = first_set(&["no_proxy", "NO_PROXY"]).unwrap_or_default().1;
+        if is_this_machine(host) || is_excepted(host, port, &exceptions) {
+            return Ok(None);
+        }
+        Self::parse(variable, url).map(Some).ok_or_else(|| {
+            format!(
+                "{variable} does not name an HTTP proxy (SOCKS is not supported); set it to http://HOST:PORT, \
+                 or add {host} to NO_PROXY"
+            )
+        })
+    }
+
+    fn parse(variable: &'static str, url: String) -> Option<Self> {
+        let parsed = Matcher::builder().all(&url).build().intercept(&"http://destination".parse().ok()?)?;
+        let is_secure = match parsed.uri().scheme_str()? {
+            "http" => false,
+            "https" => true,
+            _ => return None,
+        };
+        Some(Self {
+            host: parsed.uri().host()?.trim_matches(['[', ']']).to_owned(),
+            port: parsed.uri().port_u16().unwrap_or(if is_secure { 443 } else { 80 }),
+            authorization: parsed.basic_auth().map(|value| value.as_bytes().to_vec()),
+            is_secure,
+            url,
+            variable,
+        })
+    }
+}
+
+fn is_this_machine(host: &str) -> bool {
+    match host.parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().is_loopback() || address.is_unspecified(),
+        Err(_) => {
+            let last_label = host.trim_end_matches('.').rsplit('.').next();
+            last_label.is_some_and(|label| label.eq_ignore_ascii_case("localhost"))
+        }
+    }
+}
+
+/// Whether `NO_PROXY` lists a destination.
+fn is_excepted(host: &str, port: u16, exceptions: &str) -> bool {
+    let entries: Vec<&str> = exceptions.split([',', ' ']).collect();
+    if entries.contains(&"*") {
+        return true;
+    }
+    // The matcher knows domains, addresses and networks. Reduce `*.example.com`, `example.com:443` and `[fd00::1]` to
+    // those forms.
+    let own_port = format!(":{port}");
+    let plain = entries.iter().map(|entry| {
+        let is_address = entry.parse::<IpAddr>().is_ok();
+        let entry = if is_address { entry } else { entry.strip_suffix(&own_port).unwrap_or(entry) };
+        entry.trim_start_matches('*').trim_matches(['[', ']'])
+    });
+    let matcher = Matcher::builder().all("http://proxy").no(plain.collect::<Vec<_>>().join(",")).build();
+    let url = if host.contains(':') { format!("http://[{host}]") } else { format!("http://{host}") };
+    url.parse().is_ok_and(|url| matcher.intercept(&url).is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn select(is_secure: bool, host: &str, variables: &[(&str, &str)]) -> Result<Option<Proxy>, String> {
+        let environment = |name: &str| variables.iter().find(|set| set.0 == name).map(|set| set.1.to_owned());
+        Proxy::select(is_secure, host, 8443, environment)
+    }
+
+    #[test]
+    fn the_variable_of_the_scheme_takes_precedence_and_empty_ones_are_ignored() {
+        let variables = [
+            ("https_proxy", ""),
+            ("HTTPS_PROXY", "me:p%40ss@gate.test:3128"),
+            ("ALL_PROXY", "https://all.test"),
+        ];
+        let secure = select(true, "shop.test", &variables).unwrap().unwrap();
+        assert_eq!(secure.to_string(), "the proxy gate.test:3128 (HTTPS_PROXY)");
+        assert_eq!(secure.authorization.as_deref(), Some(b"Basic bWU6cEBzcw==".as_slice()));
+        let plain = select(false, "shop.test", &variables).unwrap().unwrap();
+        assert_eq!((plain.host.as_str(), plain.port, plain.is_secure), ("all.test", 443, true));
+        assert!(select(true, "shop.test", &[("HTTP_PROXY", "gate.test:1")]).unwrap().is_none());
+    }
+
+    #[test]
+    fn this_machine_is_reached_directly_even_if_the_variable_is_invalid() {
+        let variables = [("ALL_PROXY", "socks5://me:secret@gate.test")];
+        for host in
+            ["localhost", "LocalHost.", "a.localhost", "127.9.0.1", "::1", "::ffff:127.0.0.1", "0.0.0.0"]
+        {
+            assert!(select(false, host, &variables).unwrap().is_none(), "{host}");
+        }
+        let message = select(false, "localhost.test", &variables).err().unwrap();
+        assert!(message.contains("ALL_PROXY") && !message.contains("secret"), "{message}");
+    }
+
+    #[test]
+    fn no_proxy_lists_domains_addresses_networks_and_ports() {
+        for (exceptions, host, is_direct) in [
+            ("*", "192.0.2.1", true),
+            ("a.test, shop.test", "eu.Shop.test", true),
+            (".shop.test", "shop.test", true),
+            ("*.shop.test", "eu.shop.test", true),
+            ("shop.test", "workshop.test", false),
+            ("shop.test:8443", "shop.test", true),
+            ("shop.test:443", "shop.test", false),
+            ("192.0.2.0/24", "192.0.2.7", true),
+            ("192.0.2.0/24", "198.51.100.7", false),
+            ("[2001:db8::1]:8443", "2001:db8::1", true),
+            ("2001:db8::8443", "2001:db8::8443", true),
+            ("", "shop.test", false),
+        ] {
+            let proxy = select(true, host, &[("HTTPS_PROXY", "gate.test:1"), ("NO_PROXY", exceptions)]);
+            assert_eq!(proxy.unwrap().is_none(), is_direct, "{host} with {exceptions}");
+        }
+    }
+}
