@@ -24,7 +24,8 @@ pub struct HttpConfig {
     /// signature per line. By default, requests are not signed.
     #[serde(default)]
     pub secret_file: Option<PathBuf>,
-    /// A PEM file with the CA certificates for verifying the receiver. Defaults to the CAs that browsers trust.
+    /// A PEM file with the CA certificates for verifying the receiver, or with its self-signed certificate. Defaults to
+    /// the CAs of the system and the public ones.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
     /// The time limit for a request, from 1 second to 10 minutes. Defaults to 30 seconds.

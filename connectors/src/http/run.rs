@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::Request;
-use hyper::header::{CONTENT_TYPE, HOST, USER_AGENT};
+use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use tidewire_core::clock::{SystemClock, WallClock as _};
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
@@ -128,7 +128,7 @@ impl HttpRun {
         if let Answer::Pause(pause) = answer {
             self.pause = Some(pause);
         }
-        match answer.error(status, &self.dialer.target.authority) {
+        match answer.error(status, &self.dialer.to_string()) {
             None => {
                 self.outbox.delivered();
                 self.has_delivered = true;
@@ -183,7 +183,7 @@ impl Courier {
         let failed = |what: &str| {
             let said = format!(
                 "{} {what}; the changes will be sent again, though it may already have them",
-                self.dialer.target.authority
+                self.dialer
             );
             SinkError::new(SinkErrorKind::Destination, said)
         };
@@ -195,9 +195,6 @@ impl Courier {
                 return Err(failed(&format!("did not respond within {} s", self.patience.as_secs())));
             }
         };
-        if !said.is_open {
-            *connection = None;
-        }
         let now = SystemTime::UNIX_EPOCH + Duration::from_millis(SystemClock.now_millis());
         Ok((said.status, Answer::of(said.status, said.retry_after.as_deref(), now)))
     }
@@ -206,7 +203,7 @@ impl Courier {
     /// retried on a new one.
     async fn send(&self, connection: &mut Option<Connection>) -> Result<hyper::Result<Said>, SinkError> {
         if let Some(mut old) = connection.take()
-            && old.is_open()
+            && old.is_reusable().await
             && let Ok(said) = old.send(self.request()?).await
         {
             *connection = Some(old);
@@ -219,9 +216,10 @@ impl Courier {
     }
 
     fn request(&self) -> Result<Request<Full<Bytes>>, SinkError> {
-        let (target, timestamp) = (&self.dialer.target, SystemClock.now_millis() / 1_000);
-        let mut request = Request::post(&target.path)
-            .header(HOST, &target.authority)
+        let timestamp = SystemClock.now_millis() / 1_000;
+        let mut request = self
+            .dialer
+            .post()
             .header(USER_AGENT, concat!("tidewire/", env!("CARGO_PKG_VERSION")))
             .header(CONTENT_TYPE, "application/json")
             .header("webhook-id", &self.id)

@@ -27,8 +27,7 @@ impl Secrets {
             let said = format!("secret_file {}: {why}", path.display());
             SinkError::new(SinkErrorKind::Config, said)
         };
-        #[expect(clippy::disallowed_methods, reason = "a secret of the machine, which no Disk knows")]
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = crate::text_file::read(path).map_err(|error| {
             unfit("cannot be read; check the path and the permissions").with_source(error)
         })?;
         Self::parse(&text).map_err(unfit)
@@ -87,6 +86,16 @@ mod tests {
             let said = Secrets::parse(wrong).err().expect("refused");
             assert!(said.contains("openssl rand"), "{said}");
         }
+    }
+
+    #[test]
+    fn a_secret_file_saved_on_windows_is_read() {
+        let (folder, secret) = (tempfile::tempdir().expect("a directory"), STANDARD.encode([7; 32]));
+        let (file, text) = (folder.path().join("secret"), format!("\u{feff}whsec_{secret}\r\n"));
+        tidewire_core::disk::write_atomically(&tidewire_core::disk::RealDisk, &file, text.as_bytes())
+            .expect("written");
+        let expected = Secrets::parse(&secret).expect("a secret").sign("id", 1, b"");
+        assert_eq!(Secrets::read(&file).expect("readable").sign("id", 1, b""), expected);
     }
 
     #[test]

@@ -8,7 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use http_body_util::{BodyExt, Full};
+use http_body_util::combinators::BoxBody;
+use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -34,6 +35,8 @@ pub(super) enum Reply {
     Silence,
     /// Takes the changes, answers, and closes the connection.
     Goodbye,
+    /// Answers with a status, and never ends the body.
+    Unfinished(u16),
 }
 
 /// A request as it came.
@@ -136,7 +139,10 @@ impl Receiver {
     }
 }
 
-async fn answer(told: &Told, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn answer(
+    told: &Told,
+    request: Request<Incoming>,
+) -> Result<Response<BoxBody<Bytes, Infallible>>, Infallible> {
     let (parts, body) = request.into_parts();
     let body = body.collect().await.expect("a whole request").to_bytes();
     let is_large = told.most_bytes.lock().is_some_and(|most| body.len() > most);
@@ -146,7 +152,10 @@ async fn answer(told: &Told, request: Request<Incoming>) -> Result<Response<Full
         (_, true) => Reply::Status(422),
         _ => told.replies.lock().pop_front().unwrap_or(Reply::Status(204)),
     };
-    let is_taken = matches!(reply, Reply::Status(200..=299) | Reply::Silence | Reply::Goodbye);
+    let is_taken = matches!(
+        reply,
+        Reply::Status(200..=299) | Reply::Unfinished(200..=299) | Reply::Silence | Reply::Goodbye
+    );
     let path = parts.uri.to_string();
     told.seen.lock().push(Seen { headers: parts.headers, path, body, is_taken });
     let response = Response::builder().header("location", "http://127.0.0.1:1/elsewhere");
@@ -154,9 +163,13 @@ async fn answer(told: &Told, request: Request<Incoming>) -> Result<Response<Full
         Reply::Status(status) => response.status(status),
         Reply::Later(status, when) => response.status(status).header("retry-after", when),
         Reply::Goodbye => response.status(200).header("connection", "close"),
+        Reply::Unfinished(status) => {
+            let endless = BoxBody::new(StreamBody::new(futures::stream::pending()));
+            return Ok(response.status(status).body(endless).expect("an answer"));
+        }
         Reply::Silence => std::future::pending().await,
     };
-    Ok(response.body(Full::from("hidden")).expect("an answer"))
+    Ok(response.body(BoxBody::new(Full::from("hidden"))).expect("an answer"))
 }
 
 /// The context of a run that starts at the beginning of a log.

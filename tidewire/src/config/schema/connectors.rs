@@ -93,7 +93,7 @@ fn http() -> Vec<SettingSchema> {
         field!(
             HttpConfig,
             ca_file,
-            "A PEM file with the CA certificates for verifying the receiver. Default: the CAs that browsers trust."
+            "A PEM file with the CA certificates for verifying the receiver. Default: system and public CAs."
         ),
         field!(HttpConfig, timeout, "The time limit for a request. Default: \"30s\"."),
         SettingSchema { kind: ROW_FORMATS, ..field!(HttpConfig, format, ROW_FORMAT) },
