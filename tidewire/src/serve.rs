@@ -5,16 +5,16 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Args;
-use tidewire_connectors::tls::{Credentials, ServerCertificate, TlsFiles};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::MemoryBound;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::CommandFailure;
 use crate::cluster::{Cluster, Reloaded};
-use crate::config::{self, ClusterConfig, TlsSettings, Types};
+use crate::config::{self, ClusterConfig, Types};
+use crate::frontend::accepted_tokens::AcceptedTokens;
 use crate::frontend::tls::read_certificate;
-use crate::frontend::token_files::read_tokens;
+use crate::frontend::token_files::{read_tokens, reread_tokens};
 use crate::http::{HttpConfig, HttpServer, StartupListener};
 use crate::local::runtime;
 use crate::log_lines;
@@ -64,7 +64,9 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
     http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
     http.long_poll = config.streams.long_poll.get();
-    http.certificate = http_certificate(&config)?;
+    if config.listen.http_tls {
+        http.certificate = read_certificate(&config)?.map(Arc::new);
+    }
     let data_dir = &config.cluster.data_dir;
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
@@ -98,11 +100,12 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     if let Err(error) = cluster.release_unlisted_peers().await {
         tracing::warn!(%error, "cannot release the log retained for unlisted peers; the next start will retry");
     }
+    let mut last_valid = config;
     while signals.next().await == Wish::Reload {
         tokio::select! {
             biased;
             () = signals.stop() => break,
-            () = reload(&args.config, types, &cluster) => {}
+            () = reload(&args.config, types, &mut last_valid, &cluster, &server.tokens) => {}
         }
     }
     tracing::info!(
@@ -130,28 +133,6 @@ fn name_trees_and_peers(cluster: &Cluster, config: &ClusterConfig) {
     for peer in &config.peers {
         tracing::info!(peer = peer.id, url = peer.url.as_deref().unwrap_or("-"), send = peer.send, "peer");
     }
-}
-
-/// Returns a warning for each configured certificate or token file that a server could not use on this machine.
-pub(crate) fn unusable_files(config: &ClusterConfig) -> Vec<String> {
-    let TlsSettings { certificate, key, ca, .. } = config.tls.clone();
-    let links = match (certificate, key, ca) {
-        (Some(certificate), Some(key), Some(ca)) => {
-            let own = Credentials::read(TlsFiles { certificate, key, ca });
-            own.and_then(|own| own.check_issuer()).map_err(Error::from)
-        }
-        _ => Ok(()),
-    };
-    let all = [links, http_certificate(config).map(drop), read_tokens(config).map(drop)];
-    all.into_iter().filter_map(|read| Some(read.err()?.to_string())).collect()
-}
-
-/// Loads the certificate for HTTPS: the dedicated one, or else the replication certificate.
-fn http_certificate(config: &ClusterConfig) -> Result<Option<Arc<ServerCertificate>>, Error> {
-    if !config.listen.http_tls {
-        return Ok(None);
-    }
-    Ok(read_certificate(config)?.map(Arc::new))
 }
 
 /// The request of a signal.
@@ -201,20 +182,31 @@ impl Signals {
     }
 }
 
-/// Reads the configuration file again and applies it to the running site.
-async fn reload(file: &Path, types: &Types, cluster: &Cluster) {
-    let config = match config::load_with(file, types) {
-        Ok(config) => config,
+/// Reads the configuration file, the tokens and the certificates again, and applies them to the running site.
+async fn reload(
+    file: &Path,
+    types: &Types,
+    last_valid: &mut ClusterConfig,
+    cluster: &Cluster,
+    tokens: &AcceptedTokens,
+) {
+    match config::load_with(file, types) {
+        Ok(config) => *last_valid = config,
         Err(error) => {
             for problem in error.problems() {
                 tracing::error!(file = %file.display(), %problem, "the configuration is not valid; nothing has changed");
             }
-            return;
+            // A mistake in the configuration must not keep a removed token valid.
+            reload_tokens(last_valid, tokens);
+            return cluster.reread_certificates().await;
         }
-    };
-    match cluster.reload(config).await {
+    }
+    // Tokens come first, because the rest can take a while or fail.
+    let has_tokens = reload_tokens(last_valid, tokens);
+    match cluster.reload(last_valid.clone()).await {
         Ok(done) => {
-            for key in &done.needs_restart {
+            let is_applied = |key: &str| has_tokens && matches!(key, "tokens" | "listen.token_file");
+            for key in done.needs_restart.iter().filter(|key| !is_applied(key)) {
                 tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
             }
             let Reloaded { added, changed, removed, freed_bytes, trees, sinks, interests, settings, .. } =
@@ -235,4 +227,23 @@ async fn reload(file: &Path, types: &Types, cluster: &Cluster) {
             tracing::error!(%error, "parts of the configuration were not applied; fix the error and send SIGHUP again");
         }
     }
+}
+
+/// Replaces the accepted tokens with those in the files. Returns `false` if the server started without tokens, which
+/// only a restart changes.
+fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> bool {
+    let Some(current) = accepted.current() else { return false };
+    let (tokens, problems) = reread_tokens(config, &current);
+    for problem in problems {
+        tracing::error!(problem, "a token file has a problem; fix it and send SIGHUP again");
+    }
+    if tokens.is_empty() {
+        tracing::warn!(
+            "no token is configured any more; the API refuses all requests until one is, or until a restart"
+        );
+    }
+    let secrets: usize = tokens.iter().map(|token| token.secrets.len()).sum();
+    accepted.replace(tokens);
+    tracing::info!(secrets, "access tokens read again");
+    true
 }

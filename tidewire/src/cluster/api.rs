@@ -97,6 +97,11 @@ impl Cluster {
 
 #[async_trait]
 impl Site for Cluster {
+    #[cfg(feature = "grpc")]
+    fn watch_certificate(&self, certificate: std::sync::Arc<tidewire_connectors::tls::ServerCertificate>) {
+        *self.0.certificates.https.lock() = Some(certificate);
+    }
+
     fn id(&self) -> &ClusterId {
         Self::id(self)
     }

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 #[cfg(feature = "server")]
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
+use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::handle::{Cluster, Inner, Meta};
 use super::peers::flow_control::{FlowControl, PeerFreshness};
@@ -243,7 +244,7 @@ impl ClusterBuilder {
         };
         let metrics = Metrics::default();
         let dials_urls = self.transport.is_none();
-        let transports = transports(self.transport, &config, &types)?;
+        let (transports, certificates) = transports(self.transport, &config, &types)?;
         let boot = BootId::new(random.id());
         let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl, &metrics);
         let links =
@@ -276,6 +277,7 @@ impl ClusterBuilder {
             types,
             links,
             sinks,
+            certificates,
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),
             restored: RestoreState::default(),
@@ -303,12 +305,13 @@ fn transports(
     given: Option<Arc<dyn Transport>>,
     config: &ClusterConfig,
     types: &Types,
-) -> Result<Transports, Error> {
+) -> Result<(Transports, CertificateWatch), Error> {
+    let certificates = CertificateWatch::default();
     let own = match given {
         Some(given) => Some(given),
-        None => default_transport(config)?,
+        None => default_transport(config, &certificates)?,
     };
-    Transports::new(own, config, types)
+    Ok((Transports::new(own, config, types)?, certificates))
 }
 
 impl Meta {
@@ -319,7 +322,10 @@ impl Meta {
 }
 
 #[cfg(feature = "grpc")]
-fn default_transport(config: &ClusterConfig) -> Result<Option<Arc<dyn Transport>>, Error> {
+fn default_transport(
+    config: &ClusterConfig,
+    certificates: &CertificateWatch,
+) -> Result<Option<Arc<dyn Transport>>, Error> {
     use tidewire_connectors::tls::{Credentials, TlsFiles};
     use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
     let settings = GrpcConfig {
@@ -336,11 +342,12 @@ fn default_transport(config: &ClusterConfig) -> Result<Option<Arc<dyn Transport>
     if let Err(error) = credentials.check_issuer() {
         tracing::warn!(%error, "this site's certificate does not verify against its own CA; peers may reject it");
     }
+    certificates.links.get_or_init(|| credentials.clone());
     let transport = transport.with_tls(credentials, config.listen.insecure_plaintext);
     Ok(Some(Arc::new(transport.renewing_after(max_connection_age.get()))))
 }
 
 #[cfg(not(feature = "grpc"))]
-fn default_transport(_config: &ClusterConfig) -> Result<Option<Arc<dyn Transport>>, Error> {
+fn default_transport(_: &ClusterConfig, _: &CertificateWatch) -> Result<Option<Arc<dyn Transport>>, Error> {
     Ok(None)
 }

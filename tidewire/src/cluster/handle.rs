@@ -27,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
 use super::builder::ClusterBuilder;
+use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
@@ -93,6 +94,7 @@ pub(super) struct Inner {
     pub(super) types: Types,
     pub(super) links: Links,
     pub(super) sinks: Sinks,
+    pub(super) certificates: CertificateWatch,
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
     pub(super) restored: RestoreState,
@@ -255,7 +257,7 @@ impl Cluster {
         }
         memory::show(&self.0.limits.memory, &self.0.metrics);
         self.0.links.show_buffers(&self.0.buffers);
-        self.0.links.show_certificate(&self.0.metrics);
+        self.show_certificates();
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
         &self.0.metrics

@@ -123,7 +123,7 @@ impl Cluster {
             .chain(self.seeding())
             .chain(self.dropping())
             .chain(self.alarms())
-            .chain(self.0.links.certificate_trouble())
+            .chain(self.certificate_troubles())
             .chain(refusals)
             .chain(self.0.links.doubtful())
             .chain(self.stalls())

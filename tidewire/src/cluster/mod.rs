@@ -8,6 +8,7 @@
 mod api;
 mod backup;
 mod builder;
+mod certificates;
 mod directory;
 mod handle;
 mod health;
@@ -19,6 +20,8 @@ mod trees;
 #[cfg(feature = "server")]
 pub(crate) use backup::{BackupList, check, restore};
 pub use builder::ClusterBuilder;
+#[cfg(all(feature = "grpc", feature = "server"))]
+pub(crate) use certificates::expiry_warning;
 pub use handle::Cluster;
 pub use reload::Reloaded;
 pub use sinks::SinkOptions;

@@ -55,6 +55,7 @@ impl Cluster {
     /// - new trees, new transports, and new or changed sinks
     /// - the `interest` and `canary` settings of trees
     /// - `wal_retention` and `wal_max_bytes`
+    /// - the contents of certificate files, and of the secret files of sinks
     ///
     /// Other changes are not applied, and are listed in [`Reloaded::needs_restart`]. A tree that was removed from the
     /// configuration is served until the next start.
@@ -68,6 +69,7 @@ impl Cluster {
         let mut config = config
             .validate_with(&self.0.types)
             .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
+        self.reread_certificates().await;
         let _one = self.0.reloading.lock().await;
         self.take_over_list(&mut config).await?;
         let running = self.0.config();

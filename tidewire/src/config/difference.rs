@@ -36,9 +36,11 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
             continue;
         }
         let at = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+        // Plugins name their own keys, under `log.NAME` and `transports.NAME`, so the place matters too.
+        let is_tree = path.starts_with("trees[") && path.ends_with(']');
         let is_taken_over = match name.as_str() {
-            "interest" | "canary" => path.starts_with("trees["),
-            "wal_retention" | "wal_max_bytes" => true,
+            "interest" | "canary" => is_tree,
+            "wal_retention" | "wal_max_bytes" => is_tree || path == "log",
             _ => false,
         };
         if is_taken_over {
@@ -124,6 +126,24 @@ mod tests {
         assert_eq!(needs_restart(&running, &wanted), ["transports.mail", "transports.ship.at"]);
         wanted.peers = vec![over("mail")];
         assert_eq!(needs_restart(&running, &wanted), ["transports.mail.at", "transports.ship.at"]);
+    }
+
+    #[test]
+    fn a_key_of_a_plugin_needs_a_restart_even_if_it_is_named_like_a_reloadable_one() {
+        let with = |value: u32| {
+            let keys = format!("wal_retention = {value}\nwal_max_bytes = {value}");
+            let text = format!("[cluster]\nid = 'a'\n[log.cloud]\n{keys}\n[transports.ship]\n{keys}");
+            toml::from_str::<ClusterConfig>(&text).expect("a configuration")
+        };
+        assert_eq!(
+            needs_restart(&with(1), &with(2)),
+            [
+                "transports.ship.wal_max_bytes",
+                "transports.ship.wal_retention",
+                "log.cloud.wal_max_bytes",
+                "log.cloud.wal_retention"
+            ]
+        );
     }
 
     #[test]

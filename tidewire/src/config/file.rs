@@ -44,8 +44,7 @@ pub(crate) fn load_with(path: &Path, types: &Types) -> Result<ClusterConfig, Con
 
 pub(super) fn load_with_sources(path: &Path, types: &Types) -> Result<LoadedConfig, ConfigError> {
     let file = path.display().to_string();
-    #[expect(clippy::disallowed_methods, reason = "the configuration is read once, before there is a Disk")]
-    let text = std::fs::read_to_string(path).map_err(|error| {
+    let text = tidewire_connectors::text_file::read(path).map_err(|error| {
         let advice = "; `tidewire config example` prints a file to start from";
         ConfigError::from(Problem::new("", format!("cannot be read: {error}{advice}"))).in_file(&file)
     })?;

@@ -21,6 +21,8 @@ mod problem;
 mod schema;
 mod sections;
 mod serde_names;
+#[cfg(feature = "grpc")]
+mod sink_secrets;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]
@@ -53,6 +55,8 @@ pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
 pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
+#[cfg(feature = "grpc")]
+pub(crate) use sink_secrets::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;

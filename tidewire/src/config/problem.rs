@@ -41,7 +41,7 @@ pub struct ConfigError {
 
 impl ConfigError {
     /// `Err` if there are problems.
-    pub(super) fn unless_empty(problems: Vec<Problem>) -> Result<(), Self> {
+    pub(crate) fn unless_empty(problems: Vec<Problem>) -> Result<(), Self> {
         if problems.is_empty() { Ok(()) } else { Err(Self { source: None, problems }) }
     }
 

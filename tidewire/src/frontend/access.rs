@@ -11,7 +11,7 @@ use crate::config::Role;
 use crate::status::Status;
 
 /// A token that grants a role on some or all trees.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct AccessToken {
     /// The name used in messages.
     pub name: String,

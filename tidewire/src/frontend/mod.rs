@@ -2,9 +2,12 @@
 //!
 //! A protocol binds its address and accepts connections with [`listener`]. Each connection holds a slot of
 //! the [`connection_budget`], may be wrapped in [`write_timeout`] and [`tls`], and follows [`drain`] at
-//! shutdown. Requests are checked with [`access`] and reach the cluster through [`site`], which also runs
-//! each [`admin_command`]. `http/server/mod.rs` shows how the parts fit together.
+//! shutdown. Requests are checked with [`access`] against the [`accepted_tokens`] and reach the cluster through
+//! [`site`], which also runs each [`admin_command`].
+//!
+//! `http/server/mod.rs` shows how the parts fit together.
 
+pub(crate) mod accepted_tokens;
 pub(crate) mod access;
 pub(crate) mod admin_command;
 pub(crate) mod connection_budget;

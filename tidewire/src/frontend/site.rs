@@ -1,7 +1,10 @@
 //! [`Site`]: the interface through which client protocols use a site.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use futures::future::BoxFuture;
+use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
@@ -70,6 +73,12 @@ pub trait Site: Send + Sync + 'static {
     /// Returns the free space on the disk of the data directory, in bytes, or `None` if it is unknown.
     fn free_bytes(&self) -> Option<u64> {
         None
+    }
+
+    /// Receives the certificate that the server presents, so that the site can report its expiry and reload it.
+    #[doc(hidden)]
+    fn watch_certificate(&self, certificate: Arc<ServerCertificate>) {
+        drop(certificate);
     }
 
     /// Returns a token that is cancelled when the API must shut down.

@@ -18,12 +18,12 @@ const HANDSHAKE: u8 = 0x16;
 #[cfg(feature = "grpc")]
 pub(crate) fn read_certificate(
     config: &crate::config::ClusterConfig,
-) -> Result<Option<ServerCertificate>, tidewire_core::error::Error> {
+) -> Result<Option<ServerCertificate>, tidewire_core::error::LinkError> {
     let (listen, tls) = (&config.listen, &config.tls);
     let own = listen.certificate.clone().zip(listen.key.clone());
     let pair = own.or_else(|| tls.certificate.clone().zip(tls.key.clone()));
     let Some((certificate, key)) = pair else { return Ok(None) };
-    Ok(Some(ServerCertificate::read(certificate, key)?))
+    ServerCertificate::read(certificate, key).map(Some)
 }
 
 /// Performs the server side of the TLS handshake. `wrap` is applied to the socket below the TLS layer.

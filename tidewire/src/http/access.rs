@@ -9,7 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 
 use super::config::HttpConfig;
 use super::path::Resource;
-use crate::frontend::access::{Caller, authenticate};
+use crate::frontend::access::{AccessToken, Caller, authenticate};
 
 impl HttpConfig {
     /// Whether requests have to present a token.
@@ -17,24 +17,30 @@ impl HttpConfig {
         self.token.is_some() || !self.tokens.is_empty()
     }
 
-    /// Authenticates a request by its headers.
-    pub(super) fn caller(&self, headers: &HeaderMap) -> Result<Caller<'_>, Error> {
+    /// Authenticates a request by its headers. `tokens` are the current ones, which a reload may have replaced.
+    pub(super) fn caller<'a>(
+        &self,
+        tokens: &'a [AccessToken],
+        headers: &HeaderMap,
+    ) -> Result<Caller<'a>, Error> {
         if !self.asks_for_token() {
             return Ok(Caller::Unrestricted);
         }
         let refused = |said| Err(Error::new(ErrorKind::Unauthorized, said));
-        let sent = headers.get(AUTHORIZATION).and_then(|value| {
-            let (scheme, token) = value.as_bytes().split_at_checked("Bearer ".len())?;
-            scheme.eq_ignore_ascii_case(b"Bearer ").then(|| token.trim_ascii())
-        });
-        let Some(sent) = sent else {
+        let Some(sent) = bearer_token(headers) else {
             return refused(
                 "a token is needed; send the header Authorization: Bearer TOKEN, or pass --token-file on the \
                  command line",
             );
         };
-        authenticate(sent, &self.tokens, self.token.as_deref())
+        authenticate(sent, tokens, self.token.as_deref())
     }
+}
+
+/// Returns the secret in the `Authorization` header.
+pub(super) fn bearer_token(headers: &HeaderMap) -> Option<&[u8]> {
+    let (scheme, token) = headers.get(AUTHORIZATION)?.as_bytes().split_at_checked("Bearer ".len())?;
+    scheme.eq_ignore_ascii_case(b"Bearer ").then(|| token.trim_ascii())
 }
 
 /// Checks that the caller may use this method on this resource.

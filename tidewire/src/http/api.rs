@@ -29,7 +29,8 @@ use super::preconditions::{check_write, host_of, special};
 use super::query::Query;
 use super::server::request_line::TruncatedTarget;
 use super::ui::{Ui, check_page};
-use crate::frontend::access::Caller;
+use crate::frontend::accepted_tokens::AcceptedTokens;
+use crate::frontend::access::{AccessToken, Caller};
 use crate::frontend::site::Site;
 
 /// The header that controls which pages may embed a response.
@@ -47,6 +48,8 @@ pub(super) const BUDGET_PIECE: usize = 1024;
 pub(super) struct Api {
     pub(super) site: Arc<dyn Site>,
     pub(super) config: HttpConfig,
+    /// Starts as `config.tokens`, and follows reloads.
+    pub(super) tokens: Arc<AcceptedTokens>,
     pub(super) tasks: Tasks,
     /// Limits open streams to half of the connections, so that other requests always get through.
     pub(super) streams: Arc<Semaphore>,
@@ -71,6 +74,7 @@ impl Api {
         let budget = BODY_BUDGET.max(largest.saturating_mul(2)).div_ceil(BUDGET_PIECE);
         Self {
             ui: Ui::start(&site, &tasks),
+            tokens: Arc::new(AcceptedTokens::new(&config.tokens)),
             site,
             config,
             tasks,
@@ -141,7 +145,8 @@ impl Api {
             self.usual_host.remember(parts, special);
         }
         let path = parts.uri.path();
-        let caller = self.caller(path, headers)?;
+        let tokens = self.tokens.current();
+        let caller = self.caller(tokens.as_deref().unwrap_or_default(), path, headers)?;
         let resource = self.resource(path)?;
         authorize(caller, &resource, &parts.method)?;
         if let Some(tree) =
@@ -217,7 +222,12 @@ impl Api {
     }
 
     /// Authenticates the request if its path requires a token. A worker's claim token is valid only for its lease.
-    fn caller(&self, path: &str, headers: &HeaderMap) -> Result<Caller<'_>, Error> {
+    fn caller<'a>(
+        &self,
+        tokens: &'a [AccessToken],
+        path: &str,
+        headers: &HeaderMap,
+    ) -> Result<Caller<'a>, Error> {
         let is_guarded = path.starts_with("/v1") || path == "/metrics" && self.config.metrics_token;
         let holds_lease = || match Resource::parse(path) {
             Ok(Resource::Stream(tree, path)) => self.shows_a_claim(&tree, &path, headers),
@@ -226,7 +236,7 @@ impl Api {
         if !is_guarded || self.config.asks_for_token() && holds_lease() {
             return Ok(Caller::Unrestricted);
         }
-        self.config.caller(headers)
+        self.config.caller(tokens, headers)
     }
 
     /// Parses a path, filling in the default tree for streams.

@@ -6,14 +6,10 @@ use tidewire_applier::Server;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
-use tidewire_core::metrics::Metrics;
 
 use super::links::Links;
+use crate::cluster::certificates::{expiry_phrase, seconds_left};
 use crate::config::{Peer, certificate_names, mistakable};
-
-/// How long before its expiry a certificate is reported as a health problem.
-const WARN_SECONDS: u64 = 14 * DAY;
-const DAY: u64 = 24 * 3_600;
 
 impl Links {
     /// Tells the receiving side and the shippers which certificate names identify each peer. The names of one peer
@@ -40,32 +36,31 @@ impl Links {
         }
     }
 
-    /// How long the certificate is still valid; 0 once it has expired, None without one.
-    fn valid_for_seconds(&self) -> Option<u64> {
-        let expires_ms = self.certificate()?.expires_ms;
-        Some(expires_ms.saturating_sub(self.wall.now_millis()) / 1_000)
+    /// Returns how long the certificate is still valid: 0 once it has expired, and `None` without one.
+    pub(in crate::cluster) fn certificate_seconds_left(&self) -> Option<u64> {
+        Some(seconds_left(self.certificate()?.expires_ms, self.wall.now_millis()))
     }
 
     /// Returns a health reason if the certificate has expired or expires soon.
     pub(in crate::cluster) fn certificate_trouble(&self) -> Option<String> {
-        match self.valid_for_seconds()? {
-            0 => Some(
-                "this site's certificate has expired, so peers reject its links; replace its files".into(),
-            ),
-            left if left < WARN_SECONDS => {
-                Some(format!("this site's certificate expires in {} days; replace its files", left / DAY))
-            }
-            _ => None,
-        }
+        let left = self.certificate_seconds_left()?;
+        let consequence = if left == 0 { ", so peers reject its links" } else { "" };
+        Some(format!("this site's certificate {}{consequence}; replace its files", expiry_phrase(left)?))
     }
 
-    /// Brings its gauge up to date.
-    pub(in crate::cluster) fn show_certificate(&self, metrics: &Metrics) {
-        if let Some(left) = self.valid_for_seconds() {
-            let (name, help) =
-                ("tidewire_certificate_expires_seconds", "Seconds until the replication certificate expires");
-            let gauge = metrics.gauges(name, help).get_or_create(&Vec::new()).clone();
-            gauge.set(i64::try_from(left).unwrap_or(i64::MAX));
-        }
+    /// Whether this site presents its certificate as a client.
+    #[cfg(feature = "grpc")]
+    pub(in crate::cluster) fn dials_with_tls(&self) -> bool {
+        self.state.lock().roll.peers().any(|(_, peer)| peer.send && peer.uses_tls())
+    }
+
+    /// Whether this site expects to present its certificate as a server.
+    #[cfg(feature = "grpc")]
+    pub(in crate::cluster) fn is_dialled_with_tls(&self) -> bool {
+        self.state
+            .lock()
+            .roll
+            .peers()
+            .any(|(_, peer)| peer.receive && (peer.uses_tls() || peer.url.is_none()))
     }
 }

@@ -223,7 +223,9 @@ impl Cluster {
 
     pub(super) async fn start_sink(&self, sink: &SinkConfig) -> Result<(), Error> {
         let (built, options) = self.build_sink(sink)?;
-        self.add_sink_with(&sink.tree, &sink.name, built, options).await
+        self.add_sink_with(&sink.tree, &sink.name, built, options).await?;
+        self.watch_sink_files(sink).await;
+        Ok(())
     }
 
     /// Restarts a sink at its position with new settings, which `store` makes durable. On failure, the sink continues
@@ -239,7 +241,9 @@ impl Cluster {
         let collecting = self.collecting(&tree);
         let _turn = collecting.lock().await;
         let (sinks, random) = (&self.0.sinks, &self.0.random);
-        sinks.replace(random, (&tree, cursors), &sink.name, built, options, store).await
+        sinks.replace(random, (&tree, cursors), &sink.name, built, options, store).await?;
+        self.watch_sink_files(sink).await;
+        Ok(())
     }
 
     fn build_sink(&self, sink: &SinkConfig) -> Result<(Box<dyn Sink>, SinkOptions), Error> {

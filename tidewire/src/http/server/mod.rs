@@ -28,8 +28,10 @@ use tokio_util::io::InspectReader;
 
 use self::request_line::{RequestLine, TruncatedTarget};
 use self::tracked_body::{TrackedRequestBody, TrackedResponseBody};
+use super::access::bearer_token;
 use super::api::Api;
 use super::config::HttpConfig;
+use crate::frontend::accepted_tokens::{AcceptedTokens, OpenRequest};
 use crate::frontend::connection_budget::{ConnectionSlot, connection_limit};
 use crate::frontend::drain::Drain;
 use crate::frontend::listener::{ClientListener, bind, bind_error};
@@ -83,6 +85,8 @@ const HEADER_BYTES: usize = 64 * 1024;
 #[derive(Clone, Debug)]
 pub struct HttpServer {
     address: SocketAddr,
+    #[cfg_attr(not(feature = "grpc"), expect(dead_code, reason = "only `serve` reloads tokens"))]
+    pub(crate) tokens: Arc<AcceptedTokens>,
 }
 
 impl HttpServer {
@@ -111,16 +115,18 @@ impl HttpServer {
         let address = listener.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
         config.address = address;
         if let Some(certificate) = config.certificate.clone() {
+            site.watch_certificate(certificate.clone());
             tasks.spawn("http certificate", keep_current(certificate, tasks.clone()));
         }
         let (drain, limit) = (Drain::new(site.stop_token()), connection_limit(MAX_CONNECTIONS, 2));
         let api = Arc::new(Api::new(site, config, tasks.clone(), limit));
+        let tokens = api.tokens.clone();
         let listener = ClientListener::new(PROTOCOL, listener, limit, drain.clone());
         let spawn_connection = move |stream, slot| {
             api.tasks.spawn("http connection", serve(stream, slot, api.clone(), drain.clone()));
         };
         tasks.spawn("http", listener.run(accepted, spawn_connection));
-        Ok(Self { address })
+        Ok(Self { address, tokens })
     }
 
     /// Returns the address that the server listens on.
@@ -154,6 +160,7 @@ async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Dr
 enum CloseReason {
     Stop,
     OtherConnection,
+    TokenRevoked,
 }
 
 /// Answers the requests of a connection, until it ends.
@@ -161,9 +168,10 @@ async fn serve_requests<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, drai
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let line = Arc::new(RequestLine::default());
+    let (line, open) = (Arc::new(RequestLine::default()), Arc::new(OpenRequest::default()));
     let service = service_fn(|request: hyper::Request<Incoming>| {
         let (api, work, cut) = (api.clone(), slot.begin_request(), line.was_cut());
+        let token = bearer_token(request.headers()).map(|secret| open.begin(secret));
         let mut request =
             request.map(|body| Body::new(TrackedRequestBody::new(body, slot.upload(), line.clone())));
         if cut {
@@ -175,7 +183,11 @@ where
             if drain.has_started() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(answer.map(|body| TrackedResponseBody { body, _request: work }))
+            Ok::<_, Infallible>(answer.map(|body| TrackedResponseBody {
+                body,
+                _request: work,
+                _token: token,
+            }))
         }
     });
     let stream = InspectReader::new(stream, |bytes| line.see(bytes));
@@ -190,6 +202,7 @@ where
     let mut reasons = FuturesUnordered::from_iter([
         drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
         slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
+        open.revoked(&api.tokens).map(|()| CloseReason::TokenRevoked).boxed(),
     ]);
     let ended = tokio::select! {
         biased;
@@ -199,6 +212,7 @@ where
                 tracing::debug!("closed an idle http connection to make room for a new one");
                 return;
             }
+            CloseReason::TokenRevoked => return tracing::info!("closed an http request whose token was revoked"),
         },
         ended = connection.as_mut() => Some(ended),
     };

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use hyper::body::{Frame, Incoming, SizeHint};
 
 use super::request_line::RequestLine;
+use crate::frontend::accepted_tokens::OpenRequestGuard;
 use crate::frontend::connection_budget::{ActiveRequest, UploadProgress};
 
 /// A request body whose connection counts as idle while the client sends almost nothing.
@@ -61,6 +62,7 @@ impl HttpBody for TrackedRequestBody {
 pub(super) struct TrackedResponseBody {
     pub(super) body: Body,
     pub(super) _request: ActiveRequest,
+    pub(super) _token: Option<OpenRequestGuard>,
 }
 
 impl HttpBody for TrackedResponseBody {

@@ -182,7 +182,7 @@ impl Api {
                 consumer.change_streams(&streams, &[]).await.map_err(refusal)?;
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
-            (&Method::POST, "claim") => self.claim(&consumer, body).await,
+            (&Method::POST, "claim") => self.claim(&consumer, &parts.headers, body).await,
             (&Method::POST, "ack" | "release" | "retry" | "dead-letter") => {
                 self.hold_on(&consumer, action, &parts.headers, body).await
             }
@@ -240,7 +240,12 @@ impl Api {
         Ok((status, json_answer(&info_json(&info, &streams_json(consumer).await?))).into_response())
     }
 
-    async fn claim(&self, consumer: &Consumer, body: &mut Body) -> Result<Response, RequestFailure> {
+    async fn claim(
+        &self,
+        consumer: &Consumer,
+        headers: &HeaderMap,
+        body: &mut Body,
+    ) -> Result<Response, RequestFailure> {
         let ClaimJson { worker, wait_ms, item } = self.json_of(body).await?;
         if worker.is_empty() || worker.len() > 256 || worker.starts_with("task ") {
             return Err(refusal(invalid(
@@ -290,7 +295,7 @@ impl Api {
         let mut answer = json!({
             "wake_id": claim_tokens::wake_of(lease.epoch),
             "generation": lease.epoch,
-            "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name())),
+            "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name()), headers),
             "streams": streams_json(consumer).await?,
             "lease_ttl_ms": lasts,
         });

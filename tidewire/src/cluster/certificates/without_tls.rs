@@ -1,0 +1,26 @@
+//! The certificate watch of a build without the `grpc` feature, which loads no certificates for its links.
+
+use super::show_expiry;
+use crate::cluster::handle::Cluster;
+use crate::config::SinkConfig;
+
+/// Has no state in this build.
+#[derive(Default)]
+pub(in crate::cluster) struct CertificateWatch {}
+
+impl Cluster {
+    pub(in crate::cluster) async fn watch_sink_files(&self, _sink: &SinkConfig) {}
+
+    pub(crate) async fn reread_certificates(&self) {}
+
+    pub(in crate::cluster) fn certificate_troubles(&self) -> Vec<String> {
+        let CertificateWatch {} = &self.0.certificates;
+        self.0.links.certificate_trouble().into_iter().collect()
+    }
+
+    pub(in crate::cluster) fn show_certificates(&self) {
+        if let Some(seconds) = self.0.links.certificate_seconds_left() {
+            show_expiry(&self.0.metrics, &Vec::new(), seconds);
+        }
+    }
+}
