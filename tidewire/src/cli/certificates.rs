@@ -13,6 +13,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
 };
+use tidewire_connectors::text_file;
 use tidewire_connectors::tls::{Credentials, TlsFiles};
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::id::ClusterId;
@@ -103,8 +104,7 @@ fn issue(
         return Err(CommandFailure::usage(said));
     }
     let (ca, ca_key) = (folder.join("ca.crt"), folder.join("ca.key"));
-    #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-    let text = std::fs::read_to_string(&ca_key).map_err(|error| {
+    let text = text_file::read(&ca_key).map_err(|error| {
         CommandFailure::usage(format!(
             "{}: {error}; run `tidewire certificates init` to create a CA",
             ca_key.display()
@@ -116,6 +116,9 @@ fn issue(
     let uri = CertificateNames::uri(&cluster);
     wanted.subject_alt_names.push(SanType::URI(uri.try_into().map_err(|error| failed(folder, &error))?));
     wanted.distinguished_name.push(DnType::CommonName, cluster.as_str());
+    // RFC 5280 asks for both key identifiers, and strict clients check that. `ExplicitNoCa` adds the subject's.
+    wanted.is_ca = IsCa::ExplicitNoCa;
+    wanted.use_authority_key_identifier_extension = true;
     wanted.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     wanted.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -192,4 +195,32 @@ fn failed(path: &Path, error: &dyn std::fmt::Display) -> CommandFailure {
 
 fn shown(folder: &Path, name: &str) -> String {
     folder.join(name).display().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+
+    use super::*;
+
+    /// The DER that precedes the 20 bytes of a key identifier, in each of the two extensions.
+    const SUBJECT_KEY: &[u8] = b"\x55\x1d\x0e\x04\x16\x04\x14";
+    const AUTHORITY_KEY: &[u8] = b"\x55\x1d\x23\x04\x18\x30\x16\x80\x14";
+
+    fn key_identifier(file: &Path, extension: &[u8]) -> Vec<u8> {
+        let text = text_file::read(file).expect("written");
+        let encoded: String = text.lines().filter(|line| !line.starts_with("-----")).collect();
+        let der = base64::engine::general_purpose::STANDARD.decode(encoded).expect("base64");
+        let start =
+            memchr::memmem::find(&der, extension).expect("the extension is present") + extension.len();
+        der[start..start + 20].to_vec()
+    }
+
+    #[test]
+    fn an_issued_certificate_has_the_key_identifiers_that_strict_clients_require() {
+        let folder = tempfile::tempdir().expect("a directory");
+        let TlsFiles { certificate, ca, .. } = issue_for_tests(folder.path(), "a").expect("issued");
+        assert_eq!(key_identifier(&certificate, AUTHORITY_KEY), key_identifier(&ca, SUBJECT_KEY));
+        assert_ne!(key_identifier(&certificate, SUBJECT_KEY), key_identifier(&ca, SUBJECT_KEY));
+    }
 }

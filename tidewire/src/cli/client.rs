@@ -2,18 +2,18 @@
 
 use std::io::{BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use serde::Deserialize;
+use tidewire_connectors::text_file;
+use tidewire_connectors::tls::explain_failure;
 use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
-use ureq::tls::{PemItem, RootCerts, TlsConfig, parse_pem};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
-use super::CommandFailure;
+use super::{CommandFailure, connector};
 
 /// The bytes to percent-encode. Dots are included, so that a key is never treated as a `.` or `..` path segment.
 const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
@@ -40,7 +40,8 @@ pub(crate) struct Connection {
     /// Address of the server's HTTP API
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7401")]
     url: String,
-    /// PEM file with the CA certificates to verify the server against; by default, the public CAs
+    /// PEM file with the CA certificates to verify the server against, or its self-signed certificate; by default, the
+    /// system's CAs and the public ones
     #[arg(long, value_name = "FILE")]
     ca: Option<PathBuf>,
     /// File that contains the access token
@@ -63,6 +64,8 @@ pub(crate) struct Written {
 pub(crate) struct Client {
     agent: Agent,
     base: String,
+    /// A description of the proxy, for messages.
+    proxy: Option<String>,
     authorization: Option<String>,
 }
 
@@ -71,35 +74,22 @@ impl Client {
     pub(crate) fn new(connection: &Connection) -> Result<Self, CommandFailure> {
         let base = connection.url.trim_end_matches('/');
         let has_scheme = base.starts_with("http://") || base.starts_with("https://");
-        let fits = has_scheme && base.parse::<Uri>().is_ok_and(|uri| is_address(&uri));
-        if !fits {
+        let Some(uri) = base.parse::<Uri>().ok().filter(|uri| has_scheme && is_address(uri)) else {
             return Err(CommandFailure::usage(format!(
                 "--url {base:?} is not a valid address; use http://HOST:PORT or https://HOST:PORT"
             )));
-        }
-        let authorization = match &connection.token_file {
-            Some(path) => {
-                #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-                let text = std::fs::read_to_string(path).map_err(|error| {
-                    CommandFailure::usage(format!("--token-file {}: cannot be read: {error}", path.display()))
-                })?;
-                // A server's token file may contain several tokens. Use the first.
-                Some(format!("Bearer {}", text.trim().lines().next().unwrap_or_default().trim()))
-            }
-            None => None,
         };
-        let agent = Agent::config_builder()
+        let token = connection.token_file.as_deref().map(read_token).transpose()?;
+        let authorization = token.map(|token| format!("Bearer {token}"));
+        let config = Agent::config_builder()
             .http_status_as_error(false)
             .max_redirects(0)
-            .proxy(None)
             .timeout_connect(Some(CONNECT))
             .timeout_per_read(Some(SILENCE))
             .timeout_per_write(Some(SILENCE))
-            .tls_config(tls(connection.ca.as_deref())?)
-            .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")))
-            .build()
-            .new_agent();
-        Ok(Self { agent, base: base.to_owned(), authorization })
+            .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
+        let (agent, proxy) = connector::agent(config, &uri, connection.ca.as_deref())?;
+        Ok(Self { agent, base: base.to_owned(), proxy, authorization })
     }
 
     /// Sets a key, with an optional time to live. `condition` is the name and value of a precondition header.
@@ -218,7 +208,7 @@ impl Client {
     /// Returns a client for the same server that uses another access token.
     pub(crate) fn showing(&self, token: &str) -> Self {
         let (agent, base) = (self.agent.clone(), self.base.clone());
-        Self { agent, base, authorization: Some(format!("Bearer {token}")) }
+        Self { agent, base, proxy: self.proxy.clone(), authorization: Some(format!("Bearer {token}")) }
     }
 
     /// Sends a GET request and returns a reader for the streaming response.
@@ -247,7 +237,15 @@ impl Client {
         } else {
             "(--url)"
         };
-        CommandFailure::server(format!("{}: {error}; is `tidewire serve` running there? {hint}", self.base))
+        CommandFailure::server(format!(
+            "{}: {error}; is `tidewire serve` running there? {hint}",
+            self.route()
+        ))
+    }
+
+    /// Returns the server's address, and the proxy if there is one.
+    fn route(&self) -> String {
+        self.proxy.as_ref().map_or_else(|| self.base.clone(), |proxy| format!("{} via {proxy}", self.base))
     }
 
     fn key_url(&self, tree: &str, key: &[u8]) -> String {
@@ -286,7 +284,9 @@ impl Client {
             ureq::Error::Http(_) | ureq::Error::BadUri(_) => {
                 CommandFailure::usage(format!("{}: {error}", self.base))
             }
-            ureq::Error::Io(error) => self.lost(&error),
+            ureq::Error::Io(error) => {
+                self.lost(&explain_failure(&error, "--ca").unwrap_or_else(|| error.to_string()))
+            }
             error => self.lost(&error),
         })?;
         let status = response.status().as_u16();
@@ -318,30 +318,17 @@ pub(super) fn wait(millis: u64) {
     std::thread::sleep(Duration::from_millis(millis));
 }
 
-/// Builds the TLS configuration, which trusts the given CAs or else the public ones.
-fn tls(authorities: Option<&Path>) -> Result<TlsConfig, CommandFailure> {
-    let roots = match authorities {
-        None => RootCerts::WebPki,
-        Some(path) => {
-            let unfit = |why: &dyn std::fmt::Display| {
-                CommandFailure::usage(format!("--ca {}: cannot be used: {why}", path.display()))
-            };
-            #[expect(clippy::disallowed_methods, reason = "the command line has no Disk")]
-            let text = std::fs::read(path).map_err(|error| unfit(&error))?;
-            let items = parse_pem(&text).collect::<Result<Vec<_>, _>>().map_err(|error| unfit(&error))?;
-            let certificates = items.into_iter().filter_map(|item| match item {
-                PemItem::Certificate(certificate) => Some(certificate),
-                _ => None,
-            });
-            let certificates: Vec<_> = certificates.collect();
-            if certificates.is_empty() {
-                return Err(unfit(&"the file contains no PEM certificate"));
-            }
-            RootCerts::new_with_certs(&certificates)
-        }
-    };
-    let provider = Arc::new(tidewire_connectors::tls::cryptography());
-    Ok(TlsConfig::builder().root_certs(roots).unversioned_rustls_crypto_provider(provider).build())
+/// Reads the access token. A server's token file may contain several, of which this is the first.
+fn read_token(path: &Path) -> Result<String, CommandFailure> {
+    let unusable = |why: String| CommandFailure::usage(format!("--token-file {}: {why}", path.display()));
+    let text = text_file::read(path).map_err(|error| unusable(format!("cannot be read: {error}")))?;
+    let token = text.trim().lines().next().unwrap_or_default().trim();
+    if !token.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
+        return Err(unusable(
+            "the token may contain only visible ASCII characters; copy it again".to_owned(),
+        ));
+    }
+    Ok(token.to_owned())
 }
 
 /// Returns the API path of a tree's resource.

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 use super::CommandFailure;
-use crate::config::{self, Types};
-use crate::serve::unusable_files;
+use super::file_checks::check_files;
+use crate::config::{self, ConfigError, Types};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -30,7 +30,10 @@ pub(crate) fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -
         ConfigCommand::Example => out.write_all(config::example_with(types).as_bytes())?,
         ConfigCommand::Check { file } => {
             let config = config::load_with(file, types)?;
-            for warning in config.warnings().into_iter().chain(unusable_files(&config)) {
+            let findings = check_files(&config);
+            ConfigError::unless_empty(findings.errors)
+                .map_err(|error| error.in_file(file.display().to_string()))?;
+            for warning in config.warnings().into_iter().chain(findings.warnings) {
                 writeln!(out, "warning: {warning}")?;
             }
             writeln!(out, "ok")?;
