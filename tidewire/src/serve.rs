@@ -202,12 +202,11 @@ async fn reload(
         }
     }
     // Tokens come first, because the rest can take a while or fail.
-    let has_tokens = reload_tokens(last_valid, tokens);
+    reload_tokens(last_valid, tokens);
     match cluster.reload(last_valid.clone()).await {
         Ok(done) => {
-            let is_applied = |key: &str| has_tokens && matches!(key, "tokens" | "listen.token_file");
-            for key in done.needs_restart.iter().filter(|key| !is_applied(key)) {
-                tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
+            for key in &done.needs_restart {
+                log_needs_restart(key);
             }
             let Reloaded { added, changed, removed, freed_bytes, trees, sinks, interests, settings, .. } =
                 done;
@@ -229,10 +228,22 @@ async fn reload(
     }
 }
 
-/// Replaces the accepted tokens with those in the files. Returns `false` if the server started without tokens, which
-/// only a restart changes.
-fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> bool {
-    let Some(current) = accepted.current() else { return false };
+fn log_needs_restart(key: &str) {
+    tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
+}
+
+/// Replaces the accepted tokens with those in the files. A server that started without tokens stays open until a
+/// restart.
+fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) {
+    let Some(current) = accepted.current() else {
+        if config.listen.token_file.is_some() {
+            log_needs_restart("listen.token_file");
+        }
+        if !config.tokens.is_empty() {
+            log_needs_restart("tokens");
+        }
+        return;
+    };
     let (tokens, problems) = reread_tokens(config, &current);
     for problem in problems {
         tracing::error!(problem, "a token file has a problem; fix it and send SIGHUP again");
@@ -245,5 +256,4 @@ fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> bool {
     let secrets: usize = tokens.iter().map(|token| token.secrets.len()).sum();
     accepted.replace(tokens);
     tracing::info!(secrets, "access tokens read again");
-    true
 }

@@ -7,7 +7,8 @@ use super::ClusterConfig;
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
 /// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, new transports,
-/// `interest`, `canary`, `wal_retention` and `wal_max_bytes`.
+/// `interest`, `canary`, `wal_retention` and `wal_max_bytes`. Access tokens are not listed either, because only `serve`
+/// uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
@@ -32,7 +33,7 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
     names.sort();
     names.dedup();
     for name in names {
-        if path.is_empty() && ["peers", "trees", "sinks", "transports"].contains(&name.as_str()) {
+        if path.is_empty() && ["peers", "trees", "sinks", "transports", "tokens"].contains(&name.as_str()) {
             continue;
         }
         let at = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
@@ -41,6 +42,7 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
         let is_taken_over = match name.as_str() {
             "interest" | "canary" => is_tree,
             "wal_retention" | "wal_max_bytes" => is_tree || path == "log",
+            "token_file" => path == "listen",
             _ => false,
         };
         if is_taken_over {

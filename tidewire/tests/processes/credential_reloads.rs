@@ -83,6 +83,15 @@ fn a_removed_token_stops_working_and_its_open_requests_end() {
 }
 
 #[test]
+fn the_first_token_is_reported_as_needing_a_restart() {
+    let mut server = Server::new("a");
+    server.start();
+    let file = write(&server, "token", KEPT);
+    server.configure(&[], &format!("[[tokens]]\nname = \"app\"\nfile = {file:?}"));
+    reload_until(&server, "a changed setting needs a restart");
+}
+
+#[test]
 fn removing_a_token_ends_its_claims_and_no_others() {
     let server = server_with_tokens();
     let file = server.dir().join("token");
