@@ -192,9 +192,12 @@ impl Loaded {
         };
         let (file, ca) = (files.certificate.display(), files.ca.display().to_string());
         let is = |expected| error == rustls::Error::InvalidCertificate(expected);
+        // A bad signature may only mean that the issuer has the name of a trusted CA, unless it is the trusted one.
+        let is_from_namesake =
+            is(CertificateError::BadSignature) && !self.authorities.certificates.contains(own);
         let why = explain(&error, &ca);
         self.inventory.unsupported_issuer().or_else(|| {
-            Some(if is(CertificateError::UnknownIssuer) || is(CertificateError::BadSignature) {
+            Some(if is(CertificateError::UnknownIssuer) || is_from_namesake {
                 let issuer = self.inventory.last_issuer().unwrap_or_default();
                 Defect {
                     kind: DefectKind::UnknownIssuer,

@@ -49,7 +49,7 @@ pub(super) fn explain(error: &Error, trust_setting: &str) -> String {
         ),
         Error::InvalidCertificate(CertificateError::BadSignature) => format!(
             "a signature is invalid; {trust_setting} may contain a different CA with the same name, or the \
-             signature may use SHA-1 or an RSA key below 2048 bits"
+             signature may use SHA-1, ECDSA with SHA-512, or an RSA key below 2048 bits"
         ),
         Error::InvalidCertificate(
             CertificateError::UnsupportedSignatureAlgorithmContext { .. }
