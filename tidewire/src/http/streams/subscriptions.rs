@@ -187,7 +187,7 @@ impl Api {
                 consumer.change_streams(&streams, &[]).await.map_err(refusal)?;
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
-            (&Method::POST, "claim") => self.claim(&consumer, body).await,
+            (&Method::POST, "claim") => self.claim(&consumer, &parts.headers, body).await,
             (&Method::POST, "ack" | "release" | "retry" | "dead-letter") => {
                 self.hold_on(&consumer, &paths, action, &parts.headers, body).await
             }
@@ -247,7 +247,12 @@ impl Api {
         Ok((status, json_answer(&details_json(consumer, &info).await?)).into_response())
     }
 
-    async fn claim(&self, consumer: &Consumer, body: &mut Body) -> Result<Response, RequestFailure> {
+    async fn claim(
+        &self,
+        consumer: &Consumer,
+        headers: &HeaderMap,
+        body: &mut Body,
+    ) -> Result<Response, RequestFailure> {
         let ClaimJson { worker, wait_ms, item } = self.json_of(body).await?;
         let wait = Duration::from_millis(wait_ms).min(MAX_WAIT);
         let busy = || Error::new(ErrorKind::Busy, "too many readers are waiting; retry in a moment");
@@ -295,7 +300,7 @@ impl Api {
         let mut answer = json!({
             "wake_id": claim_tokens::wake_of(lease.epoch),
             "generation": lease.epoch,
-            "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name())),
+            "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name()), headers),
             "lease_ttl_ms": lasts,
         });
         add_streams(&mut answer, &consumer.active_streams(LISTED + 1).await?);
