@@ -21,9 +21,9 @@ mod records;
 mod registry;
 mod settling;
 mod source;
-mod upkeep;
-mod transfer;
 mod stalls;
+mod transfer;
+mod upkeep;
 mod waking;
 
 #[cfg(test)]
