@@ -101,6 +101,10 @@ impl Consumer {
         INCOMPLETE.clone_into(&mut incomplete.paused);
         let mut values = rows.iter().map(|row| self.checked_row(row)).collect::<Result<Vec<_>, _>>()?;
         values.push((self.key(), write(if is_last { &record } else { &incomplete })));
+        // Other fields can change between two parts, for example when a worker that starts anchors the consumer.
+        let is_being_imported = |there: &ConsumerRecord| {
+            there.created_ms == record.created_ms && there.paused == INCOMPLETE && self.is_home(there)
+        };
         loop {
             let conflict = |problem: &str| {
                 Err(Error::new(ErrorKind::Conflict, format!("the consumer {:?} {problem}", self.name)))
@@ -108,7 +112,7 @@ impl Consumer {
             let seen = match self.record()? {
                 None if is_first => None,
                 None => return conflict("does not exist; load its first line first"),
-                Some((there, bytes)) if there == incomplete => Some(bytes),
+                Some((there, bytes)) if is_being_imported(&there) => Some(bytes),
                 // It is the same consumer, and may have advanced since the export.
                 Some((there, _)) if there.created_ms == record.created_ms => return Ok(()),
                 Some(_) => {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{ExportedRecord, StreamExport};
 use crate::contract::stream_keys::STREAMS;
@@ -188,6 +188,7 @@ async fn a_consumer_of_many_streams_delivers_nothing_until_it_is_complete() {
     let (last, most) = records.split_last().expect("records");
     import(&target, most).await.expect("imported");
     assert!(matches!(target.consumer("all").claim("worker").await, Ok(Claimed::Paused(_))));
+    target.consumer("all").change_streams(&["other".to_owned()], &[]).await.expect("changed in between");
     import(&target, std::slice::from_ref(last)).await.expect("imported");
     assert_eq!(target.consumer("all").claim("worker").await.expect("claimed"), Claimed::Nothing);
 
@@ -285,4 +286,34 @@ async fn a_site_whose_clock_is_behind_waits_and_the_streams_obey_its_size_limit(
     sleep(Duration::from_secs(11)).await;
     let (index, error) = target.import_streams(&records).await.expect_err("no room for the item");
     assert_eq!((index, error.kind()), (1, ErrorKind::Busy));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_consumer_is_woken_when_a_stream_is_complete() {
+    let (_sites, source, target) = pair().await;
+    append(&source, "s", "1").await;
+    let (records, consumer) = (exported(&source), target.consumer("waiting"));
+    consumer.create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
+    import(&target, &records[..1]).await.expect("the stream without its item");
+    let (claimed, completed) =
+        tokio::join!(consumer.claim_within("worker", Duration::from_secs(60)), async {
+            sleep(Duration::from_millis(100)).await;
+            import(&target, &records[1..]).await.expect("imported");
+            Instant::now()
+        });
+    assert!(matches!(claimed, Ok(Claimed::Leased(_))), "{claimed:?}");
+    assert!(completed.elapsed() < Duration::from_millis(100), "it waited for its next poll");
+}
+
+#[tokio::test(start_paused = true)]
+async fn text_in_a_json_stream_and_slashes_around_a_path_are_imported_unchanged() {
+    let (_sites, source, target) = pair().await;
+    let options = StreamOptions { content_type: "application/json".into(), ..StreamOptions::default() };
+    let first = Append { items: vec!["1".into()], ..Append::default() };
+    source.stream("/old/").create(options, first).await.expect("created");
+    let mut records = exported(&source);
+    let ExportedRecord::Item { value, .. } = &mut records[1] else { panic!("{records:?}") };
+    *value = "text that release 0.2 accepted".into();
+    import(&target, &records).await.expect("imported");
+    assert_eq!(items(&target, target.stream_path("/old/"))[0].1, "text that release 0.2 accepted");
 }

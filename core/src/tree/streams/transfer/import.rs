@@ -52,7 +52,8 @@ impl Stream {
         self.add_missing_rows(&image).await
     }
 
-    /// Adds the items that an imported stream does not have yet.
+    /// Adds the items that an imported stream does not have yet. They are not checked against the content type, because
+    /// release 0.2 may have stored text in a JSON stream, and every export must be importable.
     pub(in crate::tree) async fn import_items(
         &self,
         items: Vec<(StreamPosition, Bytes)>,
@@ -98,7 +99,7 @@ impl Stream {
                 return Err(self.not_imported(last));
             }
             match self.last_missing_item(last.number, trimmed_to.is_some()).await? {
-                None => {}
+                None => self.announce_items().await?,
                 Some(number) if trimmed_to.is_some_and(|first| number < first) => {
                     self.trim(number + 1).await?
                 }
@@ -116,6 +117,17 @@ impl Stream {
             }
         }
         self.clear().await
+    }
+
+    /// Wakes the readers and consumers on all sites. They watch the state, which was imported before the items.
+    async fn announce_items(&self) -> Result<(), Error> {
+        let is_writable = self
+            .chain()?
+            .stretches
+            .last()
+            .is_some_and(|now| self.check_home(now).is_ok() && self.tree.0.streams.goes_on(now.epoch));
+        // This writes the state again and removes nothing.
+        if is_writable { self.trim(0).await } else { Ok(()) }
     }
 
     /// Returns whether the tree already has the stream of `image`. Fails if another stream is in its way.
