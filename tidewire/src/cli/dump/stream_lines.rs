@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::Unfit;
 use crate::cli::CommandFailure;
 use crate::cli::client::{Client, tree_path};
+use crate::cli::printable::on_one_line;
 
 /// The fields of an exported line that the command acts on.
 #[derive(Deserialize)]
@@ -28,7 +29,7 @@ pub(super) fn write_streams(
     unfit: Unfit<'_>,
 ) -> Result<(u64, Option<String>), CommandFailure> {
     let mut export = match client.stream(&tree_path(tree, "export"), &[]) {
-        Err(failure) if failure.is_missing() => return demand_no_streams(client, tree).map(|()| (0, None)),
+        Err(failure) if failure.is_missing() => return warn_of_streams(client, tree).map(|()| (0, None)),
         export => export?,
     };
     let (mut text, mut count, mut cursor, mut trimmed) = (Vec::new(), 0, None, 0);
@@ -53,17 +54,15 @@ pub(super) fn write_streams(
         }
     }
     if trimmed > 0 {
-        // The dump is valid, so a failure to print the notice must not end it.
-        let _unprinted = writeln!(
-            std::io::stderr(),
-            "tidewire: {trimmed} streams were trimmed or deleted during the dump, so it may lack their removed items"
-        );
+        warn(&format!(
+            "{trimmed} streams were trimmed or deleted during the dump, so it may lack their removed items"
+        ));
     }
     Ok((count, cursor))
 }
 
-/// Checks that a server that cannot export streams has none, and no consumers.
-fn demand_no_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> {
+/// Prints a warning if a server that cannot export streams has any, or has consumers.
+fn warn_of_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> {
     for (resource, field) in [("streams", "streams"), ("streams/__ds/subscriptions", "subscriptions")] {
         let listed = match client.json(&tree_path(tree, resource), &[]) {
             // The server is older than streams.
@@ -71,11 +70,18 @@ fn demand_no_streams(client: &Client, tree: &str) -> Result<(), CommandFailure> 
             listed => listed?,
         };
         if listed[field].as_array().is_some_and(|all| !all.is_empty()) {
-            return Err(CommandFailure::usage(format!(
-                "{tree} has streams or consumers, which this version of the server cannot export; upgrade the \
-                 server, or leave them out with --keys-only"
-            )));
+            warn(&format!(
+                "the dump leaves out the streams and consumers of {}, because this version of the server cannot \
+                 export them; upgrade the server to include them, or add --keys-only to silence this warning",
+                on_one_line(tree)
+            ));
+            break;
         }
     }
     Ok(())
+}
+
+fn warn(message: &str) {
+    // The dump is valid, so a failure to print the warning must not end it.
+    let _unprinted = writeln!(std::io::stderr(), "tidewire: {message}");
 }
