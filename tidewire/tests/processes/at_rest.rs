@@ -46,6 +46,13 @@ fn a_damaged_log_is_shown_checked_and_cut_when_told_to() {
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
     std::fs::write(&segment, bytes).expect("written");
+    for what in [&["verify"][..], &["verify", "--json"], &["inspect"]] {
+        let (reader, closed) = std::io::pipe().expect("a pipe");
+        drop(reader);
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+        let status = command.arg("wal").args(what).arg(&dir).stdout(closed).status().expect("it runs");
+        assert_eq!(status.code(), Some(1), "{what:?}: a closed pipe must not hide the damage");
+    }
     for (what, code) in [(&["verify"][..], 1), (&["repair"], 1), (&["repair", "--cut"], 0), (&["verify"], 0)]
     {
         let output = wal(what, &dir);

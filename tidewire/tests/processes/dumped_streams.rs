@@ -99,3 +99,23 @@ fn a_line_from_an_open_pipe_is_written_while_the_next_is_incomplete() {
     drop(input);
     assert!(child.wait().expect("a child of ours").success());
 }
+
+#[test]
+fn loaded_streams_reach_a_peer_and_take_its_appends() {
+    let (old, [home, peer]) = (started("old"), Server::mesh(["a", "b"]));
+    run(&old, &["streams", "append", "mail", "one"]);
+    assert_eq!(drained(&old), "one");
+    run(&old, &["streams", "append", "mail", "two"]);
+    let file = old.dir().join("dump");
+    let file = file.to_str().expect("text");
+    run(&old, &["dump", TREE, file]);
+    // The first stream of a tree needs every peer once.
+    eventually("the dump is loaded", 60, || {
+        (home.tidewire(&["load", TREE, file]).0 == Some(0)).then_some(())
+    });
+    eventually("the peer has the items", 60, || {
+        (peer.tidewire(&["streams", "read", "mail"]) == (Some(0), "one\ntwo\n".to_owned())).then_some(())
+    });
+    run(&peer, &["streams", "append", "mail", "three"]);
+    assert_eq!(drained(&home), "twothree");
+}
