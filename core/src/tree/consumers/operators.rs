@@ -79,7 +79,7 @@ impl Consumer {
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
         let reason = if reason.is_empty() { "by an operator" } else { reason };
-        let (path, position, reason) = match self.next(&record, None)? {
+        let (path, position, reason) = match self.leased_or_next(&record)? {
             Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),
             Next::FellOff(lost) => {
                 let (first, last) = self.trimmed_items(&record, &lost)?;

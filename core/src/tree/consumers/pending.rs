@@ -114,6 +114,14 @@ impl Consumer {
                 _ => {}
             }
         }
+        // Version 0.2 did not record the stream in which a position was lost.
+        if !record.paused.is_empty() && record.stopped_at.is_empty() {
+            for path in self.in_turn(&source) {
+                if let Ok(lost @ Next::FellOff(_)) = self.next_in(record, path, done) {
+                    return Ok(lost);
+                }
+            }
+        }
         for path in self.in_turn(&source) {
             match self.next_in(record, path, done)? {
                 Next::Nothing => {}
@@ -121,6 +129,20 @@ impl Consumer {
             }
         }
         Ok(Next::Nothing)
+    }
+
+    /// Returns the item that a worker has, even if its stream has used up its turn, and otherwise the next item.
+    pub(super) fn leased_or_next(&self, record: &ConsumerRecord) -> Result<Next, Error> {
+        let latest = self.slot.turn.lock().0.clone();
+        if !record.holder.is_empty()
+            && !latest.is_empty()
+            && record.options().source.has(&latest)
+            && let Next::Item(found) = self.next_in(record, latest, None)?
+            && found.checkpoint.attempts > 0
+        {
+            return Ok(Next::Item(found));
+        }
+        self.next(record, None)
     }
 
     /// Returns the streams that may have pending items, in the order in which they are served.

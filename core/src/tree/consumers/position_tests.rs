@@ -222,3 +222,36 @@ async fn an_unreadable_consumer_is_reported_as_a_consumer() {
     assert!(error.to_string().starts_with("the consumer \"c\""), "{error}");
     assert_eq!(tree.paused_consumers(), [("c".to_owned(), error.to_string())]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_position_that_an_older_version_lost_is_skipped_instead_of_an_intact_item() {
+    let (_site, _disk, tree) = opened(12).await;
+    let consumer = created(&tree, Source::pattern("s*")).await;
+    append(&tree, "s2", [0]).await;
+    drain(&consumer).await;
+    append(&tree, "s1", [0]).await;
+    append(&tree, "s2", 1..3).await;
+    tree.stream("s2").trim(3).await.expect("trimmed");
+    let (record, bytes) = consumer.own_record().expect("it exists");
+    consumer.pause_if(&record, &bytes, "fell_off: it was trimmed", "").await.expect("paused");
+    // A restart of the node forgets whose turn it is.
+    *consumer.slot.turn.lock() = ("".into(), 0);
+    assert_eq!(info(&consumer).fell_off_in.as_deref(), Some("s2"));
+    consumer.skip("").await.expect("skipped");
+    assert_eq!(drain(&consumer).await, ["s1:1", "s2:3"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn skip_takes_the_item_of_the_worker_also_at_the_end_of_a_turn() {
+    let (_site, _disk, tree) = opened(13).await;
+    let consumer = created(&tree, Source::pattern("s*")).await;
+    append(&tree, "s1", 0..100).await;
+    append(&tree, "s2", [0]).await;
+    let Lease { epoch, mut next } = leased(&consumer, "worker").await;
+    while next.item.position.number < 100 {
+        let following = consumer.settle(epoch, at(&next), &Outcome::Ack, Batch::new(), true).await;
+        next = following.expect("settled").expect("there is another item");
+    }
+    assert_eq!(consumer.skip("it hangs").await.expect("skipped"), next.item.position);
+    assert_eq!(drain(&consumer).await, ["s2:1"]);
+}
