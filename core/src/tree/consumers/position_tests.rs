@@ -183,6 +183,9 @@ async fn an_item_whose_stream_is_deleted_under_the_worker_is_settled_once() {
         assert_eq!(progress_keys(&tree).await, 1);
         let repeated = consumer.settle(epoch, at(&next), &Outcome::Ack, Batch::new(), true).await;
         assert_eq!(repeated.expect_err("it was settled").kind(), ErrorKind::Conflict);
+        tree.stream(&*following.stream).delete().await.expect("deleted");
+        let repeated = consumer.settle(epoch, at(&next), &Outcome::Ack, Batch::new(), true).await;
+        assert_eq!(repeated.expect_err("it is still settled").kind(), ErrorKind::Conflict);
     }
 }
 

@@ -61,8 +61,9 @@ impl Consumer {
             let is_current = self.check_position(&record, path, position)?;
             let (mut checkpoint, seen) =
                 if is_current { self.checkpoint(path)? } else { self.stored_checkpoint(path)? };
-            // The checkpoint of a deleted stream is removed only after its item was settled.
-            let is_forgotten = !is_current && seen.is_none();
+            // The checkpoint of a deleted stream is removed or replaced only after its item was settled.
+            let is_later = checkpoint.position().is_some_and(|stored| stored.epoch > position.epoch);
+            let is_forgotten = !is_current && (seen.is_none() || is_later);
             if is_forgotten || checkpoint.position().is_some_and(|done| done.number >= position.number) {
                 let said = format!("item {} of {path} was already acknowledged or skipped", position.number);
                 return Err(Error::new(ErrorKind::Conflict, said));
