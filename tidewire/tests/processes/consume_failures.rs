@@ -145,3 +145,23 @@ fn a_worker_ends_when_its_tree_is_deleted() {
     let status = eventually("the worker ends", 15, || worker.try_wait().expect("a child of ours"));
     assert_eq!(status.code(), Some(1));
 }
+
+#[test]
+fn writes_that_a_working_server_cannot_commit_fail_the_item() {
+    let [here, there] = Server::mesh(["a", "b"]);
+    for (server, path) in [(&there, "elsewhere"), (&here, "in")] {
+        let append = || server.tidewire(&["streams", "append", path, "item"]).0.filter(|code| *code == 0);
+        eventually("the sites have met", 30, append);
+    }
+    eventually("the stream is replicated", 30, || {
+        here.tidewire(&["streams", "list"]).1.contains("elsewhere").then_some(())
+    });
+    let script = r#"echo '{"op":"append","stream":"elsewhere","value":"v"}'"#;
+    let mut worker = worker(&here, &["in", "--as", "c", "--write"], script);
+    let error = eventually("the item fails", 90, || state(&here, "c")["error"].as_str().map(str::to_owned));
+    let exit = worker.try_wait().expect("a child of ours");
+    worker.kill().expect("a child of ours");
+    let (_, printed) = ended(worker);
+    assert!(error.contains("refused") && exit.is_none(), "{error}, {exit:?}");
+    assert!(printed.contains("will be reported again"), "it tries again first: {printed}");
+}

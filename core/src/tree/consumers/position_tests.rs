@@ -6,9 +6,11 @@ use std::time::Duration;
 use super::records::ConsumerRecord;
 use super::tests::{append, at, leased, opened};
 use super::*;
+use crate::disk::MemDisk;
 use crate::error::ErrorKind;
-use crate::tree::streams::{Fork, write};
-use crate::tree::{Batch, Tree};
+use crate::tree::streams::{Fork, path_of_state, write};
+use crate::tree::tests::{Site, letter_of, ready_groups};
+use crate::tree::{ApplyTarget, Batch, Tree};
 
 pub(super) async fn created(tree: &Tree, source: Source) -> Consumer {
     let consumer = tree.consumer("c");
@@ -257,4 +259,41 @@ async fn skip_takes_the_item_of_the_worker_also_at_the_end_of_a_turn() {
     }
     assert_eq!(consumer.skip("it hangs").await.expect("skipped"), next.item.position);
     assert_eq!(drain(&consumer).await, ["s2:1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_worker_gets_an_item_as_soon_as_its_dead_letter_is_replayed() {
+    for parks_state in [false, true] {
+        let (_origin_site, _disk, origin) = opened(14).await;
+        append(&origin, "s", [0]).await;
+        origin.stream("s").trim(2).await.expect("trimmed");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let earlier = ready_groups(&origin).await.len();
+        append(&origin, "s", [1]).await;
+        let groups = ready_groups(&origin).await;
+        let mut parked = Vec::new();
+        for (block, _) in &groups[earlier].blocks {
+            for record in block.records().flatten() {
+                if path_of_state(record.key).is_some() == parks_state {
+                    parked.push(letter_of(&groups[earlier..], record.key));
+                }
+            }
+        }
+        assert_eq!(parked.len(), 1, "an append writes one item and one state");
+        let dot = parked[0].dot();
+
+        let mut site = Site::new("b", 15);
+        let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+        tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+        tree.park(parked).await.expect("parked");
+        tree.apply(groups).await.expect("applied");
+        let consumer = created(&tree, Source::pattern("s*")).await;
+        assert_eq!(consumer.claim("worker").await.expect("claimed"), Claimed::Nothing);
+        let started = tokio::time::Instant::now();
+        let (claimed, replayed) =
+            futures::join!(consumer.claim_within("worker", Duration::from_secs(60)), tree.replay_letter(dot));
+        replayed.expect("replayed");
+        assert!(matches!(claimed, Ok(Claimed::Leased(lease)) if lease.next.item.value == "1"));
+        assert!(started.elapsed() < Duration::from_secs(1));
+    }
 }

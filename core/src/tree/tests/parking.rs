@@ -7,7 +7,8 @@ use crate::id::{Dot, Lsn, Offset, PartitionId};
 use crate::record::RecordView;
 
 /// The dead letter of the record of a key in some groups.
-pub(in crate::tree) fn letter_of(groups: &[ReadyGroup], key: &str) -> Letter {
+pub(in crate::tree) fn letter_of(groups: &[ReadyGroup], key: impl AsRef<[u8]>) -> Letter {
+    let key = key.as_ref();
     for group in groups {
         for (block, _) in &group.blocks {
             let (mut records, all) = (block.records(), block.records().left());
@@ -17,7 +18,7 @@ pub(in crate::tree) fn letter_of(groups: &[ReadyGroup], key: &str) -> Letter {
             while let Some(Ok(record)) = records.next() {
                 let (to, first) = (all - records.left(), next[&record.partition]);
                 next.insert(record.partition, first.next());
-                if record.key == key.as_bytes() {
+                if record.key == key {
                     return Letter {
                         origin: group.origin,
                         incarnation: group.incarnation,
@@ -34,7 +35,7 @@ pub(in crate::tree) fn letter_of(groups: &[ReadyGroup], key: &str) -> Letter {
             }
         }
     }
-    panic!("no record of {key}");
+    panic!("no record of {}", key.escape_ascii());
 }
 
 /// A cluster that holds what another one has written, but for one record in the middle of a batch.
