@@ -10,7 +10,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::replay::{Replay, Replayed};
+use super::replay::{Replay, Replayed, replayed_at};
 use super::snapshot::{SnapshotFile, Snapshots, load};
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
@@ -251,6 +251,8 @@ impl TreeRecovery {
         // Dead letters were skipped when they arrived, so the replay must skip them too.
         let mut state = begin.state;
         state.set_parked(self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
+        let mut letters: Vec<_> = self.letters.iter().flat_map(|letters| letters.replayed()).collect();
+        letters.sort_by_key(replayed_at);
         let replayed = Replayed {
             state,
             observed: begin.observed,
@@ -260,6 +262,7 @@ impl TreeRecovery {
             location: self.location(),
             from: begin.from,
             told: Instant::now(),
+            letters: letters.into(),
         };
         // The provider takes ownership of the visitor and may call it on any thread.
         let replay = Arc::new(Mutex::new(Some(Replay::new(replayed, self.tasks.clone()))));
@@ -273,7 +276,7 @@ impl TreeRecovery {
             let said = format!("{location}: cannot replay the log; see the log lines above for the cause");
             Error::new(ErrorKind::Corrupt, said)
         })?;
-        for letter in self.letters.iter().flat_map(|letters| letters.replayed()) {
+        for letter in std::mem::take(&mut replayed.letters) {
             replayed.state.apply_letter(&letter);
         }
         Ok((opened, replayed.state, replayed.observed))

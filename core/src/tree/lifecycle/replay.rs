@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::snapshot::PROGRESS_EVERY;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
+use crate::dead_letters::{Fate, Letter};
 use crate::id::{Lsn, OriginTag};
 use crate::record::Group;
 use crate::tasks::{Tasks, Threads};
@@ -34,10 +35,23 @@ pub(super) struct Replayed {
     pub(super) location: String,
     pub(super) from: Lsn,
     pub(super) told: Instant,
+    /// The replayed dead letters that have not been applied again yet, in the order of [`replayed_at`].
+    pub(super) letters: VecDeque<Letter>,
+}
+
+/// Returns where the log ended when a dead letter was replayed.
+pub(super) fn replayed_at(letter: &Letter) -> Lsn {
+    if let Fate::Replayed(at) = letter.fate { at } else { Lsn::ZERO }
 }
 
 impl Replayed {
     fn apply(&mut self, group: &Group) {
+        // A record that lost against a dead letter must lose again, or readers would receive it after the newer value.
+        while self.letters.front().is_some_and(|letter| replayed_at(letter) <= group.first_lsn()) {
+            if let Some(letter) = self.letters.pop_front() {
+                self.state.apply_letter(&letter);
+            }
+        }
         let known = &self.known;
         self.state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(known.incarnation));
         for framed in group.blocks() {

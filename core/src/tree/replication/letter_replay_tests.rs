@@ -76,6 +76,37 @@ async fn a_reader_gets_a_replayed_delete() {
     assert!(drain(&mut open).await.contains(&"k".to_owned()));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_write_that_lost_against_a_replayed_value_stays_hidden_after_a_restart() {
+    let (mut site, disk) = (Site::new("b", 2), MemDisk::new());
+    let (mut early_site, mut late_site) = (Site::new("c", 3), Site::new("a", 1));
+    let early = early_site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let late = late_site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+    for origin in [&early, &late] {
+        tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+    }
+    early.put("k", "concurrent").await.expect("written");
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    late.put("k", "parked").await.expect("written");
+    let groups = ready_groups(&late).await;
+    let letter = letter_of(&groups, "k");
+    tree.park(vec![letter.clone()]).await.expect("parked");
+    tree.apply(groups).await.expect("applied");
+    let mut reader = tree.changes(Start::Now);
+    tree.replay_letter(letter.dot()).await.expect("replayed");
+    assert_eq!(drain(&mut reader).await, ["k=parked"]);
+    let position = reader.position().clone();
+    tree.apply(ready_groups(&early).await).await.expect("applied");
+    tree.put("own", "1").await.expect("written");
+    assert_eq!(drain(&mut reader).await, ["own=1"]);
+
+    tree.kill().await;
+    let tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
+    assert_eq!(tree.get("k").expect("there").value, "parked");
+    assert_eq!(drain(&mut tree.changes_from(position)).await, ["own=1"]);
+}
+
 #[derive(Default)]
 struct Values(Mutex<Vec<Vec<u8>>>);
 
