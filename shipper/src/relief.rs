@@ -9,8 +9,11 @@ use tokio::time::Instant;
 
 /// How often the sizes are compared while the peer is full.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The time between two attempts, unless the local tree has shrunk since the first.
+/// The time before the first repetition of an attempt, unless the local tree shrinks in the meantime.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// How often that time doubles, which makes it about an hour. A seed never helps a peer that is larger because of writes
+/// that have not arrived here, and each attempt transfers the whole tree.
+const MOST_DOUBLINGS: u32 = 7;
 /// A seed must promise to free at least the peer's size divided by this, so that small deletes do not each cost a seed.
 const LEAST_GAIN_DIVISOR: u64 = 32;
 
@@ -23,6 +26,8 @@ pub(crate) struct MemoryRelief {
     peak_bytes: u64,
     /// The local size at the last attempt, and its time.
     last_attempt: Option<(u64, Instant)>,
+    /// How often the attempt was repeated without the local tree shrinking.
+    repetitions: u32,
     check_at: Option<Instant>,
     wants_seed: bool,
 }
@@ -46,12 +51,18 @@ impl MemoryRelief {
         self.peak_bytes = self.peak_bytes.max(own);
         let is_below = |bytes: u64| own.saturating_add(peer / LEAST_GAIN_DIVISOR) < bytes;
         let may_help = is_below(peer) || self.peer_holds_less && is_below(self.peak_bytes);
-        let may_retry =
-            self.last_attempt.is_none_or(|(bytes, at)| is_below(bytes) || at + RETRY_INTERVAL <= now);
-        if may_help && may_retry {
-            (self.last_attempt, self.wants_seed) = (Some((own, now)), true);
+        if !may_help {
+            return false;
         }
-        may_help && may_retry
+        let wait = RETRY_INTERVAL * 2_u32.pow(self.repetitions.min(MOST_DOUBLINGS));
+        self.repetitions = match self.last_attempt.filter(|(bytes, _)| !is_below(*bytes)) {
+            Some((_, at)) if now < at + wait => return false,
+            Some((_, at)) if now < at + wait * 4 => self.repetitions.saturating_add(1),
+            // The tree has shrunk, or no seed was needed for a long time.
+            _ => 0,
+        };
+        (self.last_attempt, self.wants_seed) = (Some((own, now)), true);
+        true
     }
 
     /// Returns when to ask [`is_due`](Self::is_due) again, even if nothing happens on the link.
@@ -84,6 +95,17 @@ mod tests {
         assert!(!relief.is_due(Some(3_200), || Some(3_000), now + CHECK_INTERVAL));
         assert!(relief.is_due(Some(3_200), || Some(2_000), now), "more was deleted");
         assert!(relief.is_due(Some(3_200), || Some(2_000), now + RETRY_INTERVAL));
+    }
+
+    #[test]
+    fn seeds_that_do_not_help_become_rare_but_a_delete_is_offered_at_once() {
+        let (mut relief, start) = (MemoryRelief::default(), Instant::now());
+        let at = |seconds: u64| start + Duration::from_secs(seconds);
+        let attempts: Vec<u64> =
+            (0..12_000).filter(|second| relief.is_due(Some(3_200), || Some(2_000), at(*second))).collect();
+        assert_eq!(attempts, [0, 30, 90, 210, 450, 930, 1_890, 3_810, 7_650, 11_490]);
+        assert!(relief.is_due(Some(3_200), || Some(1_000), at(12_000)));
+        assert!(relief.is_due(Some(3_200), || Some(1_000), at(12_030)));
     }
 
     #[test]
