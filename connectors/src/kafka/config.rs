@@ -37,8 +37,6 @@ pub enum Compression {
     Snappy,
     /// Zstandard.
     Zstd,
-    /// Gzip.
-    Gzip,
 }
 
 impl Compression {
@@ -48,7 +46,6 @@ impl Compression {
             Self::Lz4 => "lz4",
             Self::Snappy => "snappy",
             Self::Zstd => "zstd",
-            Self::Gzip => "gzip",
         }
     }
 }

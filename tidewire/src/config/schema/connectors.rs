@@ -105,6 +105,8 @@ fn http() -> Vec<SettingSchema> {
 #[cfg(feature = "kafka")]
 fn kafka() -> Vec<SettingSchema> {
     use tidewire_connectors::kafka::KafkaConfig;
+    const COMPRESSION: &str =
+        "The compression of batches: \"none\" (default), \"lz4\", \"snappy\" or \"zstd\".";
 
     vec![
         field!(KafkaConfig, brokers, "Required: a comma-separated list of host:port addresses.").required(),
@@ -136,11 +138,7 @@ fn kafka() -> Vec<SettingSchema> {
             "The replication factor of a topic that the sink creates. Default: the brokers' setting."
         )
         .bounded(&between(1_u16, 100)),
-        field!(
-            KafkaConfig,
-            compression,
-            "The compression of batches: \"none\" (default), \"lz4\", \"snappy\", \"zstd\" or \"gzip\"."
-        ),
+        field!(KafkaConfig, compression, COMPRESSION),
         field!(KafkaConfig, queue_bytes, "The client's buffer for keys and values. Default: \"32MiB\"."),
         field!(
             KafkaConfig,
