@@ -37,6 +37,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
         self.sink.destination()
     }
 
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        self.sink.destination_for(tree)
+    }
+
     fn wants(&self, key: &[u8]) -> bool {
         (self.prefixes.is_empty() || has(&self.prefixes, key)) && self.sink.wants(key)
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::config::KafkaConfig;
 use super::run::KafkaRun;
-use super::{client, faults};
+use super::{client, faults, topic};
 use crate::InvalidSettings;
 
 /// A sink that is fenced twice within this time halts.
@@ -98,6 +98,10 @@ impl Sink for KafkaSink {
 
     fn destination(&self) -> Option<String> {
         Some(format!("topic {} at {}", self.config.topic, self.config.brokers))
+    }
+
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        Some(format!("topic {} at {}", topic::name::of(&self.config.topic, tree), self.config.brokers))
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {

@@ -163,6 +163,13 @@ pub trait Sink: Send {
         None
     }
 
+    /// Like [`destination`](Self::destination), for a sink whose destination depends on the name of its tree. A sink
+    /// that wraps another one should forward this call.
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        let _ = tree;
+        self.destination()
+    }
+
     /// Returns whether the sink delivers changes to `key`. A sink that wraps another one must forward this call.
     fn wants(&self, key: &[u8]) -> bool {
         let _ = key;
@@ -225,6 +232,10 @@ impl Sink for Box<dyn Sink> {
 
     fn destination(&self) -> Option<String> {
         self.as_ref().destination()
+    }
+
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        self.as_ref().destination_for(tree)
     }
 
     fn wants(&self, key: &[u8]) -> bool {

@@ -80,7 +80,7 @@ impl RunnerState {
         let (consumer, stored) = (consumer_of(&runner.name), runner.cursors.stored());
         Self {
             kind: sink.kind(),
-            destination: sink.destination(),
+            destination: sink.destination_for(runner.tree.as_str()),
             begins: stored.into_iter().find(|(name, _)| *name == consumer).and_then(|(_, cursor)| cursor),
             log: runner.log.clone(),
             wall: runner.wall.clone(),

@@ -145,6 +145,10 @@ impl Sink for FaultySink {
         self.sink.destination()
     }
 
+    fn destination_for(&self, tree: &str) -> Option<String> {
+        self.sink.destination_for(tree)
+    }
+
     fn wants(&self, key: &[u8]) -> bool {
         self.sink.wants(key)
     }
