@@ -60,7 +60,7 @@ impl Cluster {
     }
 
     /// An open tree and the consumers of its log.
-    fn tree_and_cursors(&self, tree: &TreeName) -> Result<(Tree, Arc<Registry>), Error> {
+    pub(super) fn tree_and_cursors(&self, tree: &TreeName) -> Result<(Tree, Arc<Registry>), Error> {
         let nothing = || Error::new(ErrorKind::NotFound, format!("there is no tree {tree}"));
         Ok((self.find_tree(tree.as_str()).ok_or_else(nothing)?, self.0.links.cursors(tree)?))
     }

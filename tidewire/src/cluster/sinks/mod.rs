@@ -5,6 +5,7 @@ mod api;
 mod dead_letters;
 mod registry;
 mod resend;
+mod unstarted;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
 
 use self::registry::kept_key;
+use self::unstarted::UnstartedSink;
 use super::trees::gc::release;
 use crate::status::{Lag, SinkStatus};
 
@@ -78,8 +80,8 @@ pub(super) struct Sinks {
     wall: Arc<dyn WallClock>,
     metrics: SinkMetrics,
     running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
-    /// The type and error of each stored sink that could not be started.
-    unstarted: Mutex<BTreeMap<SinkKey, (String, String)>>,
+    /// The stored sinks that could not be started.
+    unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
@@ -238,6 +240,7 @@ impl Sinks {
     /// Stops every sink of a deleted tree. Their metadata is removed with the tree's.
     pub(super) async fn end_all(&self, tree: &TreeName) {
         let _one = self.changing.lock().await;
+        self.unstarted.lock().retain(|(of, _), _| of != tree);
         for name in self.of_tree(tree) {
             let Some(handle) = self.running.lock().remove(&(tree.clone(), name)) else { continue };
             handle.stop().await;
@@ -302,8 +305,8 @@ impl Sinks {
         tree: &TreeName,
         name: &SinkName,
     ) -> Result<Vec<DeadLetter>, Error> {
-        let handle = self.handle(tree, name)?;
-        handle.dead_letters().list().await
+        let letters = self.letters_of(tree, name)?;
+        letters.list().await
     }
 
     /// Discards one dead letter of a sink.
@@ -313,12 +316,12 @@ impl Sinks {
         name: &SinkName,
         letter: &DeadLetter,
     ) -> Result<(), Error> {
-        self.handle(tree, name)?.dead_letters().give_up(letter).await
+        self.letters_of(tree, name)?.give_up(letter).await
     }
 
     pub(super) fn handle(&self, tree: &TreeName, name: &SinkName) -> Result<SinkHandle, Error> {
         let found = self.running.lock().get(&(tree.clone(), name.clone())).cloned();
-        found.ok_or_else(|| self.nothing(tree, name))
+        found.ok_or_else(|| self.not_started(tree, name).unwrap_or_else(|| self.nothing(tree, name)))
     }
 
     fn nothing(&self, tree: &TreeName, name: &SinkName) -> Error {
@@ -344,20 +347,8 @@ impl Sinks {
             self.running.lock().iter().map(|(place, handle)| (place.clone(), handle.clone())).collect();
         let mut all: Vec<SinkStatus> =
             running.iter().map(|((tree, name), handle)| status_of(tree, name, handle)).collect();
-        all.extend(self.unstarted.lock().iter().map(|((tree, name), (kind, reason))| SinkStatus {
-            name: name.to_string(),
-            tree: tree.to_string(),
-            kind: kind.clone(),
-            destination: None,
-            state: SinkState::Halted.name().to_owned(),
-            reason: Some(reason.clone()),
-            lag: Lag::default(),
-            checkpoint: None,
-            delivered: 0,
-            failures: 0,
-            next_try_ms: None,
-            dead_letters: 0,
-        }));
+        let unstarted = self.unstarted.lock().clone();
+        all.extend(unstarted.iter().map(|(place, sink)| sink.status(place, self.wall.now_millis())));
         all
     }
 
@@ -387,15 +378,10 @@ impl Sinks {
                 troubles.push(format!("sink {name} ({tree}) is {}: {reason}{advice}", status.state.name()));
             }
         }
-        for ((tree, name), (_, reason)) in &*self.unstarted.lock() {
+        for ((tree, name), UnstartedSink { reason, .. }) in &*self.unstarted.lock() {
             troubles.push(format!("sink {name} ({tree}) is halted: {reason}"));
         }
         troubles
-    }
-
-    /// Records a stored sink that could not be started, so that the status shows it.
-    pub(super) fn show_unstarted(&self, tree: TreeName, name: SinkName, kind: &str, reason: String) {
-        self.unstarted.lock().insert((tree, name), (kind.to_owned(), reason));
     }
 
     /// Sinks that are registered with a tree's log and do not run.

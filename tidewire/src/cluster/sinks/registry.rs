@@ -81,8 +81,7 @@ impl Cluster {
                 .and_then(|(tree, name)| Some((TreeName::new(tree).ok()?, SinkName::new(name).ok()?)));
             if let Some((tree, name)) = names {
                 let kind = sink.as_ref().map_or("unknown", |sink| sink.kind.as_str());
-                let reason = format!("cannot start: {error}; change or remove it");
-                self.0.sinks.show_unstarted(tree, name, kind, reason);
+                self.show_unstarted(tree, name, kind, &error).await;
             }
         }
         Ok(())
@@ -128,9 +127,8 @@ mod orders {
                 let key = kept_key(&sink.tree, &sink.name);
                 if self.0.meta.store().commit(vec![MetaChange::delete(key)]).await.is_err() {
                     // The sink stays stored and will start next time, so show it in the status.
-                    let reason = format!("cannot start: {error}; change or remove it");
                     let (tree, name) = (TreeName::new(&sink.tree)?, SinkName::new(&sink.name)?);
-                    self.0.sinks.show_unstarted(tree, name, &sink.kind, reason);
+                    self.show_unstarted(tree, name, &sink.kind, &error).await;
                 }
                 return Err(error);
             }

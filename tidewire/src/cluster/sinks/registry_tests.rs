@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use serde_json::json;
 use tidewire_core::disk::MemDisk;
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, Dot, Hlc, Offset, PartitionId, Version};
 use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
 use tidewire_core::random::Random;
+use tidewire_core::record::Kind;
+use tidewire_core::sink::DeadLetter;
 use tidewire_core::transport::MemNetwork;
+use tidewire_core::tree::LogView;
 
 use super::*;
 use crate::config::OnPoison;
@@ -138,5 +141,68 @@ async fn a_stored_sink_that_cannot_start_stops_nothing_else_and_the_status_says_
         bench.cluster.remove_sink("t", name).await.expect("removed");
     }
     assert_eq!(bench.cluster.status().sinks.len(), 1, "the third one runs");
+    bench.cluster.abort().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sink_that_cannot_start_shows_its_lag_and_dead_letters_until_its_tree_is_deleted() {
+    let mut bench = Bench::new().await;
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    bench.cluster.pause_sink("t", "out").await.expect("paused");
+    let tree = bench.cluster.tree("t").await.expect("it is there");
+    for key in ["a", "b", "c"] {
+        tree.put(key, "v").await.expect("written");
+    }
+    let (origin, incarnation) = (tree.identity().origin(), tree.identity().incarnation);
+    let letter = DeadLetter {
+        at: tree.end(),
+        kind: Kind::Set,
+        key: "a".into(),
+        end_key: None,
+        value: "v".into(),
+        deadline_ms: None,
+        version: Version { hlc: Hlc::new(1), origin },
+        dot: Dot { origin, incarnation, partition: PartitionId::new(0), offset: Offset::ZERO },
+        error: "refused".to_owned(),
+        parked_ms: 1,
+    };
+    let (tree_name, name) = (TreeName::new("t").expect("a name"), SinkName::new("out").expect("a name"));
+    bench
+        .cluster
+        .0
+        .sinks
+        .letters_of(&tree_name, &name)
+        .expect("running")
+        .park(&letter)
+        .await
+        .expect("stored");
+    let before = bench.cluster.status().sinks.remove(0);
+    bench.meta.commit(vec![MetaChange::put(kept_key("t", "out"), "]")]).await.expect("stored");
+    bench.again().await;
+
+    let sink = bench.cluster.status().sinks.remove(0);
+    assert_eq!((sink.state.as_str(), sink.dead_letters), ("halted", 1), "{sink:?}");
+    assert!(before.lag.entries >= 3 && sink.lag.entries >= before.lag.entries, "{before:?} {sink:?}");
+    assert!(sink.lag.bytes > 0 && sink.checkpoint == before.checkpoint, "{before:?} {sink:?}");
+    assert_eq!(bench.cluster.dead_letters("t", "out").await.expect("listed").len(), 1);
+    let refused = bench.cluster.restart_sink("t", "out").expect_err("it has no settings");
+    assert!(refused.to_string().contains("cannot start"), "{refused}");
+    bench.cluster.0.sinks.end_all(&tree_name).await;
+    assert_eq!(bench.states(), Vec::<String>::new());
+    bench.cluster.abort().await;
+}
+
+#[cfg(feature = "kafka")]
+#[tokio::test(start_paused = true)]
+async fn the_status_names_the_topic_of_a_kafka_sink_and_not_its_template() {
+    let bench = Bench::new().await;
+    // The sink is paused from the start, so it never connects.
+    bench.meta.commit(vec![MetaChange::put("paused/t/kafka", "")]).await.expect("stored");
+    let settings = [("name", "kafka"), ("tree", "t"), ("type", "kafka"), ("brokers", "127.0.0.1:7639")];
+    let settings = settings.map(|(key, value)| (key.to_owned(), json!(value)));
+    bench.cluster.keep_sink(settings.into()).await.expect("added");
+    let sink =
+        bench.cluster.status().sinks.into_iter().find(|sink| sink.name == "kafka").expect("it is shown");
+    assert_eq!(sink.destination.as_deref(), Some("topic t at 127.0.0.1:7639"));
     bench.cluster.abort().await;
 }

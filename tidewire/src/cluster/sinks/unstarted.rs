@@ -1,0 +1,92 @@
+//! [`UnstartedSink`]: a stored sink that could not be started, but still has a position and dead letters.
+
+use std::sync::Arc;
+
+use tidewire_core::cursors::{Registry, consumer_of};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::feed::Cursor;
+use tidewire_core::id::{Lsn, SinkName, TreeName};
+use tidewire_core::sink::{DeadLetters, SinkState};
+use tidewire_core::tree::{LogView, Tree};
+
+use super::{SinkKey, Sinks};
+use crate::cluster::handle::Cluster;
+use crate::status::{Lag, SinkStatus};
+
+#[derive(Clone)]
+pub(super) struct UnstartedSink {
+    kind: String,
+    pub(super) reason: String,
+    /// The tree and the positions in its log, if the tree is open.
+    source: Option<(Tree, Arc<Registry>)>,
+    /// `None` if they cannot be read.
+    letters: Option<Arc<DeadLetters>>,
+}
+
+impl UnstartedSink {
+    pub(super) fn status(&self, (tree, name): &SinkKey, now_ms: u64) -> SinkStatus {
+        let (source, consumer) = (self.source.as_ref(), consumer_of(name));
+        let positions = source.map(|(_, cursors)| cursors.stored()).unwrap_or_default();
+        let position = positions.into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
+        SinkStatus {
+            name: name.to_string(),
+            tree: tree.to_string(),
+            kind: self.kind.clone(),
+            destination: None,
+            state: SinkState::Halted.name().to_owned(),
+            reason: Some(self.reason.clone()),
+            lag: source.map(|(log, _)| lag_at(log, position, now_ms)).unwrap_or_default(),
+            checkpoint: position.map(|position| position.to_string()),
+            delivered: 0,
+            failures: 0,
+            next_try_ms: None,
+            dead_letters: self.letters.as_ref().map_or(0, |letters| letters.count()),
+        }
+    }
+}
+
+/// Measures the part of the log after `position`. A sink without a position in this log needs all of it.
+fn lag_at(log: &dyn LogView, position: Option<Cursor>, now_ms: u64) -> Lag {
+    let end = log.end();
+    let position = position.filter(|position| position.incarnation == end.incarnation);
+    let from = position.map_or(Lsn::ZERO, |position| position.lsn).max(log.first().lsn);
+    if from >= end.lsn {
+        return Lag::default();
+    }
+    let age_ms = log.written_ms(from).map_or(0, |written_ms| now_ms.saturating_sub(written_ms));
+    Lag { entries: end.lsn.since(from), bytes: log.bytes_after(from), seconds: age_ms as f64 / 1_000.0 }
+}
+
+impl Sinks {
+    /// Returns the dead letters of a sink, whether or not it could be started.
+    pub(super) fn letters_of(&self, tree: &TreeName, name: &SinkName) -> Result<Arc<DeadLetters>, Error> {
+        let key = (tree.clone(), name.clone());
+        let letters = self.unstarted.lock().get(&key).and_then(|sink| sink.letters.clone());
+        match letters {
+            Some(letters) => Ok(letters),
+            None => Ok(self.handle(tree, name)?.dead_letters().clone()),
+        }
+    }
+
+    /// Returns the error for a command that needs a running sink, if this one could not be started.
+    pub(super) fn not_started(&self, tree: &TreeName, name: &SinkName) -> Option<Error> {
+        let reason = self.unstarted.lock().get(&(tree.clone(), name.clone()))?.reason.clone();
+        Some(Error::new(ErrorKind::NotFound, format!("sink {name} of tree {tree} is not running: {reason}")))
+    }
+}
+
+impl Cluster {
+    /// Records a stored sink that could not be started, so that the status shows it.
+    pub(super) async fn show_unstarted(&self, tree: TreeName, name: SinkName, kind: &str, error: &Error) {
+        let sinks = &self.0.sinks;
+        // No dead letters are added, so they need no room.
+        let letters = DeadLetters::open(sinks.meta.clone(), &tree, &name, 0).await;
+        let sink = UnstartedSink {
+            kind: kind.to_owned(),
+            reason: format!("cannot start: {error}; change or remove it"),
+            source: self.tree_and_cursors(&tree).ok(),
+            letters: letters.ok().map(Arc::new),
+        };
+        sinks.unstarted.lock().insert((tree, name), sink);
+    }
+}
