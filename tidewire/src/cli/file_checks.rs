@@ -42,7 +42,7 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     }
     for (index, sink) in config.sinks.iter().enumerate() {
         if let Some(files) = sink.files() {
-            findings.add(&format!("sinks[{index}]"), files.certificates.inspect(), |_| true);
+            findings.add(&format!("sinks[{index}]"), files.inspect(), |_| true);
         }
     }
     findings.warnings.extend(read_tokens(config).err().map(|error| error.to_string()));
@@ -75,5 +75,47 @@ impl FileFindings {
     fn push(&mut self, key: &str, message: String, is_error: bool) {
         let problem = Problem::new(key, message);
         if is_error { self.errors.push(problem) } else { self.warnings.push(problem.to_string()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "the check reads real files")]
+    fn the_certificate_files_of_a_kafka_sink_are_checked() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let write = |name: &str, text: &str| std::fs::write(dir.path().join(name), text).expect("written");
+        for (name, last_year) in [("valid", 2200), ("expired", 2001)] {
+            let key = rcgen::KeyPair::generate().expect("a key");
+            let mut params = rcgen::CertificateParams::new(vec![name.to_owned()]).expect("a name");
+            params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+            write(&format!("{name}.crt"), &params.self_signed(&key).expect("signed").pem());
+            write(&format!("{name}.key"), &key.serialize_pem());
+        }
+        write("text", "no certificate");
+        let check = |protocol: &str, files: &[(&str, &str)]| {
+            let mut text = "name = 's'\ntree = 't'\ntype = 'kafka'\n[security]\n".to_owned();
+            text += &format!("protocol = '{protocol}'\n");
+            for (key, name) in files {
+                text += &format!("{key} = '{}'\n", dir.path().join(name).display());
+            }
+            let mut config = ClusterConfig::new("a", "data");
+            config.sinks.push(toml::from_str(&text).expect("a sink"));
+            let FileFindings { errors, warnings } = check_files(&config);
+            (errors.iter().map(ToString::to_string).collect::<Vec<_>>().concat(), warnings.concat())
+        };
+        let pair = |certificate, key| [("certificate_file", certificate), ("key_file", key)];
+        let nothing = (String::new(), String::new());
+        assert_eq!(check("ssl", &pair("valid.crt", "valid.key")), nothing);
+        assert!(check("ssl", &pair("valid.crt", "expired.key")).0.contains("does not match"));
+        assert!(check("ssl", &pair("expired.crt", "expired.key")).0.contains("expired at"));
+        assert_eq!(check("ssl", &[("ca_file", "valid.crt")]), nothing);
+        assert_eq!(check("ssl", &[("ca_file", ".")]), nothing);
+        assert!(check("ssl", &[("ca_file", "text")]).0.contains("no PEM certificate"));
+        assert!(check("ssl", &[("ca_file", "missing")]).1.contains("cannot be read"));
+        assert!(check("ssl", &[("ca_file", "expired.crt")]).1.contains("CA certificate"));
+        assert_eq!(check("sasl_plaintext", &[("ca_file", "text")]), nothing);
     }
 }

@@ -32,7 +32,7 @@ impl WatchedSinkFiles {
             certificates_hash: hash(files.certificate_paths()),
             secrets_hash: hash(&files.secrets),
             // A sink that cannot use its files says so in its own status.
-            report: files.certificates.inspect().unwrap_or_default(),
+            report: files.inspect().unwrap_or_default(),
             files,
         }
     }
@@ -62,7 +62,7 @@ impl WatchedSinkFiles {
     }
 
     fn renewed_report(&self) -> Result<CertificateReport, String> {
-        let renewed = self.files.certificates.inspect().map_err(|error| error.to_string())?;
+        let renewed = self.files.inspect().map_err(|error| error.to_string())?;
         match self.report.objection_to(&renewed) {
             Some(defect) => Err(defect.message.clone()),
             None => Ok(renewed),
