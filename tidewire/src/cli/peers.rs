@@ -145,7 +145,7 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
 }
 
 fn members_table(members: &[Member]) -> Table {
-    let mut table = Table::new(["PEER", "FROM", "URL", "SEND", "FORWARD", "ORDERED"]);
+    let mut table = Table::new(["PEER", "FROM", "URL", "SEND", "FORWARD", "ADMIN STATE"]);
     for member in members {
         let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let ordered = [(member.paused, "paused"), (member.sealed, "sealed out")];
