@@ -148,8 +148,7 @@ impl Stream {
         let state = self.state(now)?;
         let first = state.first.max(1);
         let leaving = self.leaving(&chain, &state, fork)?;
-        let shared = self.shared(&chain, first, leaving.last);
-        self.check_ancestors(&shared)?;
+        let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
         tree.clock.ready_to_write().await?;
         let epoch = StreamEpoch::new(tree.clock.tick()?, tree.identity.origin());
@@ -231,11 +230,18 @@ impl Stream {
         parts.collect()
     }
 
-    /// Refuses a fork that would share the items of too many streams.
-    fn check_ancestors(&self, shared: &[SharedRecord]) -> Result<(), Error> {
-        let ancestors = shared.iter().map(|part| &part.path).collect::<BTreeSet<_>>().len();
+    /// Keeps the shared epochs within [`MAX_FORK_ANCESTORS`] streams. Fails if more streams than that contribute items.
+    fn within_limit(&self, mut shared: Vec<SharedRecord>) -> Result<Vec<SharedRecord>, Error> {
+        let count =
+            |shared: &[SharedRecord]| shared.iter().map(|part| &part.path).collect::<BTreeSet<_>>().len();
+        if count(&shared) > MAX_FORK_ANCESTORS {
+            // An ancestor without items is listed only so that its start position is valid in the fork too. No trim
+            // would remove it from the list.
+            shared.retain(|part| part.after < part.last || part.path == self.path());
+        }
+        let ancestors = count(&shared);
         if ancestors <= MAX_FORK_ANCESTORS {
-            return Ok(());
+            return Ok(shared);
         }
         let message = format!(
             "a fork of {:?} would share the items of {ancestors} streams, and the limit for forks of forks is \

@@ -261,3 +261,59 @@ async fn a_line_of_trimmed_forks_is_cleared_without_following_every_route_throug
     }
     assert_eq!(rows(&tree), 0);
 }
+
+#[tokio::test(start_paused = true)]
+async fn forks_that_add_no_items_do_not_count_towards_the_limit() {
+    let mut site = crate::tree::tests::Site::new("a", 5);
+    site.limits = crate::limits::Limits::default();
+    let tree = site.open(std::sync::Arc::new(crate::disk::MemDisk::new())).await.expect("opens");
+    let (item, deepest) = (append_all(&tree, "0", &["a"]).await, super::fork::MAX_FORK_ANCESTORS + 2);
+    for depth in 1..=deepest {
+        fork(&tree, &(depth - 1).to_string(), &depth.to_string(), Fork::default()).await;
+    }
+    for depth in (0..deepest).rev() {
+        tree.stream(depth.to_string()).delete().await.expect("deleted");
+    }
+    let stream = tree.stream(deepest.to_string());
+    stream.append("b").await.expect("appended");
+    assert_eq!(texts(&tree, stream.path()), ["a", "b"]);
+    let mut reader = stream.read(StreamStart::Behind(item)).expect("readable");
+    assert_eq!(reader.next().await.expect("read").value, "b");
+    stream.delete().await.expect("deleted");
+    assert_eq!(rows(&tree), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn items_that_one_of_many_forks_releases_are_removed_in_the_background() {
+    for is_deleted in [false, true] {
+        let mut site = crate::tree::tests::Site::new("a", 6);
+        site.limits = crate::limits::Limits::default();
+        let tree = site.open(std::sync::Arc::new(crate::disk::MemDisk::new())).await.expect("opens");
+        let forks = super::removing::FEW_FORKS + 5;
+        for number in 1..=forks {
+            append_all(&tree, "s", &["item"]).await;
+            fork(&tree, "s", &number.to_string(), Fork::default()).await;
+        }
+        let source = tree.stream("s");
+        let removed = if is_deleted { source.delete().await } else { source.trim(u64::MAX).await };
+        removed.expect("removed");
+        let stored =
+            || tree.scan(&STREAMS, None, usize::MAX).iter().filter(|row| row.value == "\u{1}item").count();
+        // The first check after a start visits every stream, so let it pass.
+        tokio::time::sleep(Duration::from_secs(70)).await;
+
+        tree.stream(forks.to_string()).delete().await.expect("deleted");
+        assert_eq!(stored(), forks, "the deletion does not visit the other forks");
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!(stored(), forks - 1);
+        tree.stream((forks - 1).to_string()).trim(u64::MAX).await.expect("trimmed");
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!((stored(), texts(&tree, &(forks - 2).to_string()).len()), (forks - 2, forks - 2));
+
+        for number in 1..forks {
+            tree.stream(number.to_string()).delete().await.expect("deleted");
+        }
+        assert_eq!(stored(), 0, "the last few forks remove the items at once");
+        assert_eq!(rows(&tree) == 0, is_deleted);
+    }
+}

@@ -19,6 +19,9 @@ use crate::wal::Conditional;
 
 /// The maximum number of items removed by one write, which blocks the tree while it is applied.
 const REMOVED_AT_ONCE: u64 = 10_000;
+/// The number of forks above which the items that one of them releases are removed in the background. Finding those
+/// items means visiting every fork, so doing it for each deleted or trimmed fork would take quadratic time.
+pub(super) const FEW_FORKS: usize = 100;
 
 impl Stream {
     /// Removes the items with numbers less than `before`, on every site. Must be called on the stream's home.
@@ -173,10 +176,23 @@ impl Stream {
             // A fork lists all of its ancestors, so the source's own sources need not be followed. That would visit the
             // first stream in a line of n trimmed forks 2^n times.
             let source = self.tree.stream(&*path);
+            if source.has_many_forks()? {
+                self.tree.0.streams.released.lock().insert(path);
+                continue;
+            }
             source.remove_trimmed().await?;
             paths.extend(source.remove_deleted().await?.into_iter().map(|source| source.path));
         }
         Ok(())
+    }
+
+    /// Returns whether more than [`FEW_FORKS`] forks share an epoch at this path.
+    fn has_many_forks(&self) -> Result<bool, Error> {
+        let has_many = |epoch: &StreamEpoch| {
+            let forks = keys::of_part(self.path(), *epoch, Part::Fork);
+            self.tree.scan(&forks, None, FEW_FORKS + 1).len() > FEW_FORKS
+        };
+        Ok(self.chain()?.known.iter().any(has_many))
     }
 
     /// Returns the stretches of the stream, each with the number before which its items are trimmed. Returns none
