@@ -86,13 +86,13 @@ impl Route {
                     self.from = cursor;
                 }
             }
-            Located::WentBack { partition, held, here } => self.leave_out(
+            Located::WentBack { partition, held, .. } => self.leave_out(
                 name,
                 &format!(
-                    "in partition {partition} at offset {}, its last write has HLC {} on the peer and {} \
+                    "in partition {partition} at offset {}, its last write on the peer differs from the one \
                      here, so {name} went back to an older copy of its data; check the status of its direct \
                      link",
-                    held.next, held.hlc, here.hlc
+                    held.next
                 ),
             ),
             Located::FellOff { lowest } => {

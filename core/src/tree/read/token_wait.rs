@@ -37,8 +37,8 @@ impl Tree {
             return Ok(());
         }
         let missing = self.frontier().first_missing(token.frontier());
-        let named = missing.map_or_else(String::new, |(origin, hlc)| {
-            format!(": writes of {} up to {hlc} are missing", self.origin_name(origin))
+        let named = missing.map_or_else(String::new, |(origin, _)| {
+            format!(": writes of {} up to that token are missing", self.origin_name(origin))
         });
         Err(Error::new(
             ErrorKind::Conflict,
