@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tidewire::status::HealthState;
-use tidewire_core::disk::Disk;
+use tidewire_core::disk::{Disk, DiskOperation};
 use tidewire_core::error::StorageErrorKind;
 use tidewire_core::meta::FaultyMeta;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -100,5 +100,28 @@ fn a_file_of_an_idle_tree_is_missed_within_ten_seconds() {
         sleep(10 * SECOND).await;
         assert_eq!(health(&world, 0).state, HealthState::Failing);
         assert!(world.sites[0].cluster().expect("it runs").readiness().is_err());
+    });
+}
+
+#[test]
+fn snapshots_that_keep_failing_are_reported_and_recover_without_a_write() {
+    virtual_time(async {
+        let mut world = watched(World::with_limits(6, 1, &forgetful())).await;
+        // Finishing a snapshot renames its file, and appending to a log that was never trimmed renames nothing.
+        world.sites[0].faults.fail_all(DiskOperation::Rename);
+        for key in 0..40 {
+            world.tree(0).put(format!("key-{key}"), vec![1; 256]).await.expect("written");
+        }
+        sleep(10 * SECOND).await;
+        assert_eq!(health(&world, 0).reasons, [""; 0], "a short failure is not reported");
+        sleep(50 * SECOND).await;
+        let reasons = health(&world, 0).reasons;
+        let names_cause = |reason: &String| {
+            reason.contains("tree t: snapshots have been failing") && reason.contains("cannot rename")
+        };
+        assert!(reasons.iter().any(names_cause), "{reasons:#?}");
+        assert_eq!(world.sites[0].cluster().expect("it runs").readiness(), Ok(()));
+        demand_recovery(&mut world).await;
+        assert!(world.tree(0).last_snapshot().is_some());
     });
 }

@@ -59,6 +59,7 @@ impl Cluster {
         let mut reasons = Vec::new();
         for tree in self.trees() {
             reasons.extend(stalled_writer(&tree));
+            reasons.extend(stalled_snapshot(&tree));
             reasons.extend(self.long_waits(&tree));
             reasons.extend(stalled_consumers(&tree));
         }
@@ -170,6 +171,18 @@ fn stalled_writer(tree: &Tree) -> Option<String> {
     Some(format!(
         "tree {name}: no write has succeeded for {seconds} s: {cause}; check the disk that holds the log"
     ))
+}
+
+/// Describes a snapshot that is due and keeps failing. The log cannot be trimmed without it.
+fn stalled_snapshot(tree: &Tree) -> Option<String> {
+    let (waited, cause) = tree.snapshot_failure().filter(|(waited, _)| *waited >= STALLED_AFTER)?;
+    let (name, seconds) = (&tree.identity().tree, waited.as_secs());
+    tree.failure().is_none().then(|| {
+        format!(
+            "tree {name}: snapshots have been failing for {seconds} s, so the log keeps growing: {cause}; fix the \
+             cause, and the node retries automatically"
+        )
+    })
 }
 
 /// Describes a sink that has made no progress, unless its state is already reported as a problem.

@@ -3,6 +3,9 @@
 use std::sync::Weak;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
+use crate::error::Error;
 use crate::id::Lsn;
 use crate::latest::Follower;
 use crate::tree::Tree;
@@ -17,6 +20,12 @@ impl Tree {
         self.0.snapshots.scheduled.follow()
     }
 
+    /// Returns for how long, and why, a snapshot that is due has been failing.
+    #[doc(hidden)]
+    pub fn snapshot_failure(&self) -> Option<(Duration, Error)> {
+        self.0.snapshots.failing.lock().as_ref().map(|(since, error)| (since.elapsed(), error.clone()))
+    }
+
     /// Returns whether the log written since the last snapshot is larger than both the limit and that snapshot. A
     /// replay then costs more than a new snapshot.
     fn snapshot_is_due(&self) -> bool {
@@ -28,7 +37,7 @@ impl Tree {
 }
 
 /// Writes snapshots as they become due, until the future or the tree is dropped. It checks only after writes have been
-/// applied, so an idle tree costs nothing.
+/// applied or an attempt has failed, so an idle tree costs nothing.
 pub(in crate::tree) async fn keep_snapshots(
     tree: Weak<TreeInner>,
     mut moved: Follower<(Lsn, u64)>,
@@ -46,12 +55,20 @@ pub(in crate::tree) async fn keep_snapshots(
                 }
                 Err(error) => {
                     tracing::warn!(tree = %tree.0.identity.tree, %error, "snapshot failed and will be retried");
+                    let mut failing = tree.0.snapshots.failing.lock();
+                    let since = failing.take().map_or_else(Instant::now, |(since, _)| since);
+                    *failing = Some((since, error));
                     MOST_PATIENCE.min(patience * 2)
                 }
             };
+        } else {
+            *tree.0.snapshots.failing.lock() = None;
+            patience = 1;
         }
         drop(tree);
-        moved.changed().await;
+        if patience == 1 {
+            moved.changed().await;
+        }
         tokio::time::sleep(pause * patience).await;
     }
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::file::{SnapshotFault, SnapshotFile};
 use super::footer::SnapshotFooter;
@@ -12,7 +13,7 @@ use super::header::SnapshotHeader;
 use super::name::SnapshotName;
 use super::writer::SnapshotWriter;
 use crate::disk::Disk;
-use crate::error::{StorageError, StorageErrorKind};
+use crate::error::{Error, StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
 use crate::latest::Latest;
 
@@ -71,6 +72,8 @@ pub(crate) struct Snapshots {
     pub(in crate::tree) writing: tokio::sync::Mutex<()>,
     /// Changes with each snapshot that was written because the log had grown.
     pub(super) scheduled: Latest<()>,
+    /// When the snapshot that is due first failed, and the last error.
+    pub(super) failing: Mutex<Option<(Instant, Error)>>,
 }
 
 impl Snapshots {
@@ -105,7 +108,15 @@ impl Snapshots {
         files.reverse();
         let found_any = listed.iter().any(|name| SnapshotName::of_file(name).is_some());
         let (kept, writing) = (Mutex::new(kept), tokio::sync::Mutex::default());
-        let snapshots = Self { disk, dir, found_any, kept, writing, scheduled: Latest::new(()) };
+        let snapshots = Self {
+            disk,
+            dir,
+            found_any,
+            kept,
+            writing,
+            scheduled: Latest::new(()),
+            failing: Mutex::default(),
+        };
         snapshots.remove_all(listed.iter().filter(|name| SnapshotName::is_temporary(name)).cloned());
         Ok((snapshots, files))
     }
@@ -169,6 +180,7 @@ impl Snapshots {
     /// Registers a durable snapshot and removes the obsolete ones. Blocks.
     pub(in crate::tree) fn add(&self, info: SnapshotInfo) {
         self.kept.lock().usable.push(info);
+        *self.failing.lock() = None;
         self.prune();
     }
 
