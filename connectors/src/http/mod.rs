@@ -10,6 +10,7 @@ mod answer;
 mod config;
 mod connection;
 mod dialer;
+mod flush_tracker;
 mod outbox;
 mod run;
 mod secrets;
