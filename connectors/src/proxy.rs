@@ -56,7 +56,7 @@ impl Proxy {
         if is_this_machine(host) || is_excepted(host, port, &exceptions) {
             return Ok(None);
         }
-        Self::parse(variable, url).map(Some).ok_or_else(|| {
+        Self::parse(variable, with_escaped_credentials(&url)).map(Some).ok_or_else(|| {
             format!(
                 "{variable} does not name an HTTP proxy (SOCKS is not supported); set it to http://HOST:PORT, \
                  or add {host} to NO_PROXY"
@@ -71,6 +71,11 @@ impl Proxy {
             "https" => true,
             _ => return None,
         };
+        let has_port =
+            !parsed.uri().authority()?.as_str().trim_end_matches(':').ends_with(parsed.uri().host()?);
+        if has_port && parsed.uri().port_u16().is_none() {
+            return None;
+        }
         Some(Self {
             host: parsed.uri().host()?.trim_matches(['[', ']']).to_owned(),
             port: parsed.uri().port_u16().unwrap_or(if is_secure { 443 } else { 80 }),
@@ -80,6 +85,16 @@ impl Proxy {
             variable,
         })
     }
+}
+
+/// Escapes the characters that would end a user name or password early. Otherwise their parts are taken for the proxy's
+/// host and port, which are dialled and appear in messages.
+fn with_escaped_credentials(url: &str) -> String {
+    let Some((start, address)) = url.rsplit_once('@') else { return url.to_owned() };
+    let (scheme, credentials) = start.split_once("://").unwrap_or(("http", start));
+    let credentials =
+        credentials.replace('@', "%40").replace('/', "%2F").replace('?', "%3F").replace('#', "%23");
+    format!("{scheme}://{credentials}@{address}")
 }
 
 fn is_this_machine(host: &str) -> bool {
@@ -133,6 +148,27 @@ mod tests {
         let plain = select(false, "shop.test", &variables).unwrap().unwrap();
         assert_eq!((plain.host.as_str(), plain.port, plain.is_secure), ("all.test", 443, true));
         assert!(select(true, "shop.test", &[("HTTP_PROXY", "gate.test:1")]).unwrap().is_none());
+    }
+
+    #[test]
+    fn no_part_of_a_password_is_taken_for_the_address_of_the_proxy() {
+        let parse = |url: &str| select(true, "shop.test", &[("HTTPS_PROXY", url)]).unwrap().unwrap();
+        for (password, escaped) in
+            [("12/ab", "12%2Fab"), ("12#ab", "12%23ab"), ("a?b", "a%3Fb"), ("a@b", "a%40b")]
+        {
+            let proxy = parse(&format!("http://me:{password}@gate.test:3128/"));
+            assert_eq!(proxy.to_string(), "the proxy gate.test:3128 (HTTPS_PROXY)");
+            assert_eq!(proxy.authorization, parse(&format!("me:{escaped}@gate.test:3128")).authorization);
+        }
+    }
+
+    #[test]
+    fn an_invalid_port_is_not_replaced_by_the_default() {
+        for url in ["http://gate.test:312800", "http://gate.test:port"] {
+            assert!(select(true, "shop.test", &[("HTTPS_PROXY", url)]).is_err(), "{url}");
+        }
+        let proxy = select(true, "shop.test", &[("HTTPS_PROXY", "http://[2001:db8::1]")]).unwrap().unwrap();
+        assert_eq!(proxy.port, 80);
     }
 
     #[test]
