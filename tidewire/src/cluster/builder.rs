@@ -239,10 +239,8 @@ impl ClusterBuilder {
         let clock = HybridClock::open(wall.clone(), ceiling, limits.max_clock_skew).await?;
         let clock = Arc::new(if self.accept_clock { clock.accepting().await? } else { clock });
         clock.declare_peers(None);
-        let runner = match self.commit_latency {
-            None => CommitRunner::new(tasks.clone()),
-            Some(latency) => CommitRunner::simulated(tasks.clone(), latency, random.fork()),
-        };
+        let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
+        let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
         let metrics = Metrics::default();
         let dials_urls = self.transport.is_none();
         let (transports, certificates) = transports(self.transport, &config, &types)?;

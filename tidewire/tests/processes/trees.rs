@@ -49,7 +49,7 @@ fn a_tree_is_created_changed_and_deleted_on_the_command_line() {
     refused(&a, &["trees", "set", "orders", "partitions=8"], 1, "is fixed at 4");
     refused(&a, &["trees", "set", "t", "wal_retention=2d"], 1, "change it there and send SIGHUP");
     refused(&a, &["trees", "delete", "t"], 1, "remove it from the file");
-    refused(&a, &["trees", "delete", "nothing"], 1, "there are: orders, t");
+    refused(&a, &["trees", "delete", "nothing"], 1, "known trees: orders, t");
 
     b.kill();
     done(&a, &["put", "orders", "k", "v2"]);
