@@ -212,7 +212,7 @@ fn f30_a_pass_without_room_for_a_snapshot_trims_what_the_present_ones_allow() {
         let before = tree.bounds();
         disk.set_quota(disk.used() + 32 * 1024);
         let error = cluster.gc("t", false).await.expect_err("there is no room for a snapshot");
-        assert!(error.to_string().contains("room"), "{error}");
+        assert!(error.to_string().contains("not enough space"), "{error}");
         let after = tree.bounds();
         assert!(after.trimmed_records > before.trimmed_records + 250, "{after:?}");
         assert!(cluster.gc("t", false).await.expect("there is room now").snapshots > 0);
