@@ -176,7 +176,7 @@ impl Stream {
             // A fork lists all of its ancestors, so the source's own sources need not be followed. That would visit the
             // first stream in a line of n trimmed forks 2^n times.
             let source = self.tree.stream(&*path);
-            if source.has_many_forks()? {
+            if source.is_slow_to_clear()? {
                 self.tree.0.streams.released.lock().insert(path);
                 continue;
             }
@@ -186,13 +186,18 @@ impl Stream {
         Ok(())
     }
 
-    /// Returns whether more than [`FEW_FORKS`] forks share an epoch at this path.
-    fn has_many_forks(&self) -> Result<bool, Error> {
+    /// Returns whether the stream was trimmed or deleted, and more than [`FEW_FORKS`] forks share one of its epochs.
+    fn is_slow_to_clear(&self) -> Result<bool, Error> {
+        let chain = self.chain()?;
+        let is_trimmed = self.trimmed_stretches(&chain)?.iter().any(|(_, end)| *end > 1);
+        if !is_trimmed && chain.removers.is_empty() {
+            return Ok(false);
+        }
         let has_many = |epoch: &StreamEpoch| {
             let forks = keys::of_part(self.path(), *epoch, Part::Fork);
             self.tree.scan(&forks, None, FEW_FORKS + 1).len() > FEW_FORKS
         };
-        Ok(self.chain()?.known.iter().any(has_many))
+        Ok(chain.known.iter().any(has_many))
     }
 
     /// Returns the stretches of the stream, each with the number before which its items are trimmed. Returns none
