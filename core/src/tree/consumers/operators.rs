@@ -74,10 +74,19 @@ impl Consumer {
     ///
     /// # Errors
     /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
-    /// position was rolled back.
+    /// position was rolled back or the stream in which it stopped was deleted.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
+        // The operator means the item at which the consumer stopped. Without it, the next item would be an intact one.
+        let is_stopped = !record.paused.is_empty() && !record.stopped_at.is_empty();
+        if is_stopped && self.tree.stream(&*record.stopped_at).beginning()?.is_none() {
+            let message = format!(
+                "the stream {:?}, in which the consumer stopped, was deleted; resume the consumer instead",
+                record.stopped_at
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
         let reason = if reason.is_empty() { "by an operator" } else { reason };
         let (path, position, reason) = match self.leased_or_next(&record)? {
             Next::Item(Found { path, item, .. }) => (path, item.position, reason.to_owned()),

@@ -297,3 +297,17 @@ async fn a_waiting_worker_gets_an_item_as_soon_as_its_dead_letter_is_replayed() 
         assert!(started.elapsed() < Duration::from_secs(1));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn skip_drops_no_other_item_after_the_failed_stream_was_deleted() {
+    let (_site, _disk, tree) = opened(14).await;
+    let consumer = created(&tree, Source::pattern("s*")).await;
+    append(&tree, "s1", [0]).await;
+    append(&tree, "s2", [0]).await;
+    let (record, bytes) = consumer.own_record().expect("it exists");
+    consumer.pause_if(&record, &bytes, "its item failed", "s2").await.expect("paused");
+    tree.stream("s2").delete().await.expect("deleted");
+    assert_eq!(consumer.skip("").await.expect_err("nothing to skip").kind(), ErrorKind::Conflict);
+    consumer.resume().await.expect("resumed");
+    assert_eq!(drain(&consumer).await, ["s1:1"]);
+}
