@@ -247,7 +247,7 @@ async fn a_read_waits_for_its_token_and_says_409_when_it_does_not_come() {
     let other = ClusterId::new("us-east").expect("a name");
     let frontier: VersionVector = [(other.tag(), Hlc::new(77))].into_iter().collect();
     let foreign = Token::new(frontier).to_string();
-    assert!(get(&foreign, "50").refused(409, "conflict").contains("77"));
+    assert!(get(&foreign, "50").refused(409, "conflict").contains("up to that token are missing"));
     let scan = [("Tidewire-Token", &foreign[..]), ("Tidewire-Wait", "10")];
     server.send("GET /v1/trees/orders/keys", &scan, b"").refused(409, "conflict");
 
