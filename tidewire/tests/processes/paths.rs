@@ -45,7 +45,8 @@ fn unprivileged(server: &Server, own: &Path) -> Command {
 
 /// Returns a running server with one key, and the path of its backup, which is written through a link.
 fn backed_up() -> (Server, PathBuf) {
-    let mut server = Server::new("a");
+    // Another user has to reach the directory, and `TMPDIR` may be private.
+    let mut server = Server::within("a", Path::new("/tmp"));
     let (share, link) = (server.dir().join("share"), server.dir().join("backups"));
     fs::create_dir_all(share.join("daily/lost+found")).expect("created");
     symlink(&share, &link).expect("a link");

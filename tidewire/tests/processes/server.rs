@@ -38,7 +38,12 @@ pub(super) struct Server {
 impl Server {
     /// A server that knows no peers and is not started.
     pub(super) fn new(id: &'static str) -> Self {
-        let dir = tempfile::tempdir().expect("a directory");
+        Self::within(id, &std::env::temp_dir())
+    }
+
+    /// Like [`new`](Self::new), with the server's directory in `parent`.
+    pub(super) fn within(id: &'static str, parent: &Path) -> Self {
+        let dir = tempfile::tempdir_in(parent).expect("a directory");
         let server = Self { id, dir, http: free_port(), replication: free_port(), starts: 0, child: None };
         server.configure(&[], "");
         server
