@@ -50,6 +50,8 @@ pub(crate) struct SeedBook {
     pub(super) memory_wait: Mutex<Option<MemoryWait>>,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
     refusing: Mutex<Option<String>>,
+    /// Set while range deletes are repeated. They would erase a concurrent write, so local writes are rejected.
+    pub(super) repeating_ranges: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
 }
@@ -75,6 +77,7 @@ impl SeedBook {
             epoch: AtomicU64::new(0),
             joining: AtomicBool::new(false),
             refusing: Mutex::default(),
+            repeating_ranges: AtomicBool::new(false),
             staging: Arc::default(),
         }
     }
@@ -258,6 +261,10 @@ impl SeedBook {
 
     /// Checks that callers may write.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
+        if self.repeating_ranges.load(Ordering::SeqCst) {
+            let message = "a reseed is repeating this site's range deletes; retry in a moment";
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
         let why = self.refusing.lock().clone();
         why.map_or(Ok(()), |why| Err(Error::new(ErrorKind::Unavailable, why)))
     }

@@ -155,7 +155,7 @@ impl Tree {
     }
 
     /// Waits until the local writes that have their positions are applied.
-    async fn await_own_writes(&self) {
+    pub(super) async fn await_own_writes(&self) {
         while self.0.writer.local_promise().await.is_none() {
             tokio::time::sleep(LOOK).await;
         }

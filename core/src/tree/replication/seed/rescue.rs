@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -36,8 +37,11 @@ impl Tree {
         theirs: &RangeTombstones,
         line: Hlc,
     ) -> Result<u64, Error> {
-        let mut join = Join::new(file, &self.interest());
         let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
+        // A range delete cannot be conditional, so it would erase a key that a client writes behind the walk.
+        let _barrier = (!ranges.0.is_empty()).then(|| WriteBarrier::raise(&self.0.seeds.repeating_ranges));
+        self.await_own_writes().await;
+        let mut join = Join::new(file, &self.interest());
         loop {
             let (mut keys, mut deletes, mut last) = (Vec::new(), Vec::new(), false);
             while keys.len() + deletes.len() < AT_ONCE && !last {
@@ -99,6 +103,22 @@ impl Tree {
                 && !had.contains(&version)
         });
         LostRanges(lost.collect())
+    }
+}
+
+/// Keeps local writes rejected until it is dropped.
+struct WriteBarrier<'a>(&'a AtomicBool);
+
+impl<'a> WriteBarrier<'a> {
+    fn raise(flag: &'a AtomicBool) -> Self {
+        flag.store(true, Ordering::SeqCst);
+        Self(flag)
+    }
+}
+
+impl Drop for WriteBarrier<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::SeqCst);
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::tests::seed;
 use crate::disk::MemDisk;
+use crate::error::ErrorKind;
 use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Tree};
 
@@ -52,4 +53,40 @@ async fn a_repeated_write_does_not_replace_what_a_client_writes_during_the_seed(
     assert!(seeded.expect("seeded").rewritten > 0);
     let rows = copy.scan(b"own-", None, usize::MAX);
     assert_eq!(rows.iter().filter(|row| row.value == "new").count(), 300);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_repeated_range_delete_erases_no_write_that_is_acknowledged_during_the_seed() {
+    let (_sites, copy, peer) = copy_and_peer().await;
+    copy.delete_range("k", "l").await.expect("deleted");
+    for number in 0..300 {
+        copy.put(format!("k-{number:03}"), "old").await.expect("written");
+    }
+    let is_done = std::cell::Cell::new(false);
+    let seeding = async {
+        seed(&copy, &peer).await.expect("seeded");
+        is_done.set(true);
+    };
+    let client = async {
+        let (mut acknowledged, mut rejected) = (Vec::new(), 0);
+        for number in (0..20_000).take_while(|_| !is_done.get()) {
+            // These keys lie between the existing ones, all over the range.
+            let key = format!("k-{:03}-{number}", number * 37 % 300);
+            match copy.put(key.clone(), "new").await {
+                Ok(_) => acknowledged.push(key),
+                Err(error) => {
+                    assert_eq!(error.kind(), ErrorKind::Unavailable, "{error}");
+                    rejected += 1;
+                }
+            }
+            // The seed waits for a moment at which no write is in flight.
+            tokio::time::sleep(std::time::Duration::from_millis(3)).await;
+        }
+        (acknowledged, rejected)
+    };
+    let ((), (acknowledged, rejected)) = tokio::join!(seeding, client);
+    let lost: Vec<_> = acknowledged.iter().filter(|key| copy.get(key.as_str()).is_none()).collect();
+    assert!(lost.is_empty(), "{lost:?}");
+    assert!(rejected > 0, "no write coincided with the repetition");
+    copy.put("after", "v").await.expect("writes are accepted again");
 }
