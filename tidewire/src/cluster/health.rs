@@ -140,7 +140,7 @@ impl Cluster {
             let said = move |(consumer, why)| {
                 format!(
                     "consumer {consumer} of tree {name} is paused: {why}; fix the cause, then run `tidewire \
-                     consumers resume {consumer} --tree {name}`"
+                     consumers resume {consumer} --tree {name}`, or `consumers restart` if it has lost its position"
                 )
             };
             tree.paused_consumers().into_iter().map(said).collect::<Vec<_>>()

@@ -22,7 +22,7 @@ use crate::wal::Conditional;
 pub(super) const MAX_FAILURES: u32 = 5;
 /// The polling interval while another worker holds the lease.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
-/// The polling interval of an idle worker. Items from a seed or a replayed dead letter do not wake consumers.
+/// The polling interval of an idle worker.
 pub(super) const IDLE_POLL: Duration = Duration::from_secs(10);
 /// The longest name of a worker.
 const MAX_WORKER_BYTES: usize = 256;

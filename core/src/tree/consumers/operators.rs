@@ -11,6 +11,7 @@ use super::handle::{Consumer, check};
 use super::keys::{self, Part};
 use super::pending::{Found, LostPosition, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
+use super::transfer::INCOMPLETE;
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
 use crate::tree::streams::{StreamPosition, StreamStart, write};
@@ -37,6 +38,7 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim).
     pub async fn pause(&self, why: &str) -> Result<(), Error> {
         let why = if why.is_empty() { "by an operator" } else { why };
+        self.check_loaded()?;
         self.change(|record| why.clone_into(&mut record.paused)).await
     }
 
@@ -46,6 +48,7 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim). Returns `Conflict` if the consumer has lost its position, because it would
     /// pause again at once. Use [`restart`](Self::restart) in that case.
     pub async fn resume(&self) -> Result<(), Error> {
+        self.check_loaded()?;
         let (record, _) = self.own_record()?;
         self.look_through(&record).await?;
         let next = self.next(&record, None)?;
@@ -76,6 +79,7 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
     /// position was rolled back or the stream in which it stopped was deleted.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
+        self.check_loaded()?;
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
         // The operator means the item at which the consumer stopped. Without it, the next item would be an intact one.
@@ -125,6 +129,14 @@ impl Consumer {
         info.map(|info| (done + 1, info.start)).ok_or_else(|| self.needs_restart(lost))
     }
 
+    /// Fails while the consumer is half imported. Changing its pause would make the next load skip its other positions.
+    fn check_loaded(&self) -> Result<(), Error> {
+        if self.own_record()?.0.paused == INCOMPLETE {
+            return Err(Error::new(ErrorKind::Conflict, format!("consumer {:?}: {INCOMPLETE}", self.name)));
+        }
+        Ok(())
+    }
+
     fn needs_restart(&self, LostPosition { error, .. }: &LostPosition) -> Error {
         let message =
             format!("consumer {:?} cannot continue until it is restarted in that stream", self.name);
@@ -139,6 +151,7 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim), and returns `Invalid` if the consumer does not read the stream or the stream
     /// has no such position.
     pub async fn restart(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
+        self.check_loaded()?;
         if !self.own_record()?.0.options().source.has(path) {
             let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
             return Err(Error::new(ErrorKind::Invalid, message));

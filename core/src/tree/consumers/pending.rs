@@ -37,10 +37,13 @@ pub(super) struct LostPosition {
     pub(super) error: Error,
 }
 
+/// The start of the stored reason of a consumer that has lost its position.
+const FELL_OFF: &str = "fell_off: ";
+
 impl LostPosition {
     /// Returns the reason with which the consumer pauses.
     pub(super) fn reason(&self) -> String {
-        format!("fell_off: {}", self.error)
+        format!("{FELL_OFF}{}", self.error)
     }
 }
 
@@ -54,7 +57,7 @@ pub(super) enum Next {
 
 impl Consumer {
     /// Scans all streams that match the pattern for pending items. The scan runs once after the tree is opened, and
-    /// again after each seed, because items from a seed do not wake consumers.
+    /// again after each seed, because a seed does not list the streams that it changed.
     pub(super) async fn look_through(&self, record: &ConsumerRecord) -> Result<(), Error> {
         let Some((source, seed)) = self.needed_scan(record) else { return Ok(()) };
         for path in self.paths_near_pattern(&source) {
@@ -115,7 +118,7 @@ impl Consumer {
             }
         }
         // Version 0.2 did not record the stream in which a position was lost.
-        if !record.paused.is_empty() && record.stopped_at.is_empty() {
+        if record.paused.starts_with(FELL_OFF) && record.stopped_at.is_empty() {
             for path in self.in_turn(&source) {
                 if let Ok(lost @ Next::FellOff(_)) = self.next_in(record, path, done) {
                     return Ok(lost);

@@ -18,7 +18,7 @@ use crate::tree::transfer::{ExportedRecord, StoredRow, damaged, decode, in_chunk
 /// The maximum size of the rows in one record.
 const PART_BYTES: usize = 128 * 1024;
 /// The reason for which a consumer is paused until all of its parts are imported.
-const INCOMPLETE: &str = "its positions are being loaded; if the load has stopped, run it again";
+pub(super) const INCOMPLETE: &str = "its positions are being loaded; if the load has stopped, run it again";
 
 /// A consumer with some of its checkpoints and skipped items.
 #[derive(Clone, PartialEq, Message)]

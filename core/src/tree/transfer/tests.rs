@@ -188,6 +188,16 @@ async fn a_consumer_of_many_streams_delivers_nothing_until_it_is_complete() {
     let (last, most) = records.split_last().expect("records");
     import(&target, most).await.expect("imported");
     assert!(matches!(target.consumer("all").claim("worker").await, Ok(Claimed::Paused(_))));
+    let half = target.consumer("all");
+    let refusals = [
+        half.resume().await,
+        half.pause("").await,
+        half.skip("").await.map(drop),
+        half.restart("s", None).await,
+    ];
+    for refusal in refusals {
+        assert_eq!(refusal.expect_err("it is half loaded").kind(), ErrorKind::Conflict);
+    }
     target.consumer("all").change_streams(&["other".to_owned()], &[]).await.expect("changed in between");
     import(&target, std::slice::from_ref(last)).await.expect("imported");
     assert_eq!(target.consumer("all").claim("worker").await.expect("claimed"), Claimed::Nothing);
