@@ -18,7 +18,7 @@ pub(super) enum Destination {
     /// A temporary file next to the target, which is renamed when it is complete.
     Renamed { temporary: NamedTempFile, target: PathBuf },
     /// An existing file that cannot be replaced by a rename. The complete temporary file is copied into it.
-    Copied { temporary: File, target: File },
+    Copied { temporary: NamedTempFile, target: File },
 }
 
 /// Returns whether `path` is another name for standard output, such as `/dev/stdout`.
@@ -42,7 +42,7 @@ impl Destination {
         let can_rename = existing.nlink() == 1
             && sibling.as_ref().is_ok_and(|sibling| copy_rights(&existing, sibling.as_file()).is_ok());
         if !can_rename && let Ok(target) = OpenOptions::new().write(true).open(&target) {
-            let temporary = sibling.map(NamedTempFile::into_file).or_else(|_| in_temporary_directory())?;
+            let temporary = sibling.or_else(|_| in_temporary_directory())?;
             return Ok(Self::Copied { temporary, target });
         }
         Ok(Self::Renamed { temporary: sibling?, target })
@@ -51,8 +51,8 @@ impl Destination {
     /// Returns the file that receives the lines.
     pub(super) fn file(&mut self) -> &mut File {
         match self {
-            Self::Direct(file) | Self::Copied { temporary: file, .. } => file,
-            Self::Renamed { temporary, .. } => temporary.as_file_mut(),
+            Self::Direct(file) => file,
+            Self::Copied { temporary, .. } | Self::Renamed { temporary, .. } => temporary.as_file_mut(),
         }
     }
 
@@ -60,13 +60,13 @@ impl Destination {
     pub(super) fn finish(self) -> io::Result<()> {
         match self {
             Self::Direct(_) => Ok(()),
-            Self::Copied { mut temporary, mut target } => overwrite(&mut temporary, &mut target),
+            Self::Copied { temporary, mut target } => overwrite(temporary, &mut target),
             Self::Renamed { temporary, target } => {
                 temporary.as_file().sync_all()?;
-                let Err(mut refused) = temporary.persist(&target) else { return sync_parent(&target) };
+                let Err(refused) = temporary.persist(&target) else { return sync_parent(&target) };
                 // The target may be a mount point, as a single file in a container is.
                 let mut target = OpenOptions::new().write(true).open(&target).map_err(|_| refused.error)?;
-                overwrite(refused.file.as_file_mut(), &mut target)
+                overwrite(refused.file, &mut target)
             }
         }
     }
@@ -80,8 +80,8 @@ fn copy_rights(from: &Metadata, to: &File) -> io::Result<()> {
     to.set_permissions(from.permissions())
 }
 
-fn in_temporary_directory() -> io::Result<File> {
-    tempfile::tempfile().map_err(|error| {
+fn in_temporary_directory() -> io::Result<NamedTempFile> {
+    NamedTempFile::new().map_err(|error| {
         let message = format!(
             "no temporary file can be created in its directory or in {} ({error}); set TMPDIR, or redirect the \
              output of `tidewire dump TREE -`",
@@ -91,11 +91,17 @@ fn in_temporary_directory() -> io::Result<File> {
     })
 }
 
-fn overwrite(from: &mut File, target: &mut File) -> io::Result<()> {
-    from.rewind()?;
-    target.set_len(0)?;
-    io::copy(from, target)?;
-    target.sync_all()
+/// Copies a complete dump into `target`. If that fails, the old contents are lost, so the temporary file is kept.
+fn overwrite(mut from: NamedTempFile, target: &mut File) -> io::Result<()> {
+    let mut copy = || {
+        from.rewind()?;
+        target.set_len(0)?;
+        io::copy(from.as_file_mut(), target)?;
+        target.sync_all()
+    };
+    let Err(error) = copy() else { return Ok(()) };
+    let (_, kept) = from.keep()?;
+    Err(io::Error::new(error.kind(), format!("{error}; the complete dump is in {}", kept.display())))
 }
 
 /// Makes a rename durable. A directory that may be written but not read cannot be synced.
@@ -114,6 +120,18 @@ mod tests {
         let mut destination = Destination::open(path).expect("opened");
         destination.file().write_all(text.as_bytes()).expect("written");
         destination
+    }
+
+    #[test]
+    fn a_dump_that_cannot_be_copied_into_its_file_is_kept() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut temporary = NamedTempFile::new_in(folder.path()).expect("a file");
+        temporary.write_all(b"complete").expect("written");
+        let path = temporary.path().to_owned();
+        let mut read_only = File::open("/dev/null").expect("opened");
+        let error = overwrite(temporary, &mut read_only).expect_err("it cannot be written");
+        assert!(error.to_string().contains(&*path.to_string_lossy()), "{error}");
+        assert_eq!(fs::read_to_string(path).expect("kept"), "complete");
     }
 
     #[test]
