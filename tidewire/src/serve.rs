@@ -194,7 +194,7 @@ async fn reload(
         Ok(config) => *last_valid = config,
         Err(error) => {
             for problem in error.problems() {
-                tracing::error!(file = %file.display(), %problem, "the configuration is not valid; nothing has changed");
+                tracing::error!(file = %file.display(), %problem, "the configuration is not valid; its settings were not applied");
             }
             // A mistake in the configuration must not keep a removed token valid.
             reload_tokens(last_valid, tokens);

@@ -1,4 +1,4 @@
-//! Builds the HTTP agent of the command line, with the same certificate checks and proxy rules as the webhook sink.
+//! Builds the HTTP agent of the command line, with the same certificate checks and choice of proxy as the webhook sink.
 
 use std::io::{Read, Write};
 use std::path::Path;

@@ -40,7 +40,7 @@ const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resour
 const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 /// The policy of every response except the dashboard's files. A browser that displays the response runs no scripts,
 /// loads nothing, and does not give it this server's origin.
-const INERT: HeaderValue = HeaderValue::from_static("default-src 'none'; sandbox");
+const INERT: HeaderValue = HeaderValue::from_static("sandbox; default-src 'none'");
 /// The maximum total size of the request bodies being read or processed.
 const BODY_BUDGET: usize = 64 * 1024 * 1024;
 /// The maximum total size of the scan pages that clients have not read yet.

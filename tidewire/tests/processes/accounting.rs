@@ -102,10 +102,10 @@ fn asking_for_things_that_do_not_exist_keeps_nothing() {
     };
     // The first requests fill the allocator's pools.
     ask(0..100);
-    let (before, rounds) = (server.resident_kib(), sized(1_000, 20_000));
+    let (before, rounds) = (server.resident_kib(), sized(4_000, 20_000));
     ask(100..100 + rounds);
     let growth = server.resident_kib().saturating_sub(before);
-    assert!(growth < 8 * 1024, "{growth} KiB after {rounds} rounds, each with 16 KB of names");
+    assert!(growth < 8 * 1024, "{growth} KiB after {rounds} rounds, each with 20 KB of names");
     for path in ["/metrics", "/v1/status", "/v1/admin/trees", "/v1/admin/readers", "/v1/admin/peers"] {
         assert!(!api.admin("GET", path).1.contains("missing0"), "{path}");
     }

@@ -94,7 +94,7 @@ fn a_peer_of_the_file_is_removed_by_the_file_and_sighup_takes_what_it_says_over(
 
     a.configure(&[("b", b.replication_port())], "[log]\nlinger = \"1ms\"\nlingr = 1\n");
     a.hang_up();
-    logged(&a, "nothing has changed");
+    logged(&a, "its settings were not applied");
     assert!(a.log().contains("lingr"), "{}", a.log());
     a.configure(&[], "[log]\nlinger = \"1ms\"\n");
     a.hang_up();

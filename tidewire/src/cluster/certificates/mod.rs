@@ -35,6 +35,7 @@ pub(super) fn expiry_phrase(seconds_left: u64) -> Option<String> {
     match seconds_left {
         0 => Some("has expired".to_owned()),
         1..DAY => Some("expires in less than a day".to_owned()),
+        left if left / DAY == 1 => Some("expires in 1 day".to_owned()),
         DAY..WARN_SECONDS => Some(format!("expires in {} days", seconds_left / DAY)),
         _ => None,
     }

@@ -25,13 +25,11 @@ impl Links {
 
     /// Whether the peer of a sending link has writes of this site that the log here has lost.
     pub(in crate::cluster) fn log_went_back(&self, link: &PeerStatus) -> bool {
-        let state = self.state.lock();
-        let mut shippers = state.shippers.iter();
-        link.direction == Direction::Send
-            && shippers.any(|((peer, tree), shipper)| {
-                (peer.as_str(), tree.as_str()) == (link.id.as_str(), link.tree.as_str())
-                    && matches!(shipper.failure(), Some(ShipError::LogWentBack { .. }))
-            })
+        let (Ok(peer), Ok(tree)) = (ClusterId::new(&link.id), TreeName::new(&link.tree)) else {
+            return false;
+        };
+        let failure = self.state.lock().shippers.get(&(peer, tree)).and_then(|shipper| shipper.failure());
+        link.direction == Direction::Send && matches!(failure, Some(ShipError::LogWentBack { .. }))
     }
 
     /// Every link: one entry for each peer, tree and direction.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::HeaderValue;
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderName};
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -26,9 +26,6 @@ use super::{ENCODING, essence};
 const LIFETIME: Duration = Duration::from_secs(60);
 /// After this long without an event a comment is sent.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
-
-/// The header that tells nginx whether to collect a response before passing it on.
-const PROXY_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// How the items of a stream become text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,11 +62,7 @@ impl Api {
             _place: place,
         };
         let body = Body::from_stream(futures::stream::unfold(events, Events::next));
-        let headers = [
-            (CONTENT_TYPE, "text/event-stream"),
-            (CACHE_CONTROL, "no-cache, no-store"),
-            (PROXY_BUFFERING, "no"),
-        ];
+        let headers = [(CONTENT_TYPE, "text/event-stream"), (CACHE_CONTROL, "no-cache, no-store")];
         let mut response = (headers, body).into_response();
         let encoding = (form == Form::Base64).then_some((ENCODING, HeaderValue::from_static("base64")));
         response.headers_mut().extend(encoding);

@@ -20,7 +20,7 @@ pub(crate) use text::WholeCharacters;
 pub(super) use urls::stream_path;
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, IF_NONE_MATCH};
+use axum::http::header::{CONTENT_TYPE, HeaderName, IF_NONE_MATCH};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
@@ -51,9 +51,6 @@ const PRODUCER_EXPECTED: HeaderName = HeaderName::from_static("producer-expected
 const PRODUCER_RECEIVED: HeaderName = HeaderName::from_static("producer-received-seq");
 
 const TRUE: HeaderValue = HeaderValue::from_static("true");
-/// Writers choose the content type of a stream, which can be HTML or SVG. This policy stops a browser from running the
-/// items as a page with the origin, and thus the rights, of the API and the dashboard.
-const INERT: HeaderValue = HeaderValue::from_static("sandbox; default-src 'none'");
 /// The default content type of a stream.
 const OCTETS: &str = "application/octet-stream";
 
@@ -85,8 +82,8 @@ impl Api {
                 }
                 Ok(StatusCode::NO_CONTENT.into_response())
             }
-            Method::HEAD => Ok(inert(head(&stream.existing()?))),
-            _ => self.read_stream(stream, parts).await.map(inert),
+            Method::HEAD => Ok(head(&stream.existing()?)),
+            _ => self.read_stream(stream, parts).await,
         }
     }
 
@@ -118,11 +115,6 @@ impl Api {
             [("access-control-allow-headers", headers), ("access-control-allow-methods", methods.to_owned())];
         (StatusCode::NO_CONTENT, answer).into_response()
     }
-}
-
-fn inert(mut response: Response) -> Response {
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, INERT);
-    response
 }
 
 fn stream_json(info: &StreamInfo) -> serde_json::Value {
