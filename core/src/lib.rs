@@ -35,7 +35,7 @@ pub mod tree;
 
 use tidewire_core_feed::contract;
 #[doc(inline)]
-pub use tidewire_core_feed::{cursors, feed, sink, transport};
+pub use tidewire_core_feed::{cursors, feed, reports, sink, transport};
 #[cfg(any(test, feature = "test-util"))]
 #[doc(inline)]
 pub use tidewire_core_log::testing;

@@ -15,6 +15,7 @@ use crate::compression::Compression;
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, PeerWelcome};
+use crate::reporting;
 use crate::settings::Settings;
 use crate::sink::{Shipper, ShipperConfig};
 
@@ -73,7 +74,8 @@ impl Shipper {
         let partial = log.whole().is_none_or(|whole| !whole.includes(&held));
         let holds = (&held, partial, log.reported_millis());
         let forwarded = self.forwarded(log);
-        let hello = handshake::hello(&me, self.config.boot, &known, &forwarded, packs, relays, holds);
+        let mut hello = handshake::hello(&me, self.config.boot, &known, &forwarded, packs, relays, holds);
+        reporting::offer(&mut hello, log.as_ref());
         let Settings { welcome_timeout, .. } = self.config.settings;
         let answer = timeout(welcome_timeout, async {
             link.sender.send(hello).await?;

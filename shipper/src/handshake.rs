@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::error::LinkError;
 use tidewire_core::feed::Cursor;
-use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag, SessionNumber};
+use tidewire_core::id::{BootId, ClusterId, Hlc, Incarnation, OriginTag, SessionNumber};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
@@ -45,6 +45,12 @@ pub(crate) struct PeerWelcome {
     pub(crate) compares: bool,
     /// Whether it accepts a forwarded append in several parts.
     pub(crate) joins_appends: bool,
+    /// Whether it exchanges reports.
+    pub(crate) reports: bool,
+    /// When it opened the tree, or zero if it is an older version.
+    pub(crate) run: Hlc,
+    /// Whether it may be waiting for a seed to fill some of its keys.
+    pub(crate) incomplete: bool,
     /// Which keys it holds.
     pub(crate) interest: Interest,
     /// The peer's wall clock time, or 0 if unknown.
@@ -152,7 +158,13 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let not_taken = welcome.not_forwarded.into_iter();
     let marks = watermarks.origin(me.origin()).filter(|marks| marks.covered() > 0).cloned();
     check_incarnation(marks.as_ref(), peer, me)?;
+    let reports = welcome.capabilities.iter().any(|capability| capability == wire::REPORTS);
+    // An older version does not say why it wants a snapshot.
+    let wants_seed = welcome.snapshot.as_ref().is_some_and(|request| request.now);
     Ok(PeerWelcome {
+        reports,
+        run: Hlc::new(welcome.run),
+        incomplete: if reports { welcome.incomplete } else { wants_seed },
         session: SessionNumber::new(welcome.session),
         marks,
         watermarks,

@@ -74,6 +74,7 @@ mod outbox;
 mod peer_client;
 mod rate;
 mod relief;
+mod reporting;
 mod route;
 mod seed;
 mod session;

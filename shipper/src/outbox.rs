@@ -6,7 +6,7 @@ use std::pin::Pin;
 
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::LinkSender;
-use tidewire_core::transport::wire::Frame;
+use tidewire_core::transport::wire::{Frame, frame::Body};
 
 type Sending = Pin<Box<dyn Future<Output = (Box<dyn LinkSender>, Result<(), LinkError>)> + Send>>;
 
@@ -37,6 +37,11 @@ impl Outbox {
     /// Whether every frame has left.
     pub(crate) fn is_empty(&self) -> bool {
         self.queue.is_empty() && !matches!(self.sender, Sender::Busy(_))
+    }
+
+    /// Whether a frame with reports is still queued.
+    pub(crate) fn has_reports(&self) -> bool {
+        self.queue.iter().any(|frame| matches!(frame.body, Some(Body::Reports(_))))
     }
 
     /// Sends until every frame has left. Cancel-safe.

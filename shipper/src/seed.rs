@@ -87,6 +87,8 @@ impl SeedWindow {
                 self.acknowledged = self.acknowledged.max(ack.snapshot_bytes);
                 Ok(false)
             }
+            // The session ends after the seed, and the next one begins with all reports.
+            Some(Body::Reports(_)) => Ok(false),
             Some(Body::Goodbye(_)) if self.whole => Ok(true),
             Some(Body::Goodbye(wire::Goodbye { reason })) => Err(ShipError::Ended { peer, reason }),
             Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {

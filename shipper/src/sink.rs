@@ -1,8 +1,9 @@
 //! [`Shipper`]: the sink that sends the log to a peer's applier. This is the I/O around the session state machine.
 
+mod renewal;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use tidewire_core::clock::WallClock;
@@ -12,8 +13,9 @@ use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag};
 use tidewire_core::sink::{RetrySignal, Sink, SinkContext};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
 use tidewire_core::tree::{Located, LogView};
-use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
+use self::renewal::RENEWAL;
 use crate::dial::{DialedPeer, part};
 use crate::error::ShipError;
 use crate::forward::Forward;
@@ -21,6 +23,7 @@ use crate::handshake::{self, PeerWelcome};
 use crate::metrics::{PeerMetrics, ShipperMetrics};
 use crate::outbox::Outbox;
 use crate::relief::MemoryRelief;
+use crate::reporting::Reporting;
 use crate::route::{Route, held_of};
 use crate::session::Session;
 use crate::settings::Settings;
@@ -61,12 +64,11 @@ struct OpenLink {
     outbox: Outbox,
     receiver: Box<dyn LinkReceiver>,
     log: Arc<dyn LogView>,
+    reports: Reporting,
 }
 
 /// The number of consecutive seeds after which the shipper backs off.
 const SEEDS_IN_A_ROW: u32 = 3;
-/// How long a link that is being replaced waits for its pages to arrive.
-const RENEWAL: Duration = Duration::from_secs(10);
 
 /// The result of dialling a peer.
 enum Dialed {
@@ -146,6 +148,7 @@ impl Shipper {
         let (me, peer) = (log.identity(), self.peer().clone());
         let DialedPeer { link, welcomed, forwarded, held } = self.greet(log).await?;
         log.hear_clock(&peer, welcomed.clock_ms);
+        let reports = Reporting::begin(log.as_ref(), &peer, &welcomed);
         let whole = log.whole().is_some_and(|whole| whole.includes(&welcomed.interest));
         let unserved = || ShipError::Interest {
             peer: peer.clone(),
@@ -193,7 +196,7 @@ impl Shipper {
                 Err(why) => route.leave_out(&name, &why),
             }
         }
-        Ok(Dialed::Open(self.open(link, &welcomed, route, log)))
+        Ok(Dialed::Open(self.open(link, &welcomed, route, log, reports)))
     }
 
     fn forwards(&self) -> bool {
@@ -212,7 +215,14 @@ impl Shipper {
         origins
     }
 
-    fn open(&mut self, link: Link, welcomed: &PeerWelcome, route: Route, log: &Arc<dyn LogView>) -> Cursor {
+    fn open(
+        &mut self,
+        link: Link,
+        welcomed: &PeerWelcome,
+        route: Route,
+        log: &Arc<dyn LogView>,
+        reports: Reporting,
+    ) -> Cursor {
         let (me, peer, from) = (log.identity(), self.peer().clone(), route.from);
         let session = welcomed.session;
         tracing::info!(tree = %me.tree, %peer, %session, lsn = %from.lsn, origins = route.carried.len(), "shipping");
@@ -232,6 +242,7 @@ impl Shipper {
             outbox: Outbox::new(link.sender),
             receiver: link.receiver,
             log: log.clone(),
+            reports,
         });
         self.stand_at = Instant::now();
         from
@@ -279,33 +290,6 @@ impl Shipper {
         stood.map_err(|error| self.say_again(error))
     }
 
-    /// Ends the session if a new one would have a newer connection or might carry more origins. Waits for the pages in
-    /// flight first, except those that the peer holds back, which may take hours and are resent.
-    async fn renew_if_due(&mut self) -> Result<(), SinkError> {
-        let why = if self.live()?.receiver.is_outdated() {
-            SinkError::new_run("renewing the connection")
-        } else if self.look_again_at.is_some_and(|at| at <= Instant::now()) {
-            self.look_again()
-        } else {
-            return Ok(());
-        };
-        timeout(RENEWAL, self.arrive()).await.unwrap_or(Ok(()))?;
-        Err(why)
-    }
-
-    fn look_again(&self) -> SinkError {
-        SinkError::new_run(ShipError::LookAgain { peer: self.peer().clone() }.to_string())
-    }
-
-    async fn arrive(&mut self) -> Result<(), SinkError> {
-        self.live()?.session.set_flushing(true);
-        self.flush();
-        while !self.live()?.session.has_arrived() {
-            self.step().await?;
-        }
-        Ok(())
-    }
-
     /// The session closes cleanly, and the next one begins with a new hello.
     fn say_again(&self, error: ShipError) -> SinkError {
         self.board.failed(&error);
@@ -325,7 +309,7 @@ impl Shipper {
     /// Waits for the next thing that happens on the link, and acts on it. Cancel-safe.
     async fn step(&mut self) -> Result<(), SinkError> {
         let peer = self.peer().clone();
-        let Some(OpenLink { session, outbox, receiver, log }) = &mut self.live else {
+        let Some(OpenLink { session, outbox, receiver, log, reports }) = &mut self.live else {
             return self.live().map(drop);
         };
         let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
@@ -337,7 +321,7 @@ impl Shipper {
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let happened = tokio::select! { biased;
             frame = receiver.receive() => match frame {
-                Ok(Some(frame)) => session.receive(frame, Instant::now()),
+                Ok(Some(frame)) => reports.receive(frame, session),
                 Ok(None) => Err(ShipError::Ended { peer: peer.clone(), reason: "the stream ended".to_owned() }),
                 Err(error) => Err(link_error(error)),
             },
@@ -346,6 +330,10 @@ impl Shipper {
                 session.on_time(Instant::now()).map(|()| false)
             }
             () = sleep_until(check_at.unwrap_or_else(Instant::now)), if check_at.is_some() => Ok(false),
+            () = reports.due() => {
+                reports.send(outbox);
+                Ok(false)
+            }
         };
         match happened {
             Ok(acknowledged) => {

@@ -8,7 +8,7 @@ use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, LinkSender};
+use tidewire_core::transport::{Link, LinkReceiver, LinkSender, ReportLink};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -18,7 +18,7 @@ use crate::links::enrolling::enroll;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
-use crate::links::{appending, comparing};
+use crate::links::{appending, comparing, reporting};
 use crate::observe::view::{Input, View};
 use crate::protocol::hello::Caller;
 use crate::protocol::pause::{Pause, pause};
@@ -116,7 +116,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let held = applier.target().interest();
     let credit = applier.credit(&port, &now).min(applier.settings().initial_credit_bytes);
     let identity = applier.identity();
-    let welcome = wire::Welcome {
+    let mut welcome = wire::Welcome {
         session: port.number.get(),
         protocol: caller.protocol,
         cluster: identity.cluster.to_string(),
@@ -131,14 +131,16 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         capabilities: caller.capabilities.clone(),
         interest: held.prefixes().to_vec(),
         clock_ms: applier.target().reported_millis(),
+        ..wire::Welcome::default()
     };
+    let reports = reporting::begin(&applier, &port, &mut welcome);
     let barred = server.barred(tree);
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
     tracing::info!(%tree, %peer, session = %port.number, remote = link.remote, "link opened");
-    let stop = server.stop.clone();
+    let (stop, said_at) = (server.stop.clone(), Instant::now());
     let Link { sender, receiver, .. } = link;
     let mut running =
-        Running { sender, receiver, applier, slot, port, session, view, stop, said_at: Instant::now() };
+        Running { sender, receiver, applier, slot, port, session, view, stop, reports, said_at };
     let end = match running.send(Frame::new(running.port.number.get(), Body::Welcome(welcome))).await {
         Ok(()) => running.run().await,
         Err(end) => end,
@@ -186,6 +188,7 @@ pub(crate) struct Running {
     pub(crate) session: Session,
     pub(crate) view: Follower<Arc<View>>,
     pub(crate) stop: CancellationToken,
+    pub(super) reports: Option<ReportLink>,
     /// When the last acknowledgement was sent.
     said_at: Instant,
 }
@@ -225,6 +228,11 @@ impl Running {
                         return end;
                     }
                 }
+                () = reporting::due(&mut self.reports) => {
+                    if let Err(end) = self.send_reports().await {
+                        return end;
+                    }
+                }
                 taken = hand_over(&self.applier, &self.port, &mut pending), if waits => {
                     if !taken {
                         return SHUTTING_DOWN;
@@ -249,6 +257,9 @@ impl Running {
 
     fn take(&mut self, frame: Frame) -> Result<Pending, End> {
         self.slot.heard();
+        if self.take_reports(&frame)? {
+            return Ok(Pending::default());
+        }
         let target = self.applier.target();
         if let Some(Body::Heartbeat(heartbeat)) = &frame.body {
             target.hear_clock(&self.port.peer, heartbeat.clock_ms);

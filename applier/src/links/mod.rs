@@ -7,6 +7,7 @@ pub(crate) mod link;
 pub(crate) mod loop_guard;
 mod orders;
 pub(crate) mod port;
+mod reporting;
 mod requests;
 pub(crate) mod seeding;
 pub(crate) mod server;

@@ -7,6 +7,7 @@
 pub mod contract;
 pub mod cursors;
 pub mod feed;
+pub mod reports;
 pub mod sink;
 pub mod transport;
 

@@ -26,6 +26,10 @@ pub const MAX_KNOWN_CLUSTERS: usize = 256;
 pub const MAX_INTEREST_PREFIXES: usize = 64;
 /// The maximum total size of those key prefixes in bytes. They are sent in every hello message and its reply.
 pub const MAX_INTEREST_BYTES: usize = 8 * 1024;
+/// The maximum number of attachments to a site's report.
+pub const MAX_ATTACHMENTS: usize = 16;
+/// The maximum total size of those attachments in bytes. A report must fit in one frame.
+pub const MAX_ATTACHMENT_BYTES: usize = 256 * 1024;
 /// The maximum size of a sink's state in bytes. The state is stored with the position whenever it changes.
 pub const MAX_SINK_STATE_BYTES: usize = 4 * 1024;
 /// The maximum number of operations in an atomic batch.

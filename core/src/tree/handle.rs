@@ -26,6 +26,7 @@ use crate::error::Error;
 use crate::limits::Limits;
 use crate::metrics::BufferMetrics;
 use crate::record::Interest;
+use crate::reports::ReportBoard;
 use crate::tasks::Tasks;
 use crate::wal::{Bounds, LogState, WalStorage, Writer};
 
@@ -75,6 +76,7 @@ pub(super) struct TreeInner {
     pub(super) seeds: Arc<SeedBook>,
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
+    pub(super) reports: Arc<ReportBoard>,
     pub(super) reaper: Reaper,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,

@@ -10,6 +10,7 @@ const ROOMS: &[&[&str]] = &[
     // A block carries a version vector, so the vectors stand above it.
     &["causal"],
     &["record"],
+    &["reports"],
     &["disk"],
     &["meta"],
     &["dead_letters"],
@@ -24,7 +25,7 @@ const ROOMS: &[&[&str]] = &[
     &["gc"],
 ];
 /// The words that a far side shares with this one; the transport uses nothing else.
-const TRANSPORT_USES: &[&str] = &["transport", "record", "causal"];
+const TRANSPORT_USES: &[&str] = &["transport", "record", "causal", "reports"];
 
 /// What each crate of the workspace may depend on.
 const CRATES: &[(&str, &[&str])] = &[

@@ -1,5 +1,7 @@
 //! [`LogView`]: the information about a tree's log that a shipper needs in addition to the feed.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 
 use super::{Progress, SeedReader, TreeIdentity};
@@ -8,6 +10,7 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Incarnation, Lsn, OriginTag, PartitionId};
 use crate::record::Interest;
+use crate::reports::ReportBoard;
 
 /// The position of a receiver in the local log, as found by [`LogView::locate`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +65,12 @@ pub trait LogView: Send + Sync + 'static {
 
     /// Records that a peer has no more of this log than this site has, and whether the peer supports streams.
     fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
+
+    /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.
+    #[doc(hidden)]
+    fn report_board(&self) -> Option<Arc<ReportBoard>> {
+        None
+    }
 
     /// Returns the end of this site's own applied records in each partition.
     fn tails(&self) -> OriginMarks;

@@ -1,6 +1,7 @@
 //! [`ApplyTarget`]: the interface through which an applier writes replicated groups to a tree.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,6 +13,7 @@ use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, Incarnation, OriginTag};
 use crate::record::{Interest, ReadyGroup};
+use crate::reports::ReportBoard;
 use crate::wal::Chain;
 
 /// How far a tree has applied the writes of each origin, captured at one moment.
@@ -95,6 +97,18 @@ pub trait ApplyTarget: Send + Sync + 'static {
     /// This skips dead letters, so that one record that can never be applied does not block all others.
     fn visible(&self) -> VersionVector {
         self.progress().frontier
+    }
+
+    /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.
+    #[doc(hidden)]
+    fn report_board(&self) -> Option<Arc<ReportBoard>> {
+        None
+    }
+
+    /// Returns whether the target is waiting for a seed to fill some of its keys, for example after its interest was
+    /// widened. Its progress then covers writes that it lacks.
+    fn is_incomplete(&self) -> bool {
+        false
     }
 
     /// Returns how far `remote` is ahead of the local wall clock, or `None` if it is within the accepted skew.

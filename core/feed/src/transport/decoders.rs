@@ -6,12 +6,14 @@ use super::marks::{
     decode_offsets, decode_vector, decode_watermarks, encode_offsets, encode_vector, encode_watermarks,
 };
 use super::pages::{Assembler, Page, PageGroup, split};
+use super::reports::{decode_reports, encode_report};
 use super::wire;
 use super::wire::frame::Body;
 use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::error::LinkError;
-use crate::id::{Hlc, Incarnation, Offset, OriginTag, PageId, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, Offset, OriginTag, PageId, PartitionId};
 use crate::record::{Interest, sample_blocks};
+use crate::reports::{SiteCopy, SiteReport};
 use crate::testing::Decoder;
 
 const PARTITIONS: u16 = 8;
@@ -75,8 +77,20 @@ fn frames() -> Vec<Vec<u8>> {
     };
     let mut bodies =
         vec![Body::Hello(hello), Body::Welcome(welcome), Body::Ack(ack), Body::Heartbeat(heartbeat)];
+    bodies.push(Body::Reports(reports(&frontier)));
     bodies.extend(split(&page).into_iter().map(Body::Page));
     bodies.into_iter().map(|body| wire::Frame::new(5, body).encode_to_vec()).collect()
+}
+
+fn reports(frontier: &VersionVector) -> wire::Reports {
+    let report = SiteReport {
+        site: ClusterId::new("us-east").expect("the name is valid"),
+        as_of: Hlc::new(12),
+        copy: SiteCopy { frontier: frontier.clone(), ..SiteCopy::default() },
+        newest: frontier.clone(),
+        attachments: [("links".to_owned(), bytes::Bytes::from_static(b"data"))].into(),
+    };
+    wire::Reports { reports: vec![encode_report(&report)] }
 }
 
 fn decode_frame(bytes: &[u8]) -> Result<(), String> {
@@ -93,6 +107,7 @@ fn decode_frame(bytes: &[u8]) -> Result<(), String> {
             .and_then(|_| decode_vector(&ack.frontier).map(drop)),
         Some(Body::Heartbeat(heartbeat)) => decode_offsets(&heartbeat.tails, PARTITIONS).map(drop),
         Some(Body::Page(page)) => Assembler::new(PARTITIONS, MOST_BYTES).push(page).map(drop),
+        Some(Body::Reports(reports)) => decode_reports(&reports).map(drop),
         Some(_) => Ok(()),
         None => return Err("an empty frame".to_owned()),
     };

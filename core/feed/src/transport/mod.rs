@@ -25,6 +25,7 @@ mod memory;
 mod packing;
 pub mod pages;
 mod protocol;
+mod reports;
 mod seam;
 pub mod wire;
 
@@ -36,4 +37,6 @@ pub use link::{Link, LinkReceiver, LinkSender};
 pub use memory::{MemNetwork, MemTransport};
 pub use packing::{Packer, ZSTD};
 pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
+#[doc(hidden)]
+pub use reports::ReportLink;
 pub use seam::{DialTarget, Listener, Transport};

@@ -6,8 +6,8 @@ use super::{ZSTD, wire};
 pub const PROTOCOLS: Protocols = Protocols { lowest: 1, highest: 1 };
 
 /// The optional protocol features that this build supports.
-const CAPABILITIES: [&str; 6] =
-    [ZSTD, wire::RELAY, wire::PARTIAL, wire::STREAMS, wire::VERIFY, wire::APPEND_PARTS];
+const CAPABILITIES: &[&str] =
+    &[ZSTD, wire::RELAY, wire::PARTIAL, wire::STREAMS, wire::VERIFY, wire::APPEND_PARTS, wire::REPORTS];
 
 /// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

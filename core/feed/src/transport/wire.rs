@@ -32,6 +32,9 @@ pub const VERIFY: &str = "verify";
 /// The capability of a site that accepts a forwarded append in several parts.
 pub const APPEND_PARTS: &str = "append_parts";
 
+/// The capability of a site that sends and accepts reports about the copies of a tree.
+pub const REPORTS: &str = "reports";
+
 impl Frame {
     /// Creates a frame for the given session.
     pub fn new(session: u64, body: frame::Body) -> Self {

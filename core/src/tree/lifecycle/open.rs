@@ -24,6 +24,7 @@ use crate::tasks::Tasks;
 use crate::tree::consumers::Consumers;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
+use crate::tree::replication::stable::open_board;
 use crate::tree::streams::Streams;
 use crate::tree::write::applied_state::AppliedState;
 use crate::tree::write::known_origins::KnownOrigins;
@@ -214,6 +215,7 @@ impl Tree {
         gauges.dropped.inc_by(unheld.keys);
         let inner = TreeInner {
             identity,
+            reports: open_board(&known.get(), &config.clock),
             interest: RwLock::new(config.interest),
             dropping: AtomicBool::new(false),
             gauges,

@@ -9,6 +9,7 @@ pub(super) mod mem_target;
 pub(super) mod members;
 mod replica;
 pub(super) mod seed;
+pub(super) mod stable;
 pub(super) mod verify;
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup, RecordView};
+use crate::reports::ReportBoard;
 use crate::tree::handle::Tree;
 use crate::tree::{SeedReader, SeedWish, Staging};
 use crate::wal::Chain;
@@ -41,6 +42,14 @@ impl ApplyTarget for Tree {
 
     fn visible(&self) -> VersionVector {
         self.0.applied.shown().frontier.clone()
+    }
+
+    fn report_board(&self) -> Option<Arc<ReportBoard>> {
+        Some(self.0.reports.clone())
+    }
+
+    fn is_incomplete(&self) -> bool {
+        self.awaits_keys()
     }
 
     async fn park(&self, letters: Vec<Letter>) -> Result<(), Error> {
@@ -93,7 +102,11 @@ impl ApplyTarget for Tree {
                 let said = format!("cannot add {origin}: a tree can know at most {MAX_KNOWN_CLUSTERS} sites");
                 Err(Error::new(ErrorKind::Conflict, said))
             }
-            None => Ok(self.0.known.add(self.0.storage.as_ref(), origin, incarnation).await?),
+            None => {
+                self.0.known.add(self.0.storage.as_ref(), origin, incarnation).await?;
+                self.0.reports.add_origin(origin);
+                Ok(())
+            }
         }
     }
 
@@ -173,6 +186,10 @@ impl LogView for Tree {
 
     fn hear_clock(&self, peer: &ClusterId, millis: u64) {
         self.0.clock.hear(peer, millis);
+    }
+
+    fn report_board(&self) -> Option<Arc<ReportBoard>> {
+        Some(self.0.reports.clone())
     }
 
     fn tails(&self) -> OriginMarks {

@@ -25,6 +25,7 @@ use tidewire_shipper::{ShipperConfig, ShipperHandle, ShipperMetrics, ShipperStat
 
 use super::flow_control::FlowControl;
 use super::registry::PeerRegistry;
+use super::reports;
 use super::transports::Transports;
 use crate::cluster::trees::gc::window;
 use crate::cluster::trees::log_maintenance::{flush, hold, keep_collected, keep_cursors};
@@ -85,6 +86,9 @@ impl LinksState {
         for (name, enrolled) in self.trees.iter().filter(|_| self.complete) {
             enrolled.tree.declare_members(self.roll.members(name));
             enrolled.tree.declare_receivers(self.roll.receivers(name));
+        }
+        for (name, enrolled) in &self.trees {
+            enrolled.tree.reports().declare(reports::policy(&self.roll, name, self.complete));
         }
         let names: Vec<ClusterId> = self.roll.peers().map(|(id, _)| id.clone()).collect();
         // Sealed and paused peers have no link, so they cannot report their time.
@@ -206,6 +210,7 @@ impl Links {
         for (consumer, _) in cursors.stored().iter().filter(|(consumer, _)| consumer.starts_with(SINK)) {
             cursors.check_history(consumer).await?;
         }
+        let learned = reports::recall_sites(self.meta.as_ref(), tree).await?;
         let mut state = self.state.lock();
         if state.trees.contains_key(&name) {
             return Ok(());
@@ -214,6 +219,8 @@ impl Links {
             return Err(Error::new(ErrorKind::NotFound, format!("tree {name} has just been deleted")));
         }
         keep_cursors(tasks, &name, cursors.clone());
+        tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
+        reports::keep_reporting(self.meta.clone(), tree, learned);
         let settings = tidewire_applier::Settings {
             max_record_bytes: limits.max_record_bytes,
             // Half of what may be pending, so that local writes leave room for it.

@@ -9,6 +9,7 @@ mod link_status;
 pub(super) mod links;
 mod named_transport;
 mod registry;
+mod reports;
 mod rights;
 pub(super) mod transports;
 mod updates;

@@ -30,6 +30,7 @@ impl Links {
                  and logs are still retained for it; remove it and add it again");
         }
         self.state.lock().roll.remember(roll.clone());
+        self.state.lock().declare();
         let ids = listed.iter().map(|peer| ClusterId::new(&peer.id)).collect::<Result<BTreeSet<_>, _>>()?;
         let kept: Vec<_> = roll.peers().filter(|(id, _)| !ids.contains(*id)).collect();
         self.bar(&doubtful.into_iter().map(|(id, _)| id).collect::<Vec<_>>()).await;
@@ -114,9 +115,8 @@ impl Links {
     async fn take_over(&self, id: &ClusterId, peer: Peer) -> Result<(), Error> {
         self.end_shippers(id).await;
         self.state.lock().roll.list(id, Some(peer));
-        self.let_in(id).await?;
         self.state.lock().declare();
-        Ok(())
+        self.let_in(id).await
     }
 
     /// Adds a peer and remembers it.
@@ -243,7 +243,9 @@ impl Links {
             let said = format!("{id} is this site itself; seal it on the other sites");
             return Err(Error::new(ErrorKind::Invalid, said));
         }
-        let knows = |enrolled: &ReplicatedTree| enrolled.tree.origins().iter().any(|(name, _)| name == id);
+        let knows = |ReplicatedTree { tree, .. }: &ReplicatedTree| {
+            tree.origins().iter().any(|(name, _)| name == id) || tree.reports().site(id).is_some()
+        };
         let known = self.demand_peer(id);
         if known.is_err() && !self.enrolled().iter().any(knows) {
             return known.map(|()| 0);

@@ -36,9 +36,14 @@ impl Peer {
         self.trees.is_empty() || self.trees.iter().any(|name| name == tree)
     }
 
+    /// Whether the peer's `trees` and `rights` let it read the tree.
+    pub(crate) fn may_read(&self, tree: &TreeName) -> bool {
+        self.exchanges(tree.as_str()) && self.has(tree.as_str(), |right| right.read)
+    }
+
     /// Whether this site sends the tree to the peer.
     pub(crate) fn gets(&self, tree: &TreeName) -> bool {
-        self.send && self.exchanges(tree.as_str()) && self.has(tree.as_str(), |right| right.read)
+        self.send && self.may_read(tree)
     }
 
     /// Whether the peer sends its own writes of the tree to this site.

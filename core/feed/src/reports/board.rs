@@ -1,0 +1,275 @@
+//! [`ReportBoard`]: the reports of one tree, shared by its links and by everything that waits for other sites.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::own_report::{LocalProgress, OwnReport};
+use super::policy::ReportPolicy;
+use super::report::{ReceivedReport, SiteCopy, SiteReport, SiteView};
+use super::table::{ReportTable, StableOrigin};
+use crate::causal::VersionVector;
+use crate::error::Error;
+use crate::id::{ClusterId, Hlc, OriginTag, Version};
+use crate::latest::{Follower, Latest};
+use crate::record::Interest;
+
+#[derive(Debug)]
+struct BoardState {
+    table: ReportTable,
+    own: OwnReport,
+    sessions: u64,
+}
+
+/// What one site knows about the other copies of a tree.
+///
+/// All methods answer from memory. To wait for a change, get a follower, read the board, and then wait on the follower.
+#[derive(Debug)]
+pub struct ReportBoard {
+    site: ClusterId,
+    run: Hlc,
+    state: Mutex<BoardState>,
+    any_change: Latest<()>,
+    report_change: Latest<()>,
+}
+
+impl ReportBoard {
+    /// Creates the board of `site` for a tree that was opened at the HLC `run`.
+    pub fn new(site: ClusterId, run: Hlc) -> Self {
+        let state =
+            BoardState { table: ReportTable::new(site.clone()), own: OwnReport::default(), sessions: 0 };
+        Self {
+            site,
+            run,
+            state: Mutex::new(state),
+            any_change: Latest::new(()),
+            report_change: Latest::new(()),
+        }
+    }
+
+    /// Returns the name of this site.
+    pub(crate) fn site_name(&self) -> &ClusterId {
+        &self.site
+    }
+
+    /// Returns the HLC at which the tree was opened.
+    pub fn run(&self) -> Hlc {
+        self.run
+    }
+
+    /// Returns a follower that wakes on every change, including each acknowledgement of a heartbeat.
+    pub fn follow(&self) -> Follower<()> {
+        self.any_change.follow()
+    }
+
+    /// Returns a follower that wakes when a report, an attachment or the set of peers changes, or a link opens. It stays
+    /// silent while the tree is idle.
+    pub fn follow_reports(&self) -> Follower<()> {
+        self.report_change.follow()
+    }
+
+    fn notify(&self, changed: bool) {
+        if changed {
+            self.report_change.set(());
+            self.any_change.set(());
+        }
+    }
+
+    /// Sets the peers of the tree. Sealed sites and removed peers lose their reports.
+    pub fn declare(&self, policy: ReportPolicy) {
+        let changed = self.state.lock().table.declare(policy);
+        self.notify(changed);
+    }
+
+    /// Adds a site that has written to the tree, and therefore counts.
+    pub fn add_origin(&self, origin: &ClusterId) {
+        let changed = self.state.lock().table.add_origin(origin);
+        self.notify(changed);
+    }
+
+    /// Returns the sites that count only because a report of theirs has arrived. The owner of the tree stores these
+    /// names and passes them to [`recall`](Self::recall) after a restart.
+    pub fn learned(&self) -> BTreeSet<ClusterId> {
+        self.state.lock().table.learned()
+    }
+
+    /// Counts a site that was learned in an earlier run, although it has not reported in this one.
+    pub fn recall(&self, site: &ClusterId) {
+        let changed = self.state.lock().table.entry(site).is_some();
+        self.notify(changed);
+    }
+
+    /// Returns every other site that counts, sorted by name.
+    pub fn sites(&self) -> Vec<SiteView> {
+        self.state.lock().table.views()
+    }
+
+    /// Returns one other site, or `None` if it does not count.
+    pub fn site(&self, site: &ClusterId) -> Option<SiteView> {
+        self.sites().into_iter().find(|view| view.site == *site)
+    }
+
+    /// Returns the newest report of each other site, sorted by name.
+    pub fn received(&self) -> Vec<ReceivedReport> {
+        self.state.lock().table.entries.values().filter_map(|entry| entry.received.clone()).collect()
+    }
+
+    /// Returns whether a peer supports reports, or `None` if there has been no link with it since the start.
+    pub fn exchanges_reports(&self, peer: &ClusterId) -> Option<bool> {
+        self.state.lock().table.capable.get(peer).copied()
+    }
+
+    /// Returns whether any peer that supports reports has been reached since the start.
+    pub fn has_audience(&self) -> bool {
+        self.state.lock().table.capable.values().any(|capable| *capable)
+    }
+
+    /// Returns the stable frontier of each origin in `own`, which is this site's frontier.
+    pub fn stable(&self, own: &VersionVector) -> BTreeMap<OriginTag, StableOrigin> {
+        self.state.lock().table.stable(own)
+    }
+
+    /// Like [`stable`](Self::stable), but leaves out the sites that can never get writes from this site's log.
+    pub fn supplied(&self, own: &VersionVector) -> BTreeMap<OriginTag, StableOrigin> {
+        self.state.lock().table.supplied(own)
+    }
+
+    /// Returns the other sites that have the write with this version and hold all keys of `interest`.
+    pub fn holders(&self, version: Version, interest: &Interest) -> BTreeSet<ClusterId> {
+        let state = self.state.lock();
+        let replicas = state.table.replicas(version.origin, interest).into_iter();
+        replicas.filter(|(_, hlc)| *hlc >= version.hlc).map(|(site, _)| site.clone()).collect()
+    }
+
+    /// Returns the other sites that count and are not known to lack any key of `interest`.
+    pub fn possible_holders(&self, interest: &Interest) -> BTreeSet<ClusterId> {
+        let state = self.state.lock();
+        state.table.replicas(self.site.tag(), interest).into_iter().map(|(site, _)| site.clone()).collect()
+    }
+
+    /// Returns how many sites can hold a write to any key of `interest`, including this one.
+    pub fn possible_replicas(&self, interest: &Interest) -> usize {
+        1 + self.possible_holders(interest).len()
+    }
+
+    /// Returns, for each origin in this site's frontier `own`, the HLC up to which at least `sites` sites have its
+    /// writes. This site is one of them, and the others must hold all keys of `interest`.
+    ///
+    /// The result falls when a site is sealed or restored.
+    pub fn replicated(&self, sites: usize, own: &VersionVector, interest: &Interest) -> VersionVector {
+        let Some(rank) = sites.checked_sub(2) else { return own.clone() };
+        let state = self.state.lock();
+        let of_origin = |(origin, here): (OriginTag, Hlc)| {
+            let mut others: Vec<Hlc> =
+                state.table.replicas(origin, interest).into_iter().map(|(_, hlc)| hlc).collect();
+            others.sort_unstable();
+            others.into_iter().rev().nth(rank).map(|hlc| (origin, hlc.min(here)))
+        };
+        own.iter().filter_map(of_origin).filter(|(_, hlc)| *hlc > Hlc::ZERO).collect()
+    }
+
+    /// Attaches a message to this site's reports, replacing the previous one of that name. A change is sent to the other
+    /// sites even if the tree is idle. A message with only default values removes the attachment.
+    ///
+    /// # Errors
+    /// Returns `TooLarge` if the attachments would exceed their limits. The previous attachment then remains.
+    pub fn attach<M: prost::Message>(&self, name: &str, message: &M) -> Result<(), Error> {
+        self.attach_bytes(name, message.encode_to_vec().into())
+    }
+
+    /// Like [`attach`](Self::attach), for data that is already encoded.
+    ///
+    /// # Errors
+    /// Fails like [`attach`](Self::attach).
+    pub fn attach_bytes(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
+        let changed = self.state.lock().own.attach(name, bytes)?;
+        self.notify(changed);
+        Ok(())
+    }
+
+    /// Returns this site's last report, or `None` if it has not made one yet.
+    pub fn own_report(&self) -> Option<Arc<SiteReport>> {
+        self.state.lock().own.last.clone()
+    }
+
+    /// Makes a new report about this site if the last one is out of date, and returns whether it did.
+    pub fn publish(&self, local: LocalProgress, now: Hlc) -> bool {
+        let changed = {
+            let mut state = self.state.lock();
+            let mut awaited = local.newest.clone();
+            state.table.reports().for_each(|report| awaited.join(&report.newest));
+            state.own.update((&self.site, self.run), local, &awaited, now)
+        };
+        self.notify(changed);
+        changed
+    }
+
+    /// Records a handshake with a peer, in either direction.
+    pub(crate) fn meet(&self, peer: &ClusterId, capable: bool) {
+        self.state.lock().table.capable.insert(peer.clone(), capable);
+        self.notify(true);
+    }
+
+    /// Records a peer's Welcome, and returns the number that identifies the session on this board.
+    pub(crate) fn welcome(&self, peer: &ClusterId, copy: SiteCopy) -> u64 {
+        let session = {
+            let mut state = self.state.lock();
+            state.sessions += 1;
+            let session = state.sessions;
+            if state.table.admits(peer)
+                && let Some(entry) = state.table.entry(peer)
+            {
+                entry.welcome(session, copy);
+            }
+            session
+        };
+        self.notify(true);
+        session
+    }
+
+    /// Records the entries of a peer's frontier that an acknowledgement has raised.
+    pub(crate) fn acknowledge(&self, peer: &ClusterId, session: u64, frontier: &VersionVector) {
+        let mut state = self.state.lock();
+        let changed =
+            state.table.entries.get_mut(peer).is_some_and(|entry| entry.acknowledge(session, frontier));
+        drop(state);
+        if changed {
+            self.any_change.set(());
+        }
+    }
+
+    /// Records the end of a session that [`welcome`](Self::welcome) opened.
+    pub(crate) fn close(&self, peer: &ClusterId, session: u64) {
+        if let Some(entry) = self.state.lock().table.entries.get_mut(peer) {
+            entry.close(session);
+        }
+        self.any_change.set(());
+    }
+
+    /// Takes the reports that a peer has sent.
+    pub(crate) fn receive(&self, peer: &ClusterId, reports: Vec<SiteReport>) {
+        let (mut state, mut changed) = (self.state.lock(), false);
+        for report in reports {
+            if report.site == self.site {
+                changed |= state.table.admits(peer) && state.own.hear(&report, self.run);
+            } else if state.table.accepts(peer, &report.site)
+                && let Some(entry) = state.table.entry(&report.site)
+            {
+                changed |= entry.receive(Arc::new(report), peer);
+            }
+        }
+        drop(state);
+        self.notify(changed);
+    }
+
+    /// Returns the reports that `peer` may get, beginning with this site's own.
+    pub(crate) fn reports_for(&self, peer: &ClusterId) -> Vec<Arc<SiteReport>> {
+        let state = self.state.lock();
+        if !state.table.admits(peer) {
+            return Vec::new();
+        }
+        state.own.last.iter().chain(state.table.reports()).cloned().collect()
+    }
+}

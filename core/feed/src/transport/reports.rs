@@ -1,0 +1,205 @@
+//! [`ReportLink`]: connects one end of a link to the [`ReportBoard`] of its tree, and encodes the `Reports` frame.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use prost::Message;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+use super::marks::{decode_vector, encode_vector, violation};
+use super::wire::{self, Frame, frame::Body};
+use crate::error::LinkError;
+use crate::id::{ClusterId, Hlc, SessionNumber};
+use crate::latest::Follower;
+use crate::limits::{MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, MAX_KNOWN_CLUSTERS, MAX_NAME_BYTES};
+use crate::record::Interest;
+use crate::reports::{ReportBoard, SiteCopy, SiteReport};
+
+/// The shortest time between two rounds of reports on a link.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The size at which a frame is full. One more report still fits within the limit for a message.
+const FRAME_BYTES: usize = 256 * 1024;
+
+/// One end of a link, as far as reports are concerned. Both the shipper and the applier have one per session.
+#[derive(Debug)]
+pub struct ReportLink {
+    board: Arc<ReportBoard>,
+    peer: ClusterId,
+    session: SessionNumber,
+    /// Whether both ends support the `Reports` frame.
+    exchanges: bool,
+    /// The board's number for this session, on the end that receives acknowledgements.
+    welcomed: Option<u64>,
+    /// For each site, the newest report that has crossed the link in either direction.
+    shared: BTreeMap<ClusterId, Hlc>,
+    changes: Follower<()>,
+    /// When the next round may be sent, or `None` if it may be sent at once.
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl ReportLink {
+    /// Starts a session with `peer`. `exchanges` says whether the handshake agreed on the capability.
+    pub fn new(board: Arc<ReportBoard>, peer: ClusterId, session: SessionNumber, exchanges: bool) -> Self {
+        // Follow first, so that the handshake counts as a change and the peer gets all reports.
+        let changes = board.follow_reports();
+        board.meet(&peer, exchanges);
+        Self {
+            board,
+            peer,
+            session,
+            exchanges,
+            welcomed: None,
+            shared: BTreeMap::new(),
+            changes,
+            pause: None,
+        }
+    }
+
+    /// Records the peer's copy as its Welcome describes it. Until this link is dropped, the peer's acknowledgements take
+    /// precedence over its reports.
+    pub fn welcome(&mut self, copy: SiteCopy) {
+        self.welcomed = Some(self.board.welcome(&self.peer, copy));
+    }
+
+    /// Passes the reports or the acknowledged frontier in a frame to the board. Returns `true` if the frame contained
+    /// reports, and so needs no further handling.
+    ///
+    /// # Errors
+    /// Returns `Protocol` if a report or the frontier is invalid.
+    pub fn receive(&mut self, frame: &Frame) -> Result<bool, LinkError> {
+        if frame.session != self.session.get() {
+            return Ok(false);
+        }
+        match (&frame.body, self.welcomed) {
+            (Some(Body::Reports(reports)), _) if self.exchanges => {
+                let reports = decode_reports(reports)?;
+                self.note_shared(&reports);
+                self.board.receive(&self.peer, reports);
+                Ok(true)
+            }
+            (Some(Body::Ack(ack)), Some(session)) if !ack.frontier.is_empty() => {
+                self.board.acknowledge(&self.peer, session, &decode_vector(&ack.frontier)?);
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// Avoids sending reports back to the peer that delivered them.
+    fn note_shared(&mut self, reports: &[SiteReport]) {
+        // This site's own report is always sent, so that the peer also has it first-hand.
+        for report in reports.iter().filter(|report| report.site != *self.board.site_name()) {
+            if self.shared.len() < MAX_KNOWN_CLUSTERS || self.shared.contains_key(&report.site) {
+                let shared = self.shared.entry(report.site.clone()).or_default();
+                *shared = report.as_of.max(*shared);
+            }
+        }
+    }
+
+    /// Waits until there may be reports to send. Then call [`frames`](Self::frames) or [`postpone`](Self::postpone).
+    /// Cancel-safe.
+    pub async fn due(&mut self) {
+        if !self.exchanges {
+            return std::future::pending().await;
+        }
+        if let Some(pause) = &mut self.pause {
+            pause.as_mut().await;
+            self.pause = None;
+        }
+        self.changes.changed().await;
+    }
+
+    /// Delays the next round, for example because the previous one has not left yet.
+    pub fn postpone(&mut self) {
+        self.pause = Some(Box::pin(sleep_until(Instant::now() + INTERVAL)));
+    }
+
+    /// Returns frames with the reports that the peer does not have yet. The caller must send them or end the session.
+    pub fn frames(&mut self) -> Vec<Frame> {
+        self.changes.get();
+        let (mut frames, mut bytes) = (Vec::<wire::Reports>::new(), 0);
+        for report in self.board.reports_for(&self.peer) {
+            if self.shared.get(&report.site).is_some_and(|shared| *shared >= report.as_of) {
+                continue;
+            }
+            self.shared.insert(report.site.clone(), report.as_of);
+            let report = encode_report(&report);
+            let size = report.encoded_len();
+            match frames
+                .last_mut()
+                .filter(|frame| bytes < FRAME_BYTES && frame.reports.len() < MAX_KNOWN_CLUSTERS)
+            {
+                Some(frame) => {
+                    frame.reports.push(report);
+                    bytes += size;
+                }
+                None => {
+                    frames.push(wire::Reports { reports: vec![report] });
+                    bytes = size;
+                }
+            }
+        }
+        if !frames.is_empty() {
+            self.postpone();
+        }
+        frames.into_iter().map(|reports| Frame::new(self.session.get(), Body::Reports(reports))).collect()
+    }
+}
+
+impl Drop for ReportLink {
+    fn drop(&mut self) {
+        if let Some(session) = self.welcomed {
+            self.board.close(&self.peer, session);
+        }
+    }
+}
+
+pub(super) fn encode_report(report: &SiteReport) -> wire::SiteReport {
+    let attachments = report.attachments.iter();
+    wire::SiteReport {
+        site: report.site.to_string(),
+        as_of: report.as_of.get(),
+        run: report.copy.run.get(),
+        frontier: encode_vector(&report.copy.frontier),
+        interest: report.copy.interest.prefixes().to_vec(),
+        incomplete: report.copy.incomplete,
+        newest: encode_vector(&report.newest),
+        attachments: attachments
+            .map(|(name, data)| wire::ReportAttachment { name: name.clone(), data: data.clone() })
+            .collect(),
+    }
+}
+
+pub(super) fn decode_reports(sent: &wire::Reports) -> Result<Vec<SiteReport>, LinkError> {
+    if sent.reports.len() > MAX_KNOWN_CLUSTERS {
+        return Err(violation(format!("a frame has more than {MAX_KNOWN_CLUSTERS} reports")));
+    }
+    sent.reports.iter().map(decode_report).collect()
+}
+
+fn decode_report(sent: &wire::SiteReport) -> Result<SiteReport, LinkError> {
+    let site = ClusterId::new(&sent.site).map_err(|_| violation("a report has an invalid site name"))?;
+    let size: usize = sent.attachments.iter().map(|attachment| attachment.data.len()).sum();
+    let has_long_name = sent.attachments.iter().any(|attachment| attachment.name.len() > MAX_NAME_BYTES);
+    if sent.attachments.len() > MAX_ATTACHMENTS || size > MAX_ATTACHMENT_BYTES || has_long_name {
+        return Err(violation(format!("the attachments in the report of {site} exceed their limits")));
+    }
+    // Copy all bytes, because a slice would keep the whole frame in memory.
+    let interest = Interest::new(sent.interest.iter().map(|prefix| prefix.to_vec()))
+        .map_err(|error| violation(format!("the report of {site} has an invalid interest: {error}")))?;
+    let attachments = sent.attachments.iter();
+    Ok(SiteReport {
+        as_of: Hlc::new(sent.as_of),
+        copy: SiteCopy {
+            run: Hlc::new(sent.run),
+            frontier: decode_vector(&sent.frontier)?,
+            interest,
+            incomplete: sent.incomplete,
+        },
+        newest: decode_vector(&sent.newest)?,
+        attachments: attachments.map(|sent| (sent.name.clone(), sent.data.to_vec().into())).collect(),
+        site,
+    })
+}

@@ -1,0 +1,195 @@
+//! The stable frontier of a tree, and waiting until other sites have a write.
+//!
+//! The [`ReportBoard`] makes the decisions. This file adds the tree's own progress, and does the waiting.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use crate::causal::VersionVector;
+use crate::clock::HybridClock;
+use crate::error::{Error, ErrorKind};
+use crate::id::{ClusterId, Hlc, Version};
+use crate::reports::{LocalProgress, ReportBoard};
+use crate::tree::handle::Tree;
+use crate::tree::read::token::Token;
+use crate::wal::LogIdentity;
+
+/// The shortest time between two reports of a tree. Each link sends them less often.
+const REPORT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Reads the clock without issuing a timestamp, so that a site can report even if its disk is full.
+fn reading(clock: &HybridClock) -> Hlc {
+    clock.last().max(Hlc::from_millis(clock.wall_millis()))
+}
+
+/// Creates the board of a tree that is being opened.
+pub(in crate::tree) fn open_board(log: &LogIdentity, clock: &HybridClock) -> Arc<ReportBoard> {
+    let board = ReportBoard::new(log.cluster.clone(), reading(clock));
+    log.origins.values().for_each(|(origin, _)| board.add_origin(origin));
+    Arc::new(board)
+}
+
+impl Tree {
+    /// Returns what this site knows about the other copies of the tree.
+    #[doc(hidden)]
+    pub fn reports(&self) -> &Arc<ReportBoard> {
+        &self.0.reports
+    }
+
+    /// Returns the stable frontier: for each origin, the timestamp up to which every site has its writes on disk.
+    ///
+    /// This answers from memory and asks no peer. A site that has not reported since this site started holds the
+    /// frontier at zero. The frontier falls when a site joins or is restored from a backup.
+    pub fn stable(&self) -> VersionVector {
+        let stable = self.0.reports.stable(&self.held_frontier());
+        stable
+            .into_iter()
+            .map(|(origin, stable)| (origin, stable.hlc))
+            .filter(|(_, hlc)| *hlc > Hlc::ZERO)
+            .collect()
+    }
+
+    /// Waits until every site has all writes that `token` represents. Cancel-safe.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if that takes longer than `wait`. The message names a site that lacks some of the writes.
+    pub async fn wait_stable(&self, token: &Token, wait: Duration) -> Result<(), Error> {
+        let _elapsed = timeout(wait, self.until(|| self.stable().covers(token.frontier()))).await;
+        let Some((origin, _)) = self.stable().first_missing(token.frontier()) else { return Ok(()) };
+        let slowest =
+            self.0.reports.stable(&self.held_frontier()).remove(&origin).and_then(|stable| stable.slowest);
+        let message = format!(
+            "the token is not stable after {} ms: {} has not confirmed the writes of {} up to that token",
+            wait.as_millis(),
+            slowest.as_ref().unwrap_or(&self.0.identity.cluster),
+            self.origin_name(origin)
+        );
+        Err(Error::new(ErrorKind::Conflict, message))
+    }
+
+    /// Waits until `replicas` sites, including this one, have the write with this version on disk. Cancel-safe.
+    ///
+    /// Returns the number of sites that have it. The number is lower than `replicas` if `wait` ran out or the tree was
+    /// closed. The write is not undone in that case, and replication continues. Another site counts only if it holds
+    /// every key that this site holds.
+    ///
+    /// # Errors
+    /// Fails like [`check_replicas`](Self::check_replicas), without waiting.
+    pub async fn wait_for_replicas(
+        &self,
+        version: Version,
+        replicas: usize,
+        wait: Duration,
+    ) -> Result<usize, Error> {
+        self.check_replicas(replicas)?;
+        let _elapsed = timeout(wait, self.until(|| self.sites_with(version).len() >= replicas)).await;
+        Ok(self.sites_with(version).len())
+    }
+
+    /// Checks that a write to this tree can reach `replicas` sites, including this one.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if `replicas` is 0, or is more than the number of sites that hold all of this site's keys.
+    pub fn check_replicas(&self, replicas: usize) -> Result<(), Error> {
+        let sites = self.possible_sites();
+        if (1..=sites.len()).contains(&replicas) {
+            return Ok(());
+        }
+        let names: Vec<&str> = sites.iter().map(ClusterId::as_str).collect();
+        let message = format!(
+            "cannot wait for {replicas} replicas: the number must be from 1 to {}, because the sites known to hold \
+             all of this site's keys of tree {} are: {}",
+            sites.len(),
+            self.0.identity.tree,
+            names.join(", ")
+        );
+        Err(Error::new(ErrorKind::Invalid, message))
+    }
+
+    /// Returns the sites that can count as replicas, including this one.
+    #[doc(hidden)]
+    pub fn possible_sites(&self) -> BTreeSet<ClusterId> {
+        let mut sites = self.0.reports.possible_holders(&self.interest());
+        sites.insert(self.0.identity.cluster.clone());
+        sites
+    }
+
+    /// Returns the sites that count as replicas of the write with this version, including this one.
+    #[doc(hidden)]
+    pub fn sites_with(&self, version: Version) -> BTreeSet<ClusterId> {
+        let mut sites = self.0.reports.holders(version, &self.interest());
+        if self.seen_now().get(version.origin) >= version.hlc {
+            sites.insert(self.0.identity.cluster.clone());
+        }
+        sites
+    }
+
+    /// Returns, for each origin, the timestamp up to which this site and at least `sites - 1` others have its writes.
+    #[doc(hidden)]
+    pub fn replicated_frontier(&self, sites: usize) -> VersionVector {
+        self.0.reports.replicated(sites, &self.seen_now(), &self.interest())
+    }
+
+    /// Waits until `is_done` returns `true` or the tree stops. It is checked whenever any site makes progress.
+    async fn until(&self, is_done: impl Fn() -> bool) {
+        let (mut others, mut moved) = (self.0.reports.follow(), self.0.applied.moved.follow());
+        let stop = self.0.tasks.stop_token();
+        loop {
+            others.get();
+            moved.get();
+            if is_done() {
+                return;
+            }
+            tokio::select! { biased;
+                () = stop.cancelled() => return,
+                () = others.changed() => {}
+                () = moved.changed() => {}
+            }
+        }
+    }
+
+    /// Returns whether the tree is waiting for a seed to fill some of its keys.
+    pub(super) fn awaits_keys(&self) -> bool {
+        let interest = self.interest();
+        self.0.seeds.whole().is_none_or(|whole| !whole.includes(&interest))
+    }
+
+    /// Returns how far this site really has the writes of each origin.
+    pub(super) fn held_frontier(&self) -> VersionVector {
+        let (seen, own) = (self.seen_now(), self.0.identity.origin());
+        if self.awaits_keys() { seen.iter().filter(|(origin, _)| *origin == own).collect() } else { seen }
+    }
+
+    fn local_progress(&self) -> LocalProgress {
+        let own = self.0.identity.origin();
+        // Read the interest first. If it widens in between, the report is then marked as incomplete.
+        let (interest, frontier) = (self.interest(), self.seen_now());
+        let mut newest = self.0.writer.observed();
+        newest.raise(own, self.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default());
+        LocalProgress { frontier, newest, interest, incomplete: self.awaits_keys() }
+    }
+
+    /// Keeps this site's report up to date until the future is dropped. It sets no timer while the tree is idle.
+    #[doc(hidden)]
+    pub async fn keep_reporting(&self) {
+        let board = &self.0.reports;
+        let (mut reports, mut moved) = (board.follow_reports(), self.0.applied.moved.follow());
+        loop {
+            reports.get();
+            moved.get();
+            if !board.has_audience() {
+                reports.changed().await;
+            } else if board.publish(self.local_progress(), reading(&self.0.clock)) {
+                sleep(REPORT_PAUSE).await;
+            } else {
+                tokio::select! { biased;
+                    () = reports.changed() => {}
+                    () = moved.changed() => {}
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! Replaces a working session of a [`Shipper`] with a new one, without resending the pages in flight.
+
+use std::time::Duration;
+
+use tidewire_core::error::SinkError;
+use tokio::time::{Instant, timeout};
+
+use super::Shipper;
+use crate::error::ShipError;
+
+/// How long a link that is being replaced waits for its pages to arrive.
+pub(super) const RENEWAL: Duration = Duration::from_secs(10);
+
+impl Shipper {
+    /// Ends the session if a new one would have a newer connection or might carry more origins. Waits for the pages in
+    /// flight first, except those that the peer holds back, which may take hours and are resent.
+    pub(super) async fn renew_if_due(&mut self) -> Result<(), SinkError> {
+        let why = if self.live()?.receiver.is_outdated() {
+            SinkError::new_run("renewing the connection")
+        } else if self.look_again_at.is_some_and(|at| at <= Instant::now()) {
+            self.look_again()
+        } else {
+            return Ok(());
+        };
+        timeout(RENEWAL, self.arrive()).await.unwrap_or(Ok(()))?;
+        Err(why)
+    }
+
+    pub(super) fn look_again(&self) -> SinkError {
+        SinkError::new_run(ShipError::LookAgain { peer: self.peer().clone() }.to_string())
+    }
+
+    async fn arrive(&mut self) -> Result<(), SinkError> {
+        self.live()?.session.set_flushing(true);
+        self.flush();
+        while !self.live()?.session.has_arrived() {
+            self.step().await?;
+        }
+        Ok(())
+    }
+}

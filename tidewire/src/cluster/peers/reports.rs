@@ -1,0 +1,87 @@
+//! Connects each tree's reports to the peer settings, and stores the names of the sites that are learned from reports.
+//!
+//! Reports themselves are not stored. Without the names, a restarted site would forget a site behind a relay, and would
+//! consider writes stable that this site lacks.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::reports::{PeerRole, ReportPolicy};
+use tidewire_core::tree::Tree;
+
+use super::registry::PeerRegistry;
+
+/// The delay before storing the names again after a failure.
+const RETRY: Duration = Duration::from_secs(5);
+
+/// Returns the roles of the peers for a tree. `complete` says whether the registry has been loaded completely.
+pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -> ReportPolicy {
+    let sealed: BTreeSet<ClusterId> = registry.sealed().cloned().collect();
+    let valid = registry.peers().map(|(id, peer)| {
+        let role = PeerRole {
+            may_read: peer.may_read(tree),
+            writes: peer.brings(tree),
+            is_sent_to: peer.gets(tree),
+            may_relay: peer.accept_forwarded,
+        };
+        (id.clone(), role)
+    });
+    // A peer with invalid settings has no links, but the log is still retained for it.
+    let unknown = PeerRole { may_read: true, writes: true, is_sent_to: true, may_relay: false };
+    let invalid = registry.doubtful().map(|(id, _)| (id.clone(), unknown));
+    let peers = valid.chain(invalid).filter(|(id, _)| !sealed.contains(id)).collect();
+    ReportPolicy { peers, sealed, starting: !complete }
+}
+
+fn prefix(tree: &Tree) -> String {
+    format!("site/{}/", tree.identity().tree)
+}
+
+/// Counts the sites that the tree learned in earlier runs, and returns their names.
+pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BTreeSet<ClusterId>, Error> {
+    let prefix = prefix(tree);
+    let stored = meta.list(&prefix).await?;
+    let sites: BTreeSet<ClusterId> =
+        stored.iter().filter_map(|(key, _)| ClusterId::new(&key[prefix.len()..]).ok()).collect();
+    sites.iter().for_each(|site| tree.reports().recall(site));
+    Ok(sites)
+}
+
+/// Makes the tree's own reports and stores the names that it learns, until the tree's tasks stop.
+pub(super) fn keep_reporting(meta: Arc<dyn MetaStore>, tree: &Tree, stored: BTreeSet<ClusterId>) {
+    let (reporter, stop) = (tree.clone(), tree.tasks().stop_token());
+    tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
+        tokio::select! { biased;
+            () = stop.cancelled() => {}
+            () = reporter.keep_reporting() => {}
+            () = store_sites(meta.as_ref(), &reporter, stored) => {}
+        }
+    });
+}
+
+async fn store_sites(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeSet<ClusterId>) {
+    let (prefix, mut changes) = (prefix(tree), tree.reports().follow_reports());
+    loop {
+        changes.get();
+        let learned = tree.reports().learned();
+        if learned == stored {
+            changes.changed().await;
+            continue;
+        }
+        let added = learned.iter().map(|site| MetaChange::put(format!("{prefix}{site}"), Vec::<u8>::new()));
+        let removed = stored.difference(&learned).map(|site| MetaChange::delete(format!("{prefix}{site}")));
+        let commit: Vec<MetaChange> = added.chain(removed).collect();
+        match meta.commit(commit).await {
+            Ok(()) => stored = learned,
+            Err(error) => {
+                tracing::warn!(tree = %tree.identity().tree, %error,
+                    "cannot store the names of the sites behind relays; retrying");
+                tokio::time::sleep(RETRY).await;
+            }
+        }
+    }
+}
