@@ -86,6 +86,14 @@ pub trait Disk: Send + Sync + 'static {
     /// Fails if the path cannot be checked.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
+    /// Returns `true` if `path` itself is a symbolic link. The default, for disks without links, returns `false`.
+    ///
+    /// # Errors
+    /// Fails if the path cannot be checked.
+    fn is_symlink(&self, _path: &Path) -> io::Result<bool> {
+        Ok(false)
+    }
+
     /// Atomically renames a file within its directory, replacing any file that has the new name. A crash before
     /// [`sync_dir`](Self::sync_dir) may undo the rename.
     ///

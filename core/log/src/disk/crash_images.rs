@@ -97,6 +97,10 @@ impl<T: Send + 'static> Disk for CrashImages<T> {
         self.inner.exists(path)
     }
 
+    fn is_symlink(&self, path: &Path) -> io::Result<bool> {
+        self.inner.is_symlink(path)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.shared.changes();
         self.inner.rename(from, to)

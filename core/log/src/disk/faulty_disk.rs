@@ -67,6 +67,10 @@ impl Disk for FaultyDisk {
         self.inner.exists(path)
     }
 
+    fn is_symlink(&self, path: &Path) -> io::Result<bool> {
+        self.inner.is_symlink(path)
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.admit(DiskOperation::Rename, "rename", from)?;
         self.inner.rename(from, to)

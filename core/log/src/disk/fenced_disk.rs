@@ -74,6 +74,10 @@ impl Disk for FencedDisk {
         self.through(|disk| disk.exists(path))
     }
 
+    fn is_symlink(&self, path: &Path) -> io::Result<bool> {
+        self.through(|disk| disk.is_symlink(path))
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         self.through(|disk| disk.rename(from, to))
     }

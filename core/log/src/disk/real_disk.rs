@@ -88,6 +88,14 @@ impl Disk for RealDisk {
         spell(path).try_exists().map_err(|error| DiskFailure::wrap("look up", path, error))
     }
 
+    fn is_symlink(&self, path: &Path) -> io::Result<bool> {
+        match fs::symlink_metadata(spell(path)) {
+            Ok(entry) => Ok(entry.is_symlink()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(DiskFailure::wrap("look up", path, error)),
+        }
+    }
+
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if from.parent() != to.parent() {
             return Err(DiskFailure::wrap("rename", from, io::Error::from(io::ErrorKind::InvalidInput)));

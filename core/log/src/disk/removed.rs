@@ -37,7 +37,9 @@ impl<'a> Removed<'a> {
         let in_steps = self.tasks.threads() == Threads::Spawn && Handle::try_current().is_ok();
         let file = if in_steps { self.disk.open(path, OpenMode::Write).ok() } else { None };
         self.disk.remove(path)?;
-        self.files.extend(file.filter(|file| file.len().is_ok_and(|len| len > STEP_BYTES)));
+        // If `path` was a symbolic link, or one of several hard links, the file still belongs to someone else.
+        let orphan = file.filter(|file| matches!(file.has_name(), Ok(false)));
+        self.files.extend(orphan.filter(|file| file.len().is_ok_and(|len| len > STEP_BYTES)));
         Ok(())
     }
 
@@ -69,7 +71,8 @@ impl<'a> Removed<'a> {
 
 /// Removes a directory and its contents, if it exists.
 ///
-/// A symbolic link to a directory is removed with the contents of its target. A mount point is emptied and stays.
+/// A mount point is emptied and stays. A symbolic link is removed, and its target is left alone. The exception is a link
+/// that stands in for `dir` or for one of a tree's subdirectories: the tree's own files are removed from its target.
 ///
 /// This call blocks, but the space of large files is freed in steps in the background.
 ///
@@ -80,33 +83,58 @@ pub fn remove_all(disk: &dyn Disk, tasks: &Tasks, dir: &Path) -> io::Result<()> 
         return Ok(());
     }
     let mut removed = Removed::new(disk, tasks);
-    let gone = remove_below(disk, &mut removed, dir);
+    let gone = remove_below(disk, &mut removed, dir, false);
     removed.give_back();
     gone?;
     disk.sync_dir(dir.parent().unwrap_or(Path::new("")))
 }
 
-/// Returns whether `dir` is gone. It stays if it is or contains a mount point.
-fn remove_below(disk: &dyn Disk, removed: &mut Removed<'_>, dir: &Path) -> io::Result<bool> {
-    let mut is_empty = true;
+/// The subdirectories of a tree's directory.
+const TREE_DIRECTORIES: [&str; 3] = ["wal", "snapshots", "seed"];
+
+/// Returns whether a tree gives this name to one of its files.
+fn is_tree_file(name: &str) -> bool {
+    let name = name.strip_suffix(".tmp").unwrap_or(name);
+    match name.split_once('.') {
+        Some((number, "seg" | "spare" | "snap")) => number.len() == 20 && number.parse::<u64>().is_ok(),
+        _ => ["MANIFEST", "TRIM", "SEED"].contains(&name),
+    }
+}
+
+/// Returns whether `dir` is gone. It stays if it is or contains a mount point, or holds files that are not the tree's.
+///
+/// `is_outside` is set once a link has been followed. Other data may be stored there, so only known names are removed.
+fn remove_below(
+    disk: &dyn Disk,
+    removed: &mut Removed<'_>,
+    dir: &Path,
+    is_outside: bool,
+) -> io::Result<bool> {
+    let is_link = disk.is_symlink(dir)?;
+    let (is_outside, mut is_empty) = (is_outside || is_link, true);
     for name in disk.list(dir)? {
         let path = dir.join(&name);
-        if name == "lost+found" {
-            // It belongs to the file system, and only root can open it.
+        let is_subdirectory = TREE_DIRECTORIES.contains(&name.as_str());
+        // `lost+found` belongs to the file system, and only root can open it.
+        if name == "lost+found" || is_outside && !is_subdirectory && !is_tree_file(&name) {
             is_empty = false;
-        } else if disk.list(&path).is_ok() {
-            is_empty &= remove_below(disk, removed, &path)?;
+        } else if (is_subdirectory || !disk.is_symlink(&path)?) && disk.list(&path).is_ok() {
+            is_empty &= remove_below(disk, removed, &path, is_outside)?;
+        } else if is_outside && is_subdirectory {
+            // Someone else's file that happens to have the name of a subdirectory.
+            is_empty = false;
         } else {
-            // A file has nothing to list.
             removed.remove(&path)?;
         }
     }
     disk.sync_dir(dir)?;
+    if is_link {
+        return disk.remove(dir).map(|()| true);
+    }
     if !is_empty {
         return Ok(false);
     }
     match disk.remove_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotADirectory => disk.remove(dir).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::ResourceBusy => Ok(false),
         result => result.map(|()| true),
     }
@@ -125,7 +153,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::disk::MemDisk;
+    use crate::disk::{MemDisk, RealDisk};
 
     const LARGE: usize = 5 * STEP_BYTES as usize / 2;
 
@@ -171,5 +199,44 @@ mod tests {
         let mut removed = Removed::new(&disk, &tasks);
         removed.remove(path).expect("removed");
         assert!(removed.files.is_empty() && !disk.exists(path).expect("asked"));
+    }
+
+    #[tokio::test]
+    #[expect(clippy::disallowed_methods, reason = "only the real disk has links")]
+    async fn links_in_a_tree_never_lead_to_the_loss_of_other_files() {
+        const SEGMENT: &str = "00000000000000000001.seg";
+        let root = tempfile::tempdir().expect("a directory");
+        let at = |path: &str| root.path().join(path);
+        let own = [format!("logs/{SEGMENT}"), "logs/MANIFEST".to_owned(), "volume/SEED.tmp".to_owned()];
+        let others = ["backup/MANIFEST", "large", "logs/notes", "volume/photos/cat", "volume/seed"];
+        for path in own.iter().map(String::as_str).chain(others).chain(["plain/stray/file"]).map(at) {
+            std::fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+            std::fs::write(path, vec![7; LARGE]).expect("written");
+        }
+        for (link, target) in [
+            ("linked", "volume"),
+            ("volume/wal", "logs"),
+            ("plain/old", "backup"),
+            ("plain/stray/deep", "backup"),
+            ("plain/loop", "plain"),
+            ("plain/file", "large"),
+            ("plain/dangling", "missing"),
+        ] {
+            std::os::unix::fs::symlink(at(target), at(link)).expect("linked");
+        }
+        std::fs::hard_link(at("large"), at("plain/hard")).expect("linked");
+
+        let tasks = Tasks::new(Threads::Spawn);
+        let mut removed = Removed::new(&RealDisk, &tasks);
+        for tree in ["linked", "plain"] {
+            assert!(remove_below(&RealDisk, &mut removed, &at(tree), false).expect(tree), "{tree}");
+        }
+        // Do at once what would happen in the background.
+        removed.files.iter().for_each(|file| file.set_len(0).expect("truncated"));
+        assert_eq!(RealDisk.list(root.path()).expect("listed"), ["backup", "large", "logs", "volume"]);
+        assert!(own.iter().all(|path| !at(path).exists()) && !at("volume/wal").is_symlink());
+        for path in others {
+            assert_eq!(std::fs::metadata(at(path)).expect(path).len(), LARGE as u64, "{path}");
+        }
     }
 }
