@@ -50,6 +50,8 @@ pub struct FileStorage {
     pub(super) segments: RwLock<Segments>,
     /// One trim at a time.
     pub(super) trimming: Mutex<()>,
+    /// The index of the segment at which the next check for lost files continues.
+    pub(super) next_checked: Mutex<usize>,
 }
 
 impl std::fmt::Debug for FileStorage {
@@ -101,6 +103,7 @@ impl FileStorage {
             enrolling: Mutex::new(()),
             segments: RwLock::new(segments),
             trimming: Mutex::new(()),
+            next_checked: Mutex::new(0),
         })
     }
 
