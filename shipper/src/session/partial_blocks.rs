@@ -8,10 +8,9 @@
 //!
 //! In each partition the covered records come first, so the remaining ones form an ordinary block.
 
-use bytes::Bytes;
 use tidewire_core::causal::OriginMarks;
 use tidewire_core::id::Offset;
-use tidewire_core::record::{Block, BlockBuilder, Mutation};
+use tidewire_core::record::{Block, BlockBuilder};
 
 /// Returns a block with the records that `held` does not cover, or `None` if `block` can or must be sent as it is.
 pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16) -> Option<Block> {
@@ -36,14 +35,7 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
             is_cut_inside |= !builder.is_empty();
             continue;
         }
-        let mutation = Mutation {
-            kind: record.kind,
-            key: Bytes::copy_from_slice(record.key),
-            end_key: record.end_key.map(Bytes::copy_from_slice),
-            value: Bytes::copy_from_slice(record.value),
-            deadline_ms: record.deadline_ms,
-        };
-        builder.push(&mutation, record.partition, offset, record.hlc, record.in_batch);
+        builder.push(&record.to_mutation(), record.partition, offset, record.hlc, record.in_batch);
     }
     is_cut_inside.then(|| builder.seal(&deps, held.incarnation()))
 }
@@ -52,6 +44,7 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
 mod tests {
     use tidewire_core::causal::VersionVector;
     use tidewire_core::id::{Hlc, Incarnation, OriginTag, PartitionId};
+    use tidewire_core::record::Mutation;
 
     use super::*;
 

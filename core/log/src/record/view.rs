@@ -1,5 +1,7 @@
 //! [`RecordView`]: one record, read in place.
 
+use bytes::Bytes;
+
 use super::block::Block;
 use super::error::FormatError;
 use super::fields::Fields;
@@ -85,6 +87,17 @@ impl RecordView<'_> {
     pub fn payload_bytes(&self) -> usize {
         let parts = [Some(self.key), self.end_key, self.extended, Some(self.value)];
         parts.into_iter().flatten().map(<[u8]>::len).sum()
+    }
+
+    /// Copies the record into a mutation. Its extended fields are left out.
+    pub fn to_mutation(self) -> Mutation {
+        Mutation {
+            kind: self.kind,
+            key: Bytes::copy_from_slice(self.key),
+            end_key: self.end_key.map(Bytes::copy_from_slice),
+            value: Bytes::copy_from_slice(self.value),
+            deadline_ms: self.deadline_ms,
+        }
     }
 
     /// Validates the record as part of `block`, in a tree with `partitions` partitions.

@@ -8,14 +8,12 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::dead_letters::check_letter;
 use crate::causal::VersionVector;
 use crate::dead_letters::{Fate, Letter};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
-use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, Mutation, RecordView};
+use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::store::{GroupOutcome, State, Superseded};
 use crate::wal::Conditional;
@@ -130,13 +128,7 @@ impl Tree {
 
     /// Wraps a replayed record in a block, for the components that expect a group. The block is never stored or sent.
     fn framed(&self, letter: &Letter, record: &RecordView<'_>) -> FramedBlock {
-        let mutation = Mutation {
-            kind: record.kind,
-            key: Bytes::copy_from_slice(record.key),
-            end_key: record.end_key.map(Bytes::copy_from_slice),
-            value: Bytes::copy_from_slice(record.value),
-            deadline_ms: record.deadline_ms,
-        };
+        let mutation = record.to_mutation();
         let mut builder =
             BlockBuilder::new(letter.origin, self.0.identity.partitions, 0, mutation.record_bytes());
         builder.push(&mutation, record.partition, Offset::ZERO, record.hlc, record.in_batch);

@@ -7,7 +7,7 @@ use foldhash::fast::RandomState;
 
 use super::pending::Pending;
 use super::round::Found;
-use crate::record::{Kind, Mutation, RecordView};
+use crate::record::{Kind, Mutation};
 
 /// A value that is not applied yet, and when it expires; None: the key is deleted.
 type Value = Option<(Bytes, Option<u64>)>;
@@ -25,16 +25,9 @@ impl Unapplied {
     /// Collects the effect of the pending local records on the watched keys. Remote blocks follow all local records.
     pub(super) fn of(pending: &Pending, watched: HashSet<Bytes, RandomState>) -> Self {
         let mut unapplied = Self { watched, ..Self::default() };
-        for RecordView { kind, key, end_key, value, deadline_ms, .. } in pending.local() {
-            if kind == Kind::DeleteRange || unapplied.watched.contains(key) {
-                let bytes = Bytes::copy_from_slice;
-                unapplied.add(&Mutation {
-                    kind,
-                    key: bytes(key),
-                    end_key: end_key.map(bytes),
-                    value: bytes(value),
-                    deadline_ms,
-                });
+        for record in pending.local() {
+            if record.kind == Kind::DeleteRange || unapplied.watched.contains(record.key) {
+                unapplied.add(&record.to_mutation());
             }
         }
         unapplied
