@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::ticket::{Ticket, Unanswered};
 use crate::error::StorageError;
-use crate::id::OriginTag;
+use crate::id::{Hlc, OriginTag};
 use crate::record::Group;
 use crate::wal::provider::outcome::StorageOutcome;
 
@@ -92,6 +92,12 @@ impl Flights {
     pub(super) fn holds(&self, origin: OriginTag) -> bool {
         let mut blocks = self.list.iter().flat_map(|flight| flight.group.blocks());
         blocks.any(|framed| framed.block.origin() == origin)
+    }
+
+    /// Returns the timestamp of the oldest record of an origin that is in flight.
+    pub(super) fn oldest_of(&self, origin: OriginTag) -> Option<Hlc> {
+        let mut blocks = self.list.iter().flat_map(|flight| flight.group.blocks());
+        blocks.find(|framed| framed.block.origin() == origin).map(|framed| framed.block.first_hlc())
     }
 
     /// Whether one has failed, and only waits for those before it.

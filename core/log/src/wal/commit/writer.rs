@@ -229,6 +229,15 @@ impl Writer {
         Ok(Some((closed, state.next_lsn)))
     }
 
+    /// Returns `true` if the log works and no local write up to `hlc` is pending or in flight. Later writes do not
+    /// matter. `hlc` must be a timestamp that the clock has already issued.
+    pub fn has_applied(&self, hlc: Hlc) -> bool {
+        let state = self.0.state.lock();
+        let pending = state.pending.local().next().map(|record| record.hlc);
+        let oldest = state.flights.oldest_of(self.0.origin).or(pending);
+        state.failure.is_none() && oldest.is_none_or(|oldest| oldest > hlc)
+    }
+
     /// Returns the number of bytes waiting to be committed.
     pub fn pending_bytes(&self) -> u64 {
         let state = self.0.state.lock();

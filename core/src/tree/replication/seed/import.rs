@@ -36,7 +36,7 @@ const CHUNKS_PER_STEP: usize = 4;
 /// How many times faster than a snapshot a seed is joined.
 const FASTER: u64 = 4;
 /// How often to check whether the writes in flight are applied.
-const LOOK: Duration = Duration::from_millis(5);
+pub(super) const LOOK: Duration = Duration::from_millis(5);
 /// The delay before retrying a step that must not be left incomplete.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -58,7 +58,7 @@ impl Tree {
         let rewritten = if rules.gone_back.is_empty() {
             0
         } else {
-            self.await_own_writes().await;
+            self.await_own_writes(line).await;
             self.rescue(&file, &rules, &theirs.cuts, line).await?
         };
         self.take_dropped(&rules).await?;
@@ -154,9 +154,9 @@ impl Tree {
         tick(&self.0.clock).await
     }
 
-    /// Waits until the local writes that have their positions are applied.
-    pub(super) async fn await_own_writes(&self) {
-        while self.0.writer.local_promise().await.is_none() {
+    /// Waits until the local writes up to `line` are applied. Later writes cannot prolong the wait.
+    async fn await_own_writes(&self, line: Hlc) {
+        while !self.0.writer.has_applied(line) {
             tokio::time::sleep(LOOK).await;
         }
     }

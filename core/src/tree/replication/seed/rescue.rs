@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use futures::future::try_join_all;
 
+use super::import::LOOK;
 use super::join::{Join, JoinedKey};
 use super::rules::MergeRules;
 use crate::causal::Watermark;
@@ -39,8 +40,11 @@ impl Tree {
     ) -> Result<u64, Error> {
         let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
         // A range delete cannot be conditional, so it would erase a key that a client writes behind the walk.
-        let _barrier = (!ranges.0.is_empty()).then(|| WriteBarrier::raise(&self.0.seeds.repeating_ranges));
-        self.await_own_writes().await;
+        let barrier = (!ranges.0.is_empty()).then(|| WriteBarrier::raise(&self.0.seeds.repeating_ranges));
+        // The barrier rejects new writes, so only those that were accepted before it are waited for.
+        while barrier.is_some() && self.0.writer.local_promise().await.is_none() {
+            tokio::time::sleep(LOOK).await;
+        }
         let mut join = Join::new(file, &self.interest());
         loop {
             let (mut keys, mut deletes, mut last) = (Vec::new(), Vec::new(), false);

@@ -79,7 +79,7 @@ async fn a_repeated_range_delete_erases_no_write_that_is_acknowledged_during_the
                     rejected += 1;
                 }
             }
-            // The seed waits for a moment at which no write is in flight.
+            // A rejected write takes no time, so let the seed run.
             tokio::time::sleep(std::time::Duration::from_millis(3)).await;
         }
         (acknowledged, rejected)
@@ -89,4 +89,28 @@ async fn a_repeated_range_delete_erases_no_write_that_is_acknowledged_during_the
     assert!(lost.is_empty(), "{lost:?}");
     assert!(rejected > 0, "no write coincided with the repetition");
     copy.put("after", "v").await.expect("writes are accepted again");
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_that_write_without_a_pause_do_not_delay_a_seed() {
+    let (_sites, copy, peer) = copy_and_peer().await;
+    copy.put("own", "kept").await.expect("written");
+    let is_done = std::cell::Cell::new(false);
+    let seeding = async {
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        let seeded = seed(&copy, &peer).await.expect("seeded");
+        is_done.set(true);
+        seeded
+    };
+    let client = async |key: &'static str| {
+        for number in 0..2_000 {
+            copy.put(key, number.to_string()).await.expect("written");
+            if is_done.get() {
+                return assert_eq!(copy.get(key).expect("it exists").value, number.to_string());
+            }
+        }
+        panic!("the seed is waiting for the clients to stop");
+    };
+    let (seeded, ..) = tokio::join!(seeding, client("one"), client("two"), client("three"));
+    assert!(seeded.rewritten > 0 && copy.get("own").is_some() && copy.get("k19").is_some());
 }
