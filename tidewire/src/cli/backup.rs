@@ -10,7 +10,7 @@ use tidewire_core::disk::RealDisk;
 
 use super::CommandFailure;
 use super::client::{Client, Connection};
-use super::links::link_target;
+use super::symlinks::link_target;
 use super::table::bytes_for_people;
 use crate::cluster::{BackupList, check, restore as restore_backup};
 

@@ -22,7 +22,7 @@ mod schema;
 mod sections;
 mod serde_names;
 #[cfg(feature = "grpc")]
-mod sink_secrets;
+mod sink_files;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]
@@ -56,7 +56,7 @@ pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkSta
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
 #[cfg(feature = "grpc")]
-pub(crate) use sink_secrets::SinkFiles;
+pub(crate) use sink_files::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;

@@ -17,8 +17,9 @@ use crate::record::Mutation;
 use crate::tree::read::token::Token;
 use crate::tree::store::Row;
 use crate::tree::streams::{Stream, StreamInfo, StreamPosition, StreamStart, write};
+use crate::tree::transfer::in_chunks;
 
-/// The number of keys that are read under one lock, or written in one commit.
+/// The number of keys that are read under one lock.
 const KEYS_AT_ONCE: usize = 1_000;
 
 /// A mutation, and the value that its key must still have.
@@ -166,15 +167,10 @@ impl Consumer {
     /// Applies mutations in order, in as many commits as their size requires. Stops and returns false if one of their
     /// keys has changed, or if the consumer's record is no longer `record`.
     async fn write_in_batches(&self, record: &Bytes, all: Vec<GuardedMutation>) -> Result<bool, Error> {
-        let mut all = all.into_iter().peekable();
-        while all.peek().is_some() {
-            let (mut seen, mut mutations, mut bytes) =
-                (vec![(self.key(), Some(record.clone()))], Vec::new(), 0);
-            while let Some((mutation, value)) = all.next_if(|(next, _)| {
-                let fits = bytes + next.record_bytes() <= self.tree.0.limits.max_record_bytes;
-                mutations.is_empty() || fits && mutations.len() < KEYS_AT_ONCE
-            }) {
-                bytes += mutation.record_bytes();
+        let most_bytes = self.tree.0.limits.max_record_bytes;
+        for chunk in in_chunks(all, most_bytes, |(mutation, _)| mutation.record_bytes()) {
+            let (mut seen, mut mutations) = (vec![(self.key(), Some(record.clone()))], Vec::new());
+            for (mutation, value) in chunk {
                 seen.push((mutation.key.clone(), value));
                 mutations.push(mutation);
             }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
-use crate::cli::links::link_target;
+use crate::cli::symlinks::link_target;
 
 /// An open destination.
 pub(super) enum Destination {

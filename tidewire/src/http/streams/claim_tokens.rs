@@ -7,7 +7,6 @@
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use axum::http::header::AUTHORIZATION;
 use ring::hmac;
 
 use super::super::access::bearer_token;
@@ -77,8 +76,7 @@ fn sealed(epoch: u64, (tree, consumer): (&str, &str), claimant: Option<&str>) ->
 
 /// The token in the headers of a request, if it has the form of one.
 pub(super) fn sent(headers: &HeaderMap) -> Option<ClaimToken> {
-    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let (epoch, seal) = token.trim().split_once('.').filter(|_| scheme.eq_ignore_ascii_case("bearer"))?;
+    let (epoch, seal) = std::str::from_utf8(bearer_token(headers)?).ok()?.split_once('.')?;
     let digits = seal.as_bytes().chunks(2).map(|pair| {
         let pair = std::str::from_utf8(pair).ok().filter(|pair| pair.len() == 2)?;
         u8::from_str_radix(pair, 16).ok()
