@@ -231,7 +231,9 @@ const STATUS: &str = r#"{"cluster":"eu","version":"0.1.0","boot":"1","uptime_sec
 fn status_is_a_table_for_people_and_raw_with_json() {
     let (output, _) = against(&[&ok("", STATUS)], &["status"], b"");
     let text = stdout(&output);
-    for part in ["cluster eu", "health degraded", "up 1m 1s", "! peer us is away", "1.0 MiB", "0..4"] {
+    for part in
+        ["site eu", "TOMBSTONES", "health degraded", "up 1m 1s", "! peer us is away", "1.0 MiB", "0..4"]
+    {
         assert!(text.contains(part), "{part:?} is not in\n{text}");
     }
     assert!(text.contains("fell off  2 entries, 10 B, 0.250 s  too old"), "{text}");

@@ -20,7 +20,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     let health = serde_json::to_value(status.health.state).unwrap_or_default();
     writeln!(
         out,
-        "cluster {}  health {}  version {}  up {uptime}  boot {}",
+        "site {}  health {}  version {}  up {uptime}  boot {}",
         on_one_line(&status.cluster),
         health.as_str().unwrap_or_default(),
         on_one_line(&status.version),
@@ -34,7 +34,8 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         address(&status.listen.replication)
     )?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
-        let said = format!("{address} claimed {count} times to be {claimed}; its certificate has {proven}");
+        let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
+        let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
         writeln!(out, "refused: {}", on_one_line(&said))?;
     }
     for reason in &status.health.reasons {
@@ -72,7 +73,7 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
         "TREE",
         "PARTITIONS",
         "ENTRIES",
-        "DEAD",
+        "TOMBSTONES",
         "LOG",
         "RETAINED",
         "ON DISK",
@@ -170,5 +171,17 @@ fn state_for_people(state: PeerState) -> String {
 }
 
 pub(super) fn lag_for_people(lag: Lag) -> String {
-    format!("{} entries, {}, {:.3} s", lag.entries, bytes_for_people(lag.bytes), lag.seconds)
+    let unit = if lag.entries == 1 { "entry" } else { "entries" };
+    format!("{} {unit}, {}, {:.3} s", lag.entries, bytes_for_people(lag.bytes), lag.seconds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lag_of_one_entry_is_singular() {
+        let lag = |entries| lag_for_people(Lag { entries, bytes: 10, seconds: 0.25 });
+        assert_eq!([lag(1), lag(2)], ["1 entry, 10 B, 0.250 s", "2 entries, 10 B, 0.250 s"]);
+    }
 }

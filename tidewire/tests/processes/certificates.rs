@@ -80,7 +80,7 @@ fn two_commands_and_a_few_settings_secure_a_link_and_a_wrong_certificate_is_name
         let (told, seen) = (b.tidewire(&["status"]).1, a.tidewire(&["status"]).1);
         let told = told.contains("a expects tidewire://cluster/b or b.example")
             || told.contains("a expects tidewire://cluster/b");
-        (told && seen.contains("claimed") && seen.contains("times to be b")).then_some(())
+        (told && seen.contains("claimed") && seen.contains(" to be b")).then_some(())
     });
     assert!(a.api().wrote("k", "alone"));
 

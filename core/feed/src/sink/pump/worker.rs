@@ -142,7 +142,9 @@ impl PumpWorker {
         };
         let (failures, error) = (self.backoff.failures(), self.explain(fault));
         if self.backoff.complains(Instant::now()) {
-            tracing::warn!(consumer = self.pump.name, failures, error, retry_in = ?wait, "not delivering");
+            // The field is left out if the sink does not retry by itself.
+            let retry_in = wait.map(tracing::field::debug);
+            tracing::warn!(consumer = self.pump.name, failures, error, retry_in, "not delivering");
         }
         let state = if passing { PumpState::BackingOff } else { PumpState::Halted };
         self.status.send_modify(|status| {
