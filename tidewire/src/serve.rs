@@ -197,13 +197,25 @@ async fn reload(
                 tracing::error!(file = %file.display(), %problem, "the configuration is not valid; its settings were not applied");
             }
             // A mistake in the configuration must not keep a removed token valid.
-            reload_tokens(last_valid, tokens);
+            let mut problems = reload_tokens(last_valid, tokens);
+            // The details may quote the file, which not every reader of the status may see.
+            problems.push(format!(
+                "the configuration is not valid, so its settings were not applied; run `tidewire config check {}` and \
+                 fix the errors",
+                file.display()
+            ));
+            cluster.report_reload(&problems);
             return cluster.reread_certificates().await;
         }
     }
     // Tokens come first, because the rest can take a while or fail.
-    reload_tokens(last_valid, tokens);
-    match cluster.reload(last_valid.clone()).await {
+    let mut problems = reload_tokens(last_valid, tokens);
+    let reloaded = cluster.reload(last_valid.clone()).await;
+    if let Err(error) = &reloaded {
+        problems.push(format!("parts of the configuration were not applied: {error}; fix the error"));
+    }
+    cluster.report_reload(&problems);
+    match reloaded {
         Ok(done) => {
             for key in &done.needs_restart {
                 log_needs_restart(key);
@@ -232,9 +244,9 @@ fn log_needs_restart(key: &str) {
     tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
 }
 
-/// Replaces the accepted tokens with those in the files. A server that started without tokens stays open until a
-/// restart.
-fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) {
+/// Replaces the accepted tokens with those in the files, and returns the problems with those files. A server that
+/// started without tokens stays open until a restart.
+fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> Vec<String> {
     let Some(current) = accepted.current() else {
         if config.listen.token_file.is_some() {
             log_needs_restart("listen.token_file");
@@ -242,10 +254,10 @@ fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) {
         if !config.tokens.is_empty() {
             log_needs_restart("tokens");
         }
-        return;
+        return Vec::new();
     };
     let (tokens, problems) = reread_tokens(config, &current);
-    for problem in problems {
+    for problem in &problems {
         tracing::error!(problem, "a token file has a problem; fix it and send SIGHUP again");
     }
     if tokens.is_empty() {
@@ -256,4 +268,5 @@ fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) {
     let secrets: usize = tokens.iter().map(|token| token.secrets.len()).sum();
     accepted.replace(tokens);
     tracing::info!(secrets, "access tokens read again");
+    problems
 }

@@ -263,6 +263,7 @@ impl ClusterBuilder {
             log_bounds: Mutex::new(LogBounds::new(&limits)),
             site_files: Arc::new(SiteFiles::open(disk.as_ref(), &directory.root, &meta)?),
             stall_timers: Mutex::default(),
+            reload_problems: Mutex::default(),
             limits,
             tasks,
             disk,

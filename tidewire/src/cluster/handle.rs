@@ -72,6 +72,8 @@ pub(super) struct Inner {
     pub(super) config: Mutex<Arc<ClusterConfig>>,
     /// One change of the settings at a time: see [`Inner::lock_settings`].
     pub(super) reloading: tokio::sync::Mutex<()>,
+    /// What the last SIGHUP could not apply, as health reasons.
+    pub(super) reload_problems: Mutex<Vec<String>>,
     pub(super) id: ClusterId,
     pub(super) boot: BootId,
     pub(super) random: Random,

@@ -73,6 +73,13 @@ impl Cluster {
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
+    /// Shows the problems of a reload in health, in place of those of the previous reload.
+    #[cfg(all(feature = "server", feature = "grpc"))]
+    pub(crate) fn report_reload(&self, problems: &[String]) {
+        let reason = |problem| format!("the last reload failed: {problem}; then send SIGHUP again");
+        *self.0.reload_problems.lock() = problems.iter().map(reason).collect();
+    }
+
     fn stopping(&self) -> Option<String> {
         let stops = self.stop_token().is_cancelled() || self.0.links.is_stopping();
         stops.then(|| "shutting down".to_owned())
@@ -114,6 +121,7 @@ impl Cluster {
         let refusals = refused.map(|peer| {
             format!("peer {} ({}): {}", peer.id, peer.tree, peer.reason.as_deref().unwrap_or("refused"))
         });
+        let reload_problems = self.0.reload_problems.lock().clone();
         let reasons: Vec<String> = self
             .stopping()
             .into_iter()
@@ -122,6 +130,7 @@ impl Cluster {
             .chain(self.dropping())
             .chain(self.alarms())
             .chain(self.certificate_troubles())
+            .chain(reload_problems)
             .chain(refusals)
             .chain(self.0.links.doubtful())
             .chain(self.stalls(links, sinks))

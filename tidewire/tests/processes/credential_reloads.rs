@@ -83,6 +83,31 @@ fn a_removed_token_stops_working_and_its_open_requests_end() {
 }
 
 #[test]
+fn a_failed_reload_shows_in_health_until_one_succeeds() {
+    let server = server_with_tokens();
+    let file = write(&server, "client-token", KEPT);
+    let reload_until_status_has = |text: &str| {
+        server.hang_up();
+        eventually(text, 30, || {
+            let status = server.tidewire(&["status", "--token-file", file.to_str().expect("text")]).1;
+            status.contains(text).then_some(status)
+        })
+    };
+    write(&server, "token", &format!("{KEPT}\ntoo-short\n"));
+    let status = reload_until_status_has("does not contain a valid token");
+    assert!(status.contains("health degraded") && !status.contains("too-short"), "{status}");
+
+    write(&server, "token", KEPT);
+    let config = std::fs::read(server.config()).expect("readable");
+    std::fs::write(server.config(), "not a configuration").expect("written");
+    let status = reload_until_status_has("tidewire config check");
+    assert!(!status.contains("valid token"), "{status}");
+
+    std::fs::write(server.config(), config).expect("written");
+    reload_until_status_has("health ok");
+}
+
+#[test]
 fn the_first_token_is_reported_as_needing_a_restart() {
     let mut server = Server::new("a");
     server.start();
