@@ -19,4 +19,6 @@ mod sink;
 mod tests;
 
 pub use config::HttpConfig;
+#[doc(hidden)]
+pub use secrets::check_secret_file;
 pub use sink::HttpSink;

@@ -55,6 +55,14 @@ impl Secrets {
     }
 }
 
+/// Checks that a sink could sign its requests with the secrets in this file.
+///
+/// # Errors
+/// Returns the error that would halt the sink. It has a source if the file cannot be read.
+pub fn check_secret_file(path: &Path) -> Result<(), SinkError> {
+    Secrets::read(path).map(drop)
+}
+
 /// Returns the `webhook-id` of a request. The same body in the same delivery always has the same ID.
 pub(super) fn id_of(delivery: &str, body: &[u8]) -> String {
     let hash = digest(&SHA256, &[delivery.as_bytes(), b"\n", body].concat());

@@ -1,7 +1,9 @@
-//! The part of `config check` that reads the certificate and token files that a configuration names.
+//! The part of `config check` that reads the certificate, token and secret files that a configuration names.
 
 use std::error::Error as _;
+use std::path::Path;
 
+use tidewire_connectors::text_file;
 use tidewire_connectors::tls::{CertificateReport, Credentials, DefectKind, Renewable, TlsFiles};
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::error::LinkError;
@@ -14,7 +16,7 @@ use crate::frontend::token_files::read_tokens;
 /// What is wrong with the files of a configuration.
 #[derive(Debug, Default)]
 pub(super) struct FileFindings {
-    /// Certificates that cannot work on any machine.
+    /// Certificates and secrets that cannot work on any machine.
     pub(super) errors: Vec<Problem>,
     /// Everything else, including files that are missing here, since the server may run elsewhere.
     pub(super) warnings: Vec<String>,
@@ -42,7 +44,16 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
     }
     for (index, sink) in config.sinks.iter().enumerate() {
         if let Some(files) = sink.files() {
-            findings.add(&format!("sinks[{index}]"), files.inspect(), |_| true);
+            let key = format!("sinks[{index}]");
+            findings.add(&key, files.inspect(), |_| true);
+            for file in &files.secrets {
+                match sink.kind.as_str() {
+                    #[cfg(feature = "http")]
+                    "http" => findings.add_webhook_secret(&key, file),
+                    "kafka" => findings.add_password(&key, file),
+                    _ => {}
+                }
+            }
         }
     }
     findings.warnings.extend(read_tokens(config).err().map(|error| error.to_string()));
@@ -70,6 +81,23 @@ impl FileFindings {
         for warning in report.expiries.iter().filter_map(|expiry| expiry_warning(expiry, now_ms)) {
             self.push(key, warning, false);
         }
+    }
+
+    #[cfg(feature = "http")]
+    fn add_webhook_secret(&mut self, key: &str, file: &Path) {
+        if let Err(error) = tidewire_connectors::http::check_secret_file(file) {
+            let is_unreadable = error.source().is_some();
+            self.push(key, error.to_string(), !is_unreadable);
+        }
+    }
+
+    fn add_password(&mut self, key: &str, file: &Path) {
+        let problem = match text_file::read(file) {
+            Ok(password) if password.trim().is_empty() => "is empty; write the password to it".to_owned(),
+            Ok(_) => return,
+            Err(error) => format!("cannot be read; check the path and the permissions: {error}"),
+        };
+        self.push(key, format!("password_file {}: {problem}", file.display()), false);
     }
 
     fn push(&mut self, key: &str, message: String, is_error: bool) {
@@ -117,5 +145,36 @@ mod tests {
         assert!(check("ssl", &[("ca_file", "missing")]).1.contains("cannot be read"));
         assert!(check("ssl", &[("ca_file", "expired.crt")]).1.contains("CA certificate"));
         assert_eq!(check("sasl_plaintext", &[("ca_file", "text")]), nothing);
+    }
+
+    #[test]
+    #[cfg(feature = "http")]
+    #[expect(clippy::disallowed_methods, reason = "the check reads real files")]
+    fn the_secret_files_of_sinks_are_checked_and_never_quoted() {
+        const WEBHOOK: &str = "type = 'http'\nsecret_file";
+        const KAFKA: &str = "type = 'kafka'\n[security]\nprotocol = 'sasl_plaintext'\npassword_file";
+        for (setting, contents, error, warning) in [
+            (WEBHOOK, Some("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n"), None, None),
+            (WEBHOOK, Some("hunter2"), Some("each line must be whsec_"), None),
+            (WEBHOOK, None, None, Some("cannot be read")),
+            (KAFKA, Some("hunter2"), None, None),
+            (KAFKA, Some("\n"), None, Some("is empty")),
+            (KAFKA, None, None, Some("cannot be read")),
+        ] {
+            let dir = tempfile::tempdir().expect("a directory");
+            let file = dir.path().join("secret");
+            if let Some(contents) = contents {
+                std::fs::write(&file, contents).expect("written");
+            }
+            let text = format!("name = 's'\ntree = 't'\n{setting} = '{}'", file.display());
+            let mut config = ClusterConfig::new("a", "data");
+            config.sinks.push(toml::from_str(&text).expect("a sink"));
+            let FileFindings { errors, warnings } = check_files(&config);
+            let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
+            for (found, expected) in [(errors.concat(), error), (warnings.concat(), warning)] {
+                let is_expected = expected.map_or(found.is_empty(), |part| found.contains(part));
+                assert!(is_expected && !found.contains("hunter2"), "{text}, {contents:?}: {found}");
+            }
+        }
     }
 }
