@@ -4,6 +4,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
+use super::backlog::Backlog;
 use crate::id::{SinkName, TreeName};
 use crate::metrics::{Labels, Metrics};
 
@@ -16,14 +17,14 @@ pub struct SinkMetrics {
 
 /// The series of one sink.
 #[derive(Clone, Debug)]
-pub(super) struct SinkSeries {
+pub struct SinkSeries {
     families: SinkMetrics,
     labels: Labels,
     pub(super) delivered: Counter,
-    pub(super) lag_entries: Gauge,
-    pub(super) lag_bytes: Gauge,
-    pub(super) lag_seconds: Gauge,
-    pub(super) dead_letters: Gauge,
+    lag_entries: Gauge,
+    lag_bytes: Gauge,
+    lag_seconds: Gauge,
+    dead_letters: Gauge,
 }
 
 impl SinkMetrics {
@@ -44,7 +45,8 @@ impl SinkMetrics {
     }
 
     /// The series of a sink, at zero if they are new.
-    pub(super) fn sink(&self, tree: &TreeName, sink: &SinkName) -> SinkSeries {
+    #[doc(hidden)]
+    pub fn sink(&self, tree: &TreeName, sink: &SinkName) -> SinkSeries {
         let labels: Labels = vec![("tree", tree.to_string()), ("sink", sink.to_string())];
         let [lag_entries, lag_bytes, lag_seconds, dead_letters] =
             self.gauges.each_ref().map(|family| family.get_or_create(&labels).clone());
@@ -61,8 +63,17 @@ impl SinkMetrics {
 }
 
 impl SinkSeries {
+    /// Updates the gauges.
+    pub fn show(&self, backlog: Backlog, lag_seconds: f64, dead_letters: u64) {
+        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        self.lag_entries.set(gauge(backlog.entries));
+        self.lag_bytes.set(gauge(backlog.bytes));
+        self.lag_seconds.set(lag_seconds as i64);
+        self.dead_letters.set(gauge(dead_letters));
+    }
+
     /// Unregisters the series of a removed sink.
-    pub(super) fn remove(&self) {
+    pub fn remove(&self) {
         self.families.delivered.remove(&self.labels);
         for family in &self.families.gauges {
             family.remove(&self.labels);

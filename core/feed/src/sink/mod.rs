@@ -5,6 +5,7 @@
 //!
 //! Test a custom sink with `conformance` (feature `test-util`). If it delivers exactly once, also run `exactly_once`.
 
+mod backlog;
 mod backoff;
 mod contract;
 mod dead_letter;
@@ -21,11 +22,15 @@ mod stateful;
 #[cfg(any(test, feature = "test-util"))]
 mod testing;
 
+#[doc(hidden)]
+pub use backlog::Backlog;
 pub use backoff::{Backoff, BackoffSettings};
 pub use contract::{Sink, SinkContext};
 pub use dead_letter::DeadLetter;
 pub use dead_letters::DeadLetters;
 pub use metrics::SinkMetrics;
+#[doc(hidden)]
+pub use metrics::SinkSeries;
 pub use position_check::{KeptPosition, PositionCheck, StoredPosition};
 pub use pump::fill::{Fill, OnFilled};
 pub use pump::handle::{PumpHandle, PumpState, PumpStatus};

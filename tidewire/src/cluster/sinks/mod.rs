@@ -216,7 +216,7 @@ impl Sinks {
         // crash.
         let kept = kept_key(place.0.as_str(), place.1.as_str());
         self.meta.commit(vec![MetaChange::delete(kept)]).await?;
-        self.unstarted.lock().remove(&place);
+        self.forget_unstarted(|key| *key == place);
         if let Some(handle) = &handle {
             handle.stop().await;
         }
@@ -240,7 +240,7 @@ impl Sinks {
     /// Stops every sink of a deleted tree. Their metadata is removed with the tree's.
     pub(super) async fn end_all(&self, tree: &TreeName) {
         let _one = self.changing.lock().await;
-        self.unstarted.lock().retain(|(of, _), _| of != tree);
+        self.forget_unstarted(|(of, _)| of == tree);
         for name in self.of_tree(tree) {
             let Some(handle) = self.running.lock().remove(&(tree.clone(), name)) else { continue };
             handle.stop().await;

@@ -187,7 +187,15 @@ async fn a_sink_that_cannot_start_shows_its_lag_and_dead_letters_until_its_tree_
     assert_eq!(bench.cluster.dead_letters("t", "out").await.expect("listed").len(), 1);
     let refused = bench.cluster.restart_sink("t", "out").expect_err("it has no settings");
     assert!(refused.to_string().contains("cannot start"), "{refused}");
+    let metrics = bench.cluster.metrics().render();
+    for (name, value) in
+        [("lag_entries", sink.lag.entries), ("dead_letters", 1), ("sink_delivered_records_total", 0)]
+    {
+        let line = format!("tidewire_{name}{{tree=\"t\",sink=\"out\"}} {value}\n");
+        assert!(metrics.contains(&line), "{line} is missing from {metrics}");
+    }
     bench.cluster.0.sinks.end_all(&tree_name).await;
+    assert!(!bench.cluster.metrics().render().contains("sink=\"out\""));
     assert_eq!(bench.states(), Vec::<String>::new());
     bench.cluster.abort().await;
 }

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use tidewire_core::cursors::{Registry, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::feed::Cursor;
-use tidewire_core::id::{Lsn, SinkName, TreeName};
-use tidewire_core::sink::{DeadLetters, SinkState};
+use tidewire_core::id::{SinkName, TreeName};
+use tidewire_core::sink::{Backlog, DeadLetters, SinkSeries, SinkState};
 use tidewire_core::tree::{LogView, Tree};
 
 use super::{SinkKey, Sinks};
@@ -21,13 +20,21 @@ pub(super) struct UnstartedSink {
     source: Option<(Tree, Arc<Registry>)>,
     /// `None` if they cannot be read.
     letters: Option<Arc<DeadLetters>>,
+    series: SinkSeries,
 }
 
 impl UnstartedSink {
+    /// Returns the status, and updates the gauges.
     pub(super) fn status(&self, (tree, name): &SinkKey, now_ms: u64) -> SinkStatus {
         let (source, consumer) = (self.source.as_ref(), consumer_of(name));
         let positions = source.map(|(_, cursors)| cursors.stored()).unwrap_or_default();
         let position = positions.into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
+        let backlog = source.map(|(log, _)| Backlog::after(log, position)).unwrap_or_default();
+        let oldest_ms =
+            source.filter(|_| backlog.entries > 0).and_then(|(log, _)| log.written_ms(backlog.from));
+        let seconds = oldest_ms.map_or(0, |oldest_ms| now_ms.saturating_sub(oldest_ms)) as f64 / 1_000.0;
+        let dead_letters = self.letters.as_ref().map_or(0, |letters| letters.count());
+        self.series.show(backlog, seconds, dead_letters);
         SinkStatus {
             name: name.to_string(),
             tree: tree.to_string(),
@@ -35,26 +42,14 @@ impl UnstartedSink {
             destination: None,
             state: SinkState::Halted.name().to_owned(),
             reason: Some(self.reason.clone()),
-            lag: source.map(|(log, _)| lag_at(log, position, now_ms)).unwrap_or_default(),
+            lag: Lag { entries: backlog.entries, bytes: backlog.bytes, seconds },
             checkpoint: position.map(|position| position.to_string()),
             delivered: 0,
             failures: 0,
             next_try_ms: None,
-            dead_letters: self.letters.as_ref().map_or(0, |letters| letters.count()),
+            dead_letters,
         }
     }
-}
-
-/// Measures the part of the log after `position`. A sink without a position in this log needs all of it.
-fn lag_at(log: &dyn LogView, position: Option<Cursor>, now_ms: u64) -> Lag {
-    let end = log.end();
-    let position = position.filter(|position| position.incarnation == end.incarnation);
-    let from = position.map_or(Lsn::ZERO, |position| position.lsn).max(log.first().lsn);
-    if from >= end.lsn {
-        return Lag::default();
-    }
-    let age_ms = log.written_ms(from).map_or(0, |written_ms| now_ms.saturating_sub(written_ms));
-    Lag { entries: end.lsn.since(from), bytes: log.bytes_after(from), seconds: age_ms as f64 / 1_000.0 }
 }
 
 impl Sinks {
@@ -66,6 +61,13 @@ impl Sinks {
             Some(letters) => Ok(letters),
             None => Ok(self.handle(tree, name)?.dead_letters().clone()),
         }
+    }
+
+    /// Forgets the sinks that could not be started and that `is_removed` selects, together with their metrics.
+    pub(super) fn forget_unstarted(&self, is_removed: impl Fn(&SinkKey) -> bool) {
+        let mut unstarted = self.unstarted.lock();
+        unstarted.iter().filter(|(key, _)| is_removed(key)).for_each(|(_, sink)| sink.series.remove());
+        unstarted.retain(|key, _| !is_removed(key));
     }
 
     /// Returns the error for a command that needs a running sink, if this one could not be started.
@@ -86,6 +88,7 @@ impl Cluster {
             reason: format!("cannot start: {error}; change or remove it"),
             source: self.tree_and_cursors(&tree).ok(),
             letters: letters.ok().map(Arc::new),
+            series: sinks.metrics.sink(&tree, &name),
         };
         sinks.unstarted.lock().insert((tree, name), sink);
     }

@@ -12,8 +12,9 @@ use super::status::{SinkState, SinkStatus};
 use crate::clock::WallClock;
 use crate::cursors::{StoredSink, consumer_of};
 use crate::feed::Cursor;
-use crate::id::{Lsn, SeedNumber};
+use crate::id::SeedNumber;
 use crate::latest::Latest;
+use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::metrics::SinkSeries;
@@ -213,12 +214,8 @@ impl RunnerState {
             };
             (now.durable, now.stored, now.delivered, now.reason.clone(), lacks)
         };
-        let end = self.log.end();
-        let known = durable.or(self.begins).filter(|known| known.incarnation == end.incarnation);
-        // Trimmed records are delivered as snapshot rows, which do not count as lag.
-        let from = known.map_or(Lsn::ZERO, |known| known.lsn).max(self.log.first().lsn).min(end.lsn);
-        let lag_entries = end.lsn.since(from);
-        let lag_bytes = if lag_entries == 0 { 0 } else { self.log.bytes_after(from) };
+        let backlog = Backlog::after(self.log.as_ref(), durable.or(self.begins));
+        let Backlog { from, entries: lag_entries, bytes: lag_bytes } = backlog;
         let oldest_ms = pump.as_ref().and_then(|pump| pump.oldest_ms);
         let lag_seconds = self.age(lag_entries, oldest_ms.or_else(|| self.log.written_ms(from)));
         let waited = pump.as_ref().and_then(|pump| pump.waiting_since).map(|since| since.elapsed());
@@ -248,11 +245,7 @@ impl RunnerState {
         let waits = matches!(state, SinkState::BackingOff | SinkState::Halted);
         let next_try = pump.as_ref().and_then(|pump| pump.next_try).filter(|_| waits);
         let dead_letters = self.letters.count();
-        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        self.series.lag_entries.set(gauge(lag_entries));
-        self.series.lag_bytes.set(gauge(lag_bytes));
-        self.series.lag_seconds.set(lag_seconds as i64);
-        self.series.dead_letters.set(gauge(dead_letters));
+        self.series.show(backlog, lag_seconds, dead_letters);
         SinkStatus {
             kind: self.kind,
             state,
