@@ -32,6 +32,27 @@ fn f42_a_sink_is_reported_whichever_of_its_calls_fails_or_hangs() {
 }
 
 #[test]
+fn f42_a_hung_sink_is_reported_within_a_minute_whatever_its_stall_after() {
+    for call in [SinkCall::Resume, SinkCall::Write] {
+        virtual_time(async {
+            let (world, script) = (watched(World::new(1, 1)).await, SinkFaults::new());
+            script.order_next(call, 1_000, SinkFault::Hang);
+            let mut options = tidewire::SinkOptions::default();
+            options.settings.stall_after = 3_600 * SECOND;
+            let sink = script.wrap(tidewire_core::sink::MemDestination::new().sink());
+            let cluster = world.sites[0].cluster().expect("it runs");
+            cluster.add_sink_with("t", "out", sink, options).await.expect("added");
+            write_for(&world, &[0], 59).await;
+            let reasons = health(&world, 0).reasons;
+            assert!(
+                matches!(&reasons[..], [reason] if reason.contains("sink out (t)")),
+                "{call:?}: {reasons:?}"
+            );
+        });
+    }
+}
+
+#[test]
 fn a_paused_sink_with_pending_records_is_reported_and_leaves_the_site_ready() {
     virtual_time(async {
         let mut world = watched(World::new(2, 1)).await;

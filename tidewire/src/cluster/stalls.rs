@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::tree::{ConsumerState, Tree};
 use tokio::time::{Instant, sleep};
 
@@ -63,6 +64,7 @@ impl Cluster {
             reasons.extend(self.long_waits(&tree));
             reasons.extend(stalled_consumers(&tree));
         }
+        reasons.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
         let links: Vec<&PeerStatus> = links.iter().filter(|link| link.lag.entries > 0).collect();
         let sinks: Vec<&SinkStatus> = sinks.iter().filter(|sink| sink.lag.entries > 0).collect();
         let link_positions = links.iter().map(|link| {
@@ -110,6 +112,20 @@ impl Cluster {
             "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}; {advice}",
             waited.as_secs(),
             records(link.lag.entries)
+        ))
+    }
+
+    /// Describes a sink whose destination hangs, but which still counts as running because its `stall_after` is long.
+    fn unanswered_sink(&self, sink: &SinkStatus) -> Option<String> {
+        let SinkStatus { name, tree, state, failures, .. } = sink;
+        if state != "running" || *failures > 0 {
+            return None;
+        }
+        let handle = self.0.sinks.handle(&TreeName::new(tree).ok()?, &SinkName::new(name).ok()?).ok()?;
+        let seconds = handle.unanswered_for().filter(|waited| *waited >= STALLED_AFTER)?.as_secs();
+        Some(format!(
+            "sink {name} ({tree}) has had no response for {seconds} s; check its destination, or run `tidewire \
+             sinks restart {name} --tree {tree}`"
         ))
     }
 
@@ -190,7 +206,7 @@ fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
     let SinkStatus { name, tree, state, .. } = sink;
     let advice = match (state.as_str(), &sink.reason) {
         ("paused", _) => format!("run `tidewire sinks resume {name} --tree {tree}`"),
-        // Snapshot rows do not move the position. The sink itself notices a destination that stops accepting them.
+        // Snapshot rows do not move the position. `unanswered_sink` reports a destination that stops responding.
         ("running", Some(_)) if sink.failures == 0 => return None,
         ("running", _) => {
             format!("check its destination, or run `tidewire sinks restart {name} --tree {tree}`")

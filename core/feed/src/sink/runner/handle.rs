@@ -30,6 +30,12 @@ impl SinkHandle {
         self.board.status()
     }
 
+    /// Returns how long the sink has been waiting for a response from its destination, if it is waiting.
+    #[doc(hidden)]
+    pub fn unanswered_for(&self) -> Option<Duration> {
+        Some(self.board.pump()?.status().waiting_since?.elapsed())
+    }
+
     /// Returns where the sink writes, if it names its destination.
     pub fn destination(&self) -> Option<&str> {
         self.board.destination.as_deref()
