@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::append::{Append, Appended, Creates, Prepared, Wanted};
 use super::decision::Decision;
 use super::handle::Stream;
+use super::json::check_items;
 use crate::error::Error;
 
 impl Stream {
@@ -16,6 +17,16 @@ impl Stream {
         let append = self.checked(Append { items, ..Append::default() }, &creates);
         let append = append.inspect_err(|error| self.count_if_refused(Err(error)))?;
         Ok(Arc::new(Wanted { append, creates }))
+    }
+
+    /// Checks whether the stream would accept an item, without appending it or counting a refusal.
+    pub(in crate::tree) fn check_item(&self, item: &Bytes) -> Result<(), Error> {
+        self.checked(Append { items: vec![item.clone()], ..Append::default() }, &Creates::IfMissing)?;
+        match self.info()? {
+            Some(info) if info.is_closed => Err(Appended::Closed(info.last).refusal(self.path())),
+            Some(info) => check_items(self.path(), &info.options, [&item[..]]),
+            None => Ok(()),
+        }
     }
 
     /// Prepares the append of a batch. Returns `None` if it needs a new epoch and `may_begin` is false.

@@ -127,6 +127,18 @@ impl Tree {
         self.commit_with(batch, None).await
     }
 
+    /// Checks the keys, values and items of a batch without writing them. Its conditions are ignored.
+    ///
+    /// # Errors
+    /// Returns the error for the first write that [`commit`](Self::commit) would reject.
+    #[doc(hidden)]
+    pub fn check_batch(&self, batch: Batch) -> Result<(), Error> {
+        if !batch.operations.is_empty() {
+            self.check_write(&self.mutations(batch.operations.into_iter())?)?;
+        }
+        batch.appends.into_iter().try_for_each(|(path, item)| self.stream(path).check_item(&item))
+    }
+
     /// Commits a batch atomically with `with`, a conditional write of internal keys.
     pub(crate) async fn commit_with(
         &self,

@@ -1,5 +1,6 @@
 //! The endpoint that runs several operations in one request.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -110,12 +111,19 @@ impl Api {
         let BatchRequest { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
         let count = steps.len();
         let Committed { version, appended, .. } = if atomic {
-            let mut batch = Batch::new();
-            steps.into_iter().try_for_each(|step| step.add_to(tree, &mut batch))?;
+            let mut batch = joined(tree, steps)?;
             for (key, condition) in conditions {
                 batch.require(key, condition);
             }
-            tree.commit(batch).await?
+            match tree.commit(batch).await {
+                Ok(committed) => committed,
+                Err(error) if may_concern_one_operation(&error) => {
+                    let (tree, bytes) = (tree.clone(), received.bytes.clone());
+                    let attributed = move || find_rejected(&tree, &bytes, &error).unwrap_or(error);
+                    return Err(self.tasks.blocking(attributed).await?.into());
+                }
+                Err(error) => return Err(error.into()),
+            }
         } else {
             one_by_one(tree, steps).await?
         };
@@ -131,6 +139,33 @@ impl Api {
     }
 }
 
+/// Returns `false` for the errors that are about the site or about a condition.
+fn may_concern_one_operation(error: &Error) -> bool {
+    use ErrorKind::{Conflict, Invalid, Refused, TooLarge};
+    error.detail().is_none() && matches!(error.kind(), Invalid | Refused | TooLarge | Conflict)
+}
+
+/// Finds the operation for which the tree rejected a batch with `error`, and returns the error with its index.
+///
+/// The request is parsed again, so that a batch that succeeds need not keep a copy of its operations.
+fn find_rejected(tree: &Tree, request: &[u8], error: &Error) -> Option<Error> {
+    let mut keys = BTreeSet::new();
+    parse(request).ok()?.steps.into_iter().enumerate().find_map(|(index, step)| {
+        if let BatchStep::Write(
+            Operation::Set(key, _) | Operation::SetWith(key, ..) | Operation::Delete(key),
+            _,
+        ) = &step
+            && !keys.insert(key.clone())
+            && error.kind() == ErrorKind::Invalid
+        {
+            return Some(in_operation(index, error));
+        }
+        let mut alone = Batch::new();
+        let own = step.add_to(tree, &mut alone).and_then(|()| tree.check_batch(alone)).err()?;
+        (own.kind() == error.kind()).then(|| in_operation(index, &own))
+    })
+}
+
 /// Commits the operations separately and in order. Returns the version of the last one.
 async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Error> {
     let (count, mut appended) = (steps.len(), Vec::new());
@@ -142,9 +177,8 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
             tree.commit(batch).await
         };
         let mut committed = committed.await.map_err(|error| {
-            error.reworded(format!(
-                "{done} of {count} operations were applied, and the next one failed: {error}"
-            ))
+            let message = format!("{done} of {count} operations were applied, and this one failed: {error}");
+            in_operation(done, &error.reworded(message))
         })?;
         appended.append(&mut committed.appended);
         last = Ok(committed);
@@ -156,9 +190,13 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
 
 /// Operations that are written at once.
 pub(in crate::http) fn batch_of(tree: &Tree, operations: Vec<OperationJson>) -> Result<Batch, Error> {
+    joined(tree, steps_of(operations)?)
+}
+
+fn joined(tree: &Tree, steps: Vec<BatchStep>) -> Result<Batch, Error> {
     let mut batch = Batch::new();
-    for step in steps_of(operations)? {
-        step.add_to(tree, &mut batch)?;
+    for (index, step) in steps.into_iter().enumerate() {
+        step.add_to(tree, &mut batch).map_err(|error| in_operation(index, &error))?;
     }
     Ok(batch)
 }

@@ -1,6 +1,7 @@
 //! Tests the API through a real socket, with a tree on an in-memory disk.
 
 mod access;
+mod batch_errors;
 mod browsers;
 mod dashboard;
 mod encodings;
