@@ -2,6 +2,7 @@
 
 mod appending;
 mod consumers;
+mod dumps;
 mod epochs;
 mod forwarded_appends;
 mod gaps;

@@ -61,6 +61,7 @@ impl Cluster {
         for tree in self.trees() {
             reasons.extend(stalled_writer(&tree));
             reasons.extend(stalled_snapshot(&tree));
+            reasons.extend(stalled_load(&tree));
             reasons.extend(self.long_waits(&tree));
             reasons.extend(stalled_consumers(&tree));
         }
@@ -199,6 +200,17 @@ fn stalled_snapshot(tree: &Tree) -> Option<String> {
              cause, and the node retries automatically"
         )
     })
+}
+
+/// Describes the streams that an interrupted `load` has left without some of their items.
+fn stalled_load(tree: &Tree) -> Option<String> {
+    let (name, paths) = (&tree.identity().tree, tree.half_loaded_streams(STALLED_AFTER));
+    let (path, others) = paths.split_first()?;
+    let others = if others.is_empty() { String::new() } else { format!(" (and {} more)", others.len()) };
+    Some(format!(
+        "tree {name}: the stream {path:?}{others} is only partly loaded, so its readers and consumers stop at the \
+         first missing item; run `tidewire load` again, or `tidewire streams delete {path:?} --tree {name}`"
+    ))
 }
 
 /// Describes a sink that has made no progress, unless its state is already reported as a problem.

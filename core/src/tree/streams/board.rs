@@ -14,6 +14,7 @@ use super::position::StreamEpoch;
 use super::records::{StreamState, read};
 use super::room::Largest;
 use super::rules::rule_for;
+use super::transfer::UnfinishedLoads;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
@@ -85,6 +86,7 @@ pub(in crate::tree) struct Streams {
     /// Streams that a fork has released. The fork may have a different home, so each stream's own home removes the
     /// items.
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
+    pub(super) loads: UnfinishedLoads,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
@@ -109,6 +111,7 @@ impl Streams {
             rules: config.limits.stream_rules.clone(),
             touched: Mutex::default(),
             released: Mutex::default(),
+            loads: UnfinishedLoads::default(),
             gauges: config.tree_metrics.streams.of(&config.name, state.stream_bytes()),
             largest: tokio::sync::Mutex::default(),
             opened: config.clock.last(),

@@ -73,7 +73,7 @@ async fn watch(tree: Weak<TreeInner>) {
     }
 }
 
-/// Finds the streams that can expire, and ends deletions that a crash has interrupted.
+/// Finds the streams that can expire or are half loaded, and ends deletions that a crash has interrupted.
 async fn look_around(tree: &Tree) {
     let mut after = None;
     while let Some(path) = tree.next_path("", after.as_deref()) {
@@ -87,6 +87,7 @@ async fn look_around(tree: &Tree) {
         {
             tree.0.streams.expiring.lock().insert(stream.path.clone());
         }
+        stream.find_unfinished_load();
         after = Some(path);
         tokio::task::yield_now().await;
     }

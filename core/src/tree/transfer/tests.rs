@@ -327,3 +327,25 @@ async fn text_in_a_json_stream_and_slashes_around_a_path_are_imported_unchanged(
     import(&target, &records).await.expect("imported");
     assert_eq!(items(&target, target.stream_path("/old/"))[0].1, "text that release 0.2 accepted");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_counts_as_half_loaded_while_it_lacks_items_and_its_import_is_idle() {
+    let (_sites, source, target) = pair().await;
+    append(&source, "s", "1 2 3").await;
+    let (records, idle) = (exported(&source), Duration::from_secs(30));
+    for record in records[..3].chunks(1) {
+        import(&target, record).await.expect("imported");
+        sleep(idle / 2).await;
+        assert_eq!(target.half_loaded_streams(idle), [""; 0], "a slow import is making progress");
+    }
+    sleep(idle).await;
+    assert_eq!(target.half_loaded_streams(idle), ["s"]);
+    target.stream("s").delete().await.expect("deleted");
+    assert_eq!(target.half_loaded_streams(idle), [""; 0]);
+
+    import(&target, &[&records[..2], &records[3..]].concat()).await.expect_err("the second item is missing");
+    sleep(idle).await;
+    assert_eq!(target.half_loaded_streams(idle), ["s"]);
+    import(&target, &records).await.expect("imported");
+    assert_eq!(target.half_loaded_streams(Duration::ZERO), [""; 0]);
+}

@@ -40,7 +40,9 @@ impl Stream {
             if stream.is_imported(&image).await? {
                 return stream.add_missing_rows(&image).await;
             }
-            stream.create_from(image).await
+            let created = stream.create_from(image).await;
+            stream.note_loading();
+            created
         })
         .await
     }
@@ -79,6 +81,7 @@ impl Stream {
         if missing.is_empty() || chain.stretches.last().is_some_and(|now| self.check_home(now).is_err()) {
             return Ok(());
         }
+        self.note_loading();
         self.check_room(&Append { items: vec![Bytes::new()], ..Append::default() }).await?;
         for (epoch, mutations) in missing {
             self.write_into(epoch, mutations).await?;
@@ -104,6 +107,7 @@ impl Stream {
                     self.trim(number + 1).await?
                 }
                 Some(number) => {
+                    self.note_gap(number);
                     let message = format!(
                         "item {number} of the stream {:?} is missing; load all lines of the stream, and of the \
                          stream that it was forked from",
@@ -116,6 +120,7 @@ impl Stream {
                 self.tree.0.streams.touched.lock().insert(self.path.clone());
             }
         }
+        self.note_loaded();
         self.clear().await
     }
 

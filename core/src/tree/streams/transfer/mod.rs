@@ -6,5 +6,7 @@
 mod export;
 mod image;
 mod import;
+mod unfinished;
 
 pub(in crate::tree) use export::{StreamDump, end_of_items, stream_of_key};
+pub(super) use unfinished::UnfinishedLoads;
