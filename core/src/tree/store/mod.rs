@@ -27,6 +27,8 @@ pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
 pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
 #[cfg(test)]
+pub(crate) use state::SCANNED;
+#[cfg(test)]
 pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::image::{EntryImage, RangeImage};
 pub(crate) use state::{GroupOutcome, State};

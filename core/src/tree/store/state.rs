@@ -33,6 +33,12 @@ use crate::dead_letters::Parked;
 use crate::id::{Lsn, OriginTag};
 use crate::record::Interest;
 
+#[cfg(test)]
+thread_local! {
+    /// The number of entries, including tombstones, that scans on this thread have visited.
+    pub(crate) static SCANNED: Cell<u64> = const { Cell::new(0) };
+}
+
 /// The number of keys and records that were ignored because they are outside the interest.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct UnheldCounts {
@@ -313,6 +319,8 @@ impl State {
                 met.set(true);
                 return false;
             }
+            #[cfg(test)]
+            SCANNED.set(SCANNED.get() + 1);
             let Some(value) = entry.value_at(now) else { return true };
             more = taken >= bytes;
             if !more {

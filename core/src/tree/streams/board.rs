@@ -8,6 +8,7 @@ use foldhash::fast::RandomState;
 use parking_lot::Mutex;
 
 use super::chain::Chain;
+use super::fork_search::ForkSearch;
 use super::keys::{Part, parse};
 use super::metrics::StreamGauges;
 use super::position::StreamEpoch;
@@ -86,6 +87,7 @@ pub(in crate::tree) struct Streams {
     /// Streams that a fork has released. The fork may have a different home, so each stream's own home removes the
     /// items.
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
+    pub(super) fork_search: ForkSearch,
     pub(super) loads: UnfinishedLoads,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
@@ -111,6 +113,7 @@ impl Streams {
             rules: config.limits.stream_rules.clone(),
             touched: Mutex::default(),
             released: Mutex::default(),
+            fork_search: ForkSearch::default(),
             loads: UnfinishedLoads::default(),
             gauges: config.tree_metrics.streams.of(&config.name, state.stream_bytes()),
             largest: tokio::sync::Mutex::default(),

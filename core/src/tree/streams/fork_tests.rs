@@ -317,3 +317,26 @@ async fn items_that_one_of_many_forks_releases_are_removed_in_the_background() {
         assert_eq!(rows(&tree) == 0, is_deleted);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn deleting_ten_times_as_many_forks_takes_no_more_work_for_each() {
+    let mut scanned_per_fork = Vec::new();
+    for forks in [200, 2_000] {
+        let mut site = crate::tree::tests::Site::new("a", 7);
+        site.limits = crate::limits::Limits::default();
+        let tree = site.open(std::sync::Arc::new(crate::disk::MemDisk::new())).await.expect("opens");
+        append_all(&tree, "s", &["item"]).await;
+        // The last few forks each visit all that remain, which is a fixed cost.
+        for number in 0..=forks + super::removing::FEW_FORKS {
+            fork(&tree, "s", &number.to_string(), Fork::default()).await;
+        }
+        tree.stream("s").delete().await.expect("deleted");
+        let before = crate::tree::store::SCANNED.get();
+        for number in 0..forks {
+            tree.stream(number.to_string()).delete().await.expect("deleted");
+        }
+        scanned_per_fork.push((crate::tree::store::SCANNED.get() - before) / forks as u64);
+        assert_eq!(texts(&tree, &forks.to_string()), ["item"]);
+    }
+    assert!(scanned_per_fork[1] <= scanned_per_fork[0] * 5 / 4, "{scanned_per_fork:?}");
+}

@@ -147,7 +147,7 @@ impl Tree {
         chain.is_kept = chain.stretches.is_empty()
             && chain.gone.iter().any(|epoch| {
                 let forks = keys::of_part(path, *epoch, Part::Fork);
-                !state.scan(&forks, None, (1, usize::MAX), 0).0.is_empty()
+                self.0.streams.fork_search.finds(&state, &forks, 1)
             });
         Ok(chain)
     }

@@ -16,6 +16,7 @@ mod decision;
 mod elsewhere;
 mod expiring;
 mod fork;
+mod fork_search;
 mod handle;
 mod json;
 mod keys;

@@ -193,9 +193,10 @@ impl Stream {
         if !is_trimmed && chain.removers.is_empty() {
             return Ok(false);
         }
+        self.tree.0.applied.settle();
         let has_many = |epoch: &StreamEpoch| {
             let forks = keys::of_part(self.path(), *epoch, Part::Fork);
-            self.tree.scan(&forks, None, FEW_FORKS + 1).len() > FEW_FORKS
+            self.tree.0.streams.fork_search.finds(&self.tree.0.applied.read(), &forks, FEW_FORKS + 1)
         };
         Ok(chain.known.iter().any(has_many))
     }
