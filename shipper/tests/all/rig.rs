@@ -18,6 +18,8 @@ use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, MemNetw
 use tidewire_core::tree::{Consistency, MergeMode, TreeIdentity};
 use tidewire_shipper::{Forward, Settings, ShipperConfig, ShipperHandle, ShipperMetrics, spawn};
 
+use crate::appends::LimitedSender;
+
 pub(crate) const PARTITIONS: u16 = 4;
 
 pub(crate) fn id(name: &str) -> ClusterId {
@@ -66,7 +68,8 @@ struct AgingReceiver(Box<dyn LinkReceiver>, Arc<AtomicBool>);
 impl Transport for Aging {
     async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
         let link = self.0.dial(target).await?;
-        Ok(Link { receiver: Box::new(AgingReceiver(link.receiver, self.1.clone())), ..link })
+        let receiver = Box::new(AgingReceiver(link.receiver, self.1.clone()));
+        Ok(Link { sender: Box::new(LimitedSender(link.sender)), receiver, ..link })
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
