@@ -7,7 +7,7 @@
 //!     #[serde(deny_unknown_fields)]
 //!     pub struct TreeConfig {
 //!         #[required]
-//!         /// Required: the name of the tree.
+//!         /// The name of the tree.
 //!         pub name: String,
 //!         /// How long a write waits for its dependencies.
 //!         #[bounds(between(seconds(1), hours(24)))]

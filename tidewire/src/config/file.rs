@@ -69,9 +69,9 @@ pub(super) fn parse_with(
     types: &Types,
 ) -> Result<LoadedConfig, ConfigError> {
     let (config, mut problems, reader) = read(text, environment, types)?;
-    let config = config.validate_with(types);
+    let config = config.validate_without(&reader.unreadable.sections, types);
     let broken_rules = config.as_ref().err().into_iter().flat_map(ConfigError::problems);
-    problems.extend(broken_rules.filter_map(|problem| reader.located(problem)));
+    problems.extend(broken_rules.map(|problem| reader.located(problem)));
     ConfigError::unless_empty(problems)?;
     Ok(LoadedConfig { config: config?, sources: reader.sources })
 }
@@ -285,11 +285,7 @@ impl ConfigReader<'_> {
                 for key in keys.into_iter().filter(|key| key.required) {
                     if table.is_none_or(|table| table.get(key.name).is_none()) {
                         let line = self.line(&path);
-                        let description = key.description();
-                        let meaning = description
-                            .trim_start_matches("Required")
-                            .trim_start_matches([':', ';', '.', ' ']);
-                        let message = format!("is missing; {} needs it: {meaning}", section.head());
+                        let message = format!("is missing; {} needs it: {}", section.head(), key.meaning());
                         self.problems.push(Problem { line, key: format!("{path}.{}", key.name), message });
                         self.unreadable.add(&path, Some(section));
                     }
@@ -305,12 +301,11 @@ impl ConfigReader<'_> {
         }
     }
 
-    /// Adds the line of the problem's key, or of the entry that contains it. Returns `None` if the problem is only a
-    /// consequence of another mistake.
-    fn located(&self, problem: &Problem) -> Option<Problem> {
-        let problem = self.unreadable.in_file(problem)?;
+    /// Adds the line of the problem's key, or of the entry that contains it.
+    fn located(&self, problem: &Problem) -> Problem {
+        let problem = self.unreadable.in_file(problem);
         let parent = problem.key.rsplit_once('.').map_or("", |(parent, _)| parent);
-        Some(Problem { line: self.line(&problem.key).or_else(|| self.line(parent)), ..problem })
+        Problem { line: self.line(&problem.key).or_else(|| self.line(parent)), ..problem }
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) struct UnreadableSections {
     /// The paths of the sections, such as `tls` or `trees[0]`.
     paths: BTreeSet<String>,
     /// The names of these sections, or of the sections that the user may have meant.
-    sections: BTreeSet<&'static str>,
+    pub(super) sections: BTreeSet<&'static str>,
 }
 
 impl UnreadableSections {
@@ -35,17 +35,10 @@ impl UnreadableSections {
         values.entry("cluster").or_insert_with(|| toml::toml! { id = "unnamed" }.into());
     }
 
-    /// Translates the key of a validation problem to its index in the original file. Returns `None` if the message
-    /// refers to a section that was removed.
-    pub(super) fn in_file(&self, problem: &Problem) -> Option<Problem> {
-        let names = |section| {
-            [format!("[{section}]"), format!(" {section}.")].iter().any(|name| problem.message.contains(name))
-        };
-        if self.sections.iter().any(names) {
-            return None;
-        }
+    /// Translates the key of a validation problem to its index in the original file.
+    pub(super) fn in_file(&self, problem: &Problem) -> Problem {
         let key = self.renumbered(&problem.key).unwrap_or_else(|| problem.key.clone());
-        Some(Problem { key, ..problem.clone() })
+        Problem { key, ..problem.clone() }
     }
 
     fn renumbered(&self, key: &str) -> Option<String> {

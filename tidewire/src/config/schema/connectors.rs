@@ -64,12 +64,8 @@ fn jsonl() -> Vec<SettingSchema> {
     use tidewire_connectors::jsonl::JsonlConfig;
 
     vec![
-        field!(
-            JsonlConfig,
-            path,
-            "Required: the file that lines are appended to, or \"-\" for standard output."
-        )
-        .required(),
+        field!(JsonlConfig, path, "The file that lines are appended to, or \"-\" for standard output.")
+            .required(),
         SettingSchema { kind: ROW_FORMATS, ..field!(JsonlConfig, format, ROW_FORMAT) },
         field!(JsonlConfig, schemas_enable, SCHEMAS_ENABLE),
         field!(JsonlConfig, columns, COLUMNS),
@@ -81,8 +77,7 @@ fn http() -> Vec<SettingSchema> {
     use tidewire_connectors::http::HttpConfig;
 
     vec![
-        field!(HttpConfig, url, "Required: the http:// or https:// URL that changes are posted to.")
-            .required(),
+        field!(HttpConfig, url, "The http:// or https:// URL that changes are posted to.").required(),
         field!(HttpConfig, batch, "The maximum number of changes per request. Default: 100.")
             .bounded(&between(1_u32, 1_000)),
         field!(
@@ -109,7 +104,7 @@ fn kafka() -> Vec<SettingSchema> {
         "The compression of batches: \"none\" (default), \"lz4\", \"snappy\" or \"zstd\".";
 
     vec![
-        field!(KafkaConfig, brokers, "Required: a comma-separated list of host:port addresses.").required(),
+        field!(KafkaConfig, brokers, "A comma-separated list of host:port addresses.").required(),
         field!(
             KafkaConfig,
             topic,

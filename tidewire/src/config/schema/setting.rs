@@ -44,8 +44,22 @@ impl SettingSchema {
         Self { previous: Some(previous), ..self }
     }
 
-    /// The first paragraph of the doc comment, on one line.
+    /// The text for the example, which also says whether the setting is required.
     pub(crate) fn description(&self) -> String {
+        if self.required { format!("Required: {}", self.meaning()) } else { self.summary() }
+    }
+
+    /// The summary with a lowercase first letter, to follow a colon.
+    pub(crate) fn meaning(&self) -> String {
+        let mut summary = self.summary();
+        if let Some(first) = summary.get_mut(..1) {
+            first.make_ascii_lowercase();
+        }
+        summary
+    }
+
+    /// The first paragraph of the doc comment, on one line.
+    fn summary(&self) -> String {
         self.doc.lines().map(str::trim).take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
     }
 }

@@ -148,7 +148,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct Identity {
         #[required]
-        /// Required: the name of this site, which cannot be changed later. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        /// The name of this site, which cannot be changed later. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub id: String,
         /// The directory for all stored data. A relative path is resolved against the working directory.
         pub data_dir: PathBuf = PathBuf::from("./data"),

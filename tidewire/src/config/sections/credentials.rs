@@ -99,10 +99,10 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct TokenConfig {
         #[required]
-        /// Required: a label that identifies the token in error messages.
+        /// A label that identifies the token in error messages.
         pub name: String,
         #[required]
-        /// Required: the file that contains the token. If it has several lines, each is a valid token.
+        /// The file that contains the token. If it has several lines, each is a valid token.
         pub file: PathBuf,
         /// "read" allows reads, "write" also allows writes, and "admin" allows every request.
         pub role: Role = Role::default(),

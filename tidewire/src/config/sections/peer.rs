@@ -23,7 +23,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct Peer {
         #[required]
-        /// Required: the cluster.id of the peer.
+        /// The cluster.id of the peer.
         pub id: String,
         /// The peer's listen.replication address, as https://HOST:PORT (http:// without TLS). Required unless send =
         /// false.

@@ -69,13 +69,13 @@ settings! {
     #[derive(Clone, Debug, PartialEq)]
     pub struct SinkConfig {
         #[required]
-        /// Required: the name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        /// The name under which the sink's position is stored. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub name: String,
         #[required]
-        /// Required: the tree whose changes the sink delivers.
+        /// The tree whose changes the sink delivers.
         pub tree: String,
         #[required]
-        /// Required: the kind of destination: "jsonl", "http", "kafka", or a type from a plugin.
+        /// The kind of destination: "jsonl", "http", "kafka", or a type from a plugin.
         #[serde(rename = "type")]
         pub kind: String,
         /// The delivery guarantee: "at_least_once" (default), or "exactly_once", which the kafka sink supports.

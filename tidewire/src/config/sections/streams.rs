@@ -36,7 +36,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct StreamRuleConfig {
         #[required]
-        /// Required: the path prefix of the streams that the rule applies to. "" matches all streams.
+        /// The path prefix of the streams that the rule applies to. "" matches all streams.
         pub prefix: String,
         /// Items that were appended longer ago than this are trimmed. Default: no limit.
         #[bounds(at_least(seconds(1)).message(|_, bounds| {

@@ -55,7 +55,7 @@ settings! {
     #[serde(deny_unknown_fields)]
     pub struct TreeConfig {
         #[required]
-        /// Required: the name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
+        /// The name of the tree. Must match `[a-z0-9][a-z0-9_.-]{0,62}`.
         pub name: String,
         /// The number of partitions that keys are hashed into, 1 to 64. Must be the same on every site. Fixed at
         /// creation.

@@ -176,6 +176,15 @@ fn a_misspelt_section_and_a_missing_key_hide_no_other_mistake() {
 }
 
 #[test]
+fn a_mistake_is_not_hidden_because_its_value_looks_like_an_unreadable_section() {
+    let text = "[cluster]\nid = \"a\"\n[listen]\nnames = [\"[trees]\"]\n[[trees]]\n[streams]\ntree = \"t\"";
+    let error = parse(text, std::iter::empty()).expect_err("wrong");
+    let keys: Vec<_> = error.problems().iter().map(|problem| &*problem.key).collect();
+    assert_eq!(keys, ["trees[0].name", "listen.names[0]"], "{error}");
+    assert!(error.to_string().contains("[[trees]] needs it: the name of the tree."), "{error}");
+}
+
+#[test]
 fn a_wrong_file_explains_itself() {
     for case in WHOLE {
         check(case.0, case);

@@ -11,6 +11,7 @@ use tidewire_core::id::{ClusterId, SinkName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 
 use super::peers::{is_loopback, mistakable, url_host};
+use super::problems::Problems;
 use super::sink_files::SinkFiles;
 use crate::config::declaration::DeclaredSection;
 use crate::config::sections::streams::check_rules;
@@ -27,7 +28,16 @@ impl ClusterConfig {
 
     /// Like [`validate`](Self::validate), but also accepts the plugins in `types`.
     pub(crate) fn validate_with(self, types: &Types) -> Result<Self, ConfigError> {
-        let mut problems = Vec::new();
+        self.validate_without(&BTreeSet::new(), types)
+    }
+
+    /// Validates a configuration from which the `unreadable` sections of its file are missing.
+    pub(in crate::config) fn validate_without(
+        self,
+        unreadable: &BTreeSet<&'static str>,
+        types: &Types,
+    ) -> Result<Self, ConfigError> {
+        let mut problems = Problems { found: Vec::new(), unreadable };
         check_name("cluster.id", ClusterId::new(&self.cluster.id), &mut problems);
         if self.cluster.data_dir.as_os_str().is_empty() {
             problems
@@ -61,20 +71,24 @@ impl ClusterConfig {
         self.check_peers(&mut problems);
         self.check_sinks(types, &mut problems);
         if let Err(invalid) = types.log_source(&self.log) {
-            let found = invalid.problems().iter();
-            problems.extend(found.map(|(key, message)| Problem::new(format!("log.{key}"), message.clone())));
+            for (key, message) in invalid.problems() {
+                problems.push_relying_on(&["log"], Problem::new(format!("log.{key}"), message.clone()));
+            }
         }
-        ConfigError::unless_empty(problems)?;
+        ConfigError::unless_empty(problems.found)?;
         Ok(self)
     }
 
-    fn check_listen(&self, problems: &mut Vec<Problem>) {
+    fn check_listen(&self, problems: &mut Problems<'_>) {
         let listen = &self.listen;
         if listen.http == listen.replication && listen.http.port() != 0 {
-            problems.push(Problem::new(
-                "listen.replication",
-                format!("{} is taken by listen.http; give each its own port", listen.replication),
-            ));
+            problems.push_relying_on(
+                &["listen"],
+                Problem::new(
+                    "listen.replication",
+                    format!("{} is taken by listen.http; give each its own port", listen.replication),
+                ),
+            );
         }
         for (key, address) in [("listen.http", listen.http), ("listen.replication", listen.replication)] {
             let secure = if key == "listen.http" { listen.http_tls } else { self.tls.is_set() };
@@ -82,26 +96,31 @@ impl ClusterConfig {
                 self.need_plaintext(key, &address, problems);
             }
         }
-        problems.extend(listen.client_problems(&self.tls));
+        if let Some((key, message)) = listen.certificate_problem(&self.tls) {
+            problems.push_relying_on(&["listen", "tls"], Problem::new(key, message));
+        }
+        problems.extend(listen.origin_problems());
     }
 
-    fn check_tls(&self, problems: &mut Vec<Problem>) {
+    fn check_tls(&self, problems: &mut Problems<'_>) {
         let TlsSettings { certificate, key, ca, .. } = &self.tls;
         let files = [("tls.certificate", certificate), ("tls.key", key), ("tls.ca", ca)];
         if files.iter().any(|(_, file)| file.is_some()) {
-            let missing = files.iter().filter(|(_, file)| file.is_none());
-            problems.extend(
-                missing.map(|(key, _)| Problem::new(*key, "is missing; [tls] needs certificate, key and ca")),
-            );
+            for (key, _) in files.iter().filter(|(_, file)| file.is_none()) {
+                problems.push_relying_on(
+                    &["tls"],
+                    Problem::new(*key, "is missing; [tls] needs certificate, key and ca"),
+                );
+            }
         }
     }
 
-    fn check_tokens(&self, problems: &mut Vec<Problem>) {
+    fn check_tokens(&self, problems: &mut Problems<'_>) {
         let (known, mut seen) = (self.tree_names(), BTreeSet::new());
         if self.listen.metrics_token && self.listen.token_file.is_none() && self.tokens.is_empty() {
             let message = "/metrics cannot require a token because none is configured; set listen.token_file or \
                 [[tokens]]";
-            problems.push(Problem::new("listen.metrics_token", message));
+            problems.push_relying_on(&["listen", "tokens"], Problem::new("listen.metrics_token", message));
         }
         for (index, token) in self.tokens.iter().enumerate() {
             let at = |key: &str| format!("tokens[{index}].{key}");
@@ -118,7 +137,7 @@ impl ClusterConfig {
                 ));
             }
             for name in token.trees.iter().filter(|name| !known.contains(&name.as_str())) {
-                problems.push(Problem::new(at("trees"), no_such_tree(name, &known)));
+                problems.push_relying_on(&["trees"], Problem::new(at("trees"), no_such_tree(name, &known)));
             }
             if token.role == Role::Admin && !token.trees.is_empty() {
                 let message =
@@ -132,10 +151,10 @@ impl ClusterConfig {
         self.trees.iter().map(|tree| tree.name.as_str()).collect()
     }
 
-    fn check_streams(&self, problems: &mut Vec<Problem>) {
+    fn check_streams(&self, problems: &mut Problems<'_>) {
         let known = self.tree_names();
         if let Some(name) = self.streams.tree.as_ref().filter(|name| !known.contains(&name.as_str())) {
-            problems.push(Problem::new("streams.tree", no_such_tree(name, &known)));
+            problems.push_relying_on(&["trees"], Problem::new("streams.tree", no_such_tree(name, &known)));
         }
         self.streams.check_bounds("streams", problems);
         check_rules(&self.stream_rules, problems);
@@ -153,14 +172,14 @@ impl ClusterConfig {
         }
     }
 
-    fn need_plaintext(&self, key: &str, address: &dyn Display, problems: &mut Vec<Problem>) {
+    fn need_plaintext(&self, key: &str, address: &dyn Display, problems: &mut Problems<'_>) {
         if !self.listen.insecure_plaintext {
             let way = match key {
                 "listen.http" => "set listen.http_tls = true, ",
                 "listen.replication" => "set the files in [tls], ",
                 _ => "use https:// and set the files in [tls], ",
             };
-            problems.push(Problem::new(
+            problems.push_relying_on(&["listen", "tls"], Problem::new(
                 key,
                 format!(
                     "{address} can be reached from other machines without TLS; {way}use a loopback address, or set \
@@ -170,7 +189,7 @@ impl ClusterConfig {
         }
     }
 
-    fn check_peers(&self, problems: &mut Vec<Problem>) {
+    fn check_peers(&self, problems: &mut Problems<'_>) {
         let most = MAX_KNOWN_CLUSTERS - 1;
         if self.peers.len() > most {
             problems.push(Problem::new(
@@ -205,29 +224,29 @@ impl ClusterConfig {
         }
     }
 
-    fn check_peer_trees(&self, peer: &Peer, at: &dyn Fn(&str) -> String, problems: &mut Vec<Problem>) {
+    fn check_peer_trees(&self, peer: &Peer, at: &dyn Fn(&str) -> String, problems: &mut Problems<'_>) {
         let known = self.tree_names();
         let listed = peer.trees.iter().map(|name| ("trees", name));
         let rights = peer.rights.iter().map(|right| ("rights", &right.tree));
         for (key, name) in listed.chain(rights).filter(|(_, name)| !known.contains(&name.as_str())) {
-            problems.push(Problem::new(at(key), no_such_tree(name, &known)));
+            problems.push_relying_on(&["trees"], Problem::new(at(key), no_such_tree(name, &known)));
         }
     }
 
-    fn check_peer_url(&self, peer: &Peer, key: &str, problems: &mut Vec<Problem>) {
+    fn check_peer_url(&self, peer: &Peer, key: &str, problems: &mut Problems<'_>) {
         match peer.own_url().map(url_host) {
             None => {}
             Some(Err(message)) => problems.push(Problem::new(key, message)),
             Some(Ok(_)) if peer.uses_tls() && !self.tls.is_set() => {
                 let message = "requires TLS, but this site has no certificate; set the files in [tls]";
-                problems.push(Problem::new(key, message));
+                problems.push_relying_on(&["tls"], Problem::new(key, message));
             }
             Some(Ok(host)) if peer.uses_tls() || is_loopback(host) => {}
             Some(Ok(host)) => self.need_plaintext(key, &host, problems),
         }
     }
 
-    fn check_sinks(&self, types: &Types, problems: &mut Vec<Problem>) {
+    fn check_sinks(&self, types: &Types, problems: &mut Problems<'_>) {
         let known = self.tree_names();
         let (mut seen, mut files) = (BTreeSet::new(), SinkFiles::new(&self.cluster.data_dir));
         for (index, sink) in self.sinks.iter().enumerate() {
@@ -242,7 +261,8 @@ impl ClusterConfig {
                 problems.push(Problem::new(at("name"), message));
             }
             if !known.contains(&sink.tree.as_str()) {
-                problems.push(Problem::new(at("tree"), no_such_tree(&sink.tree, &known)));
+                problems
+                    .push_relying_on(&["trees"], Problem::new(at("tree"), no_such_tree(&sink.tree, &known)));
             }
             if sink.key_prefixes.iter().any(String::is_empty) {
                 let message = "contains an empty string, which matches every key; remove it";

@@ -1,11 +1,10 @@
-//! Checks the settings of `[listen]` that concern HTTP clients: the certificate and the CORS origins.
+//! Checks the CORS origins in `[listen]`.
 
-use crate::config::{Listen, Problem, TlsSettings};
+use crate::config::{Listen, Problem};
 
 impl Listen {
-    /// Returns the problems with the certificate and the CORS origins.
-    pub(super) fn client_problems(&self, tls: &TlsSettings) -> Vec<Problem> {
-        let certificate = self.certificate_problem(tls).map(|(key, message)| Problem::new(key, message));
+    /// Returns the problems with the CORS origins.
+    pub(super) fn origin_problems(&self) -> Vec<Problem> {
         let wrong = self.cors_origins.iter().enumerate().filter(|(_, origin)| !is_origin(origin));
         let origins = wrong.map(|(index, origin)| {
             Problem::new(
@@ -16,7 +15,7 @@ impl Listen {
                 ),
             )
         });
-        certificate.into_iter().chain(origins).collect()
+        origins.collect()
     }
 }
 
@@ -41,7 +40,7 @@ mod tests {
             assert!(!is_origin(wrong), "{wrong}");
         }
         let listen = Listen { cors_origins: vec!["*".into(), "app.example".into()], ..Listen::default() };
-        let problems = listen.client_problems(&TlsSettings::default());
+        let problems = listen.origin_problems();
         assert_eq!(problems.len(), 1);
     }
 }

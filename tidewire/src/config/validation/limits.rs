@@ -6,6 +6,7 @@ use tidewire_core::id::TreeName;
 use tidewire_core::limits::MAX_RECORD_BYTES_CEILING;
 
 use super::cluster::check_name;
+use super::problems::Problems;
 use crate::config::bounds::{Violation, between};
 use crate::config::declaration::DeclaredSection;
 use crate::config::sections::log::SMALLEST_SEGMENT;
@@ -13,7 +14,7 @@ use crate::config::{ByteSize, ClusterConfig, Problem};
 
 impl ClusterConfig {
     /// Checks the declared bounds of `[limits]`, `[tls]` and `[log]`, and the rules that relate their sizes.
-    pub(super) fn check_limits(&self, problems: &mut Vec<Problem>) {
+    pub(super) fn check_limits(&self, problems: &mut Problems<'_>) {
         let log = &self.log;
         let first_segment = between(SMALLEST_SEGMENT, log.segment_bytes_max)
             .check("segment_bytes_min", log.segment_bytes_min);
@@ -36,30 +37,30 @@ impl ClusterConfig {
         self.check_wal_max_bytes("log", log.wal_max_bytes, problems);
     }
 
-    fn check_pending_bytes(&self, problems: &mut Vec<Problem>) {
+    fn check_pending_bytes(&self, problems: &mut Problems<'_>) {
         let (pending, record) = (self.log.pending_bytes, self.limits.max_record_bytes);
         if pending < record && record.get() <= MAX_RECORD_BYTES_CEILING as u64 {
             let message = format!(
                 "{pending} cannot hold one record of limits.max_record_bytes = {record}; write \"{record}\" or more, \
                  or lower that limit"
             );
-            problems.push(Problem::new("log.pending_bytes", message));
+            problems.push_relying_on(&["limits", "log"], Problem::new("log.pending_bytes", message));
         }
     }
 
     /// Checks `wal_max_bytes` of the section at `at`, which is `[log]` or a tree.
-    fn check_wal_max_bytes(&self, at: &str, max_bytes: ByteSize, problems: &mut Vec<Problem>) {
+    fn check_wal_max_bytes(&self, at: &str, max_bytes: ByteSize, problems: &mut Problems<'_>) {
         let segment = self.log.segment_bytes_max;
         if max_bytes.get() > 0 && max_bytes < segment {
             let message = format!(
                 "{max_bytes} is less than one segment, log.segment_bytes_max = {segment}, which is always kept; use a \
                  larger size, or \"0B\" for no limit"
             );
-            problems.push(Problem::new(format!("{at}.wal_max_bytes"), message));
+            problems.push_relying_on(&["log"], Problem::new(format!("{at}.wal_max_bytes"), message));
         }
     }
 
-    pub(super) fn check_trees(&self, problems: &mut Vec<Problem>) {
+    pub(super) fn check_trees(&self, problems: &mut Problems<'_>) {
         let mut seen = BTreeSet::new();
         for (index, tree) in self.trees.iter().enumerate() {
             let at = |key: &str| format!("trees[{index}].{key}");

@@ -5,5 +5,6 @@ mod file_identity;
 mod http_clients;
 mod limits;
 pub(super) mod peers;
+mod problems;
 mod sink_files;
 mod transports;
