@@ -11,7 +11,7 @@ pub struct Frame {
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
     #[prost(
         oneof = "frame::Body",
-        tags = "2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18"
+        tags = "2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19"
     )]
     pub body: ::core::option::Option<frame::Body>,
 }
@@ -67,6 +67,9 @@ pub mod frame {
         /// Reply to an AppendRequest, sent when the items are durable or refused.
         #[prost(message, tag = "18")]
         AppendAnswer(super::AppendAnswer),
+        /// Either side: how far the sender and other sites have applied the tree. Requires the capability "reports".
+        #[prost(message, tag = "19")]
+        Reports(super::Reports),
     }
 }
 /// Identifies the caller and the tree. It contains no positions.
@@ -109,6 +112,7 @@ pub struct Hello {
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
+    /// - "reports": the caller sends and accepts Reports.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The other origins whose records the caller offers to forward on this link, never including the applier. If it is
@@ -180,6 +184,12 @@ pub struct Welcome {
     /// The applier's wall-clock time, as in Hello.
     #[prost(uint64, tag = "14")]
     pub clock_ms: u64,
+    /// The HLC at which the applier opened the tree, as in SiteReport. It is 0 for an older version.
+    #[prost(uint64, tag = "15")]
+    pub run: u64,
+    /// Whether the applier is waiting for a snapshot to fill some of its keys, as in SiteReport.
+    #[prost(bool, tag = "16")]
+    pub incomplete: bool,
 }
 /// The conditions under which the shipper sends a snapshot instead of pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -388,6 +398,54 @@ pub struct Ack {
     /// origins that it can forward.
     #[prost(fixed64, repeated, tag = "9")]
     pub wanted: ::prost::alloc::vec::Vec<u64>,
+}
+/// The reports that have changed since the session's last Reports frame, or all of them at the start of a session. A
+/// shipper sends none during a snapshot, and ignores those that it receives then.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Reports {
+    /// The sender's own report, and those of other sites that it passes on unchanged. At most 256.
+    #[prost(message, repeated, tag = "1")]
+    pub reports: ::prost::alloc::vec::Vec<SiteReport>,
+}
+/// A site's description of its own copy of the tree. Heartbeats alone do not cause a new one.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SiteReport {
+    /// The name of the site.
+    #[prost(string, tag = "1")]
+    pub site: ::prost::alloc::string::String,
+    /// An HLC of the site's clock. A report replaces those with a lower value. A site that receives its own report from an
+    /// earlier run makes a new one with a higher value.
+    #[prost(uint64, tag = "2")]
+    pub as_of: u64,
+    /// The HLC at which the site opened the tree. The frontier can fall only between two runs.
+    #[prost(uint64, tag = "3")]
+    pub run: u64,
+    /// For each origin, the HLC up to which the site has every write on disk. It ends before the first dead letter.
+    #[prost(message, repeated, tag = "4")]
+    pub frontier: ::prost::alloc::vec::Vec<OriginHlc>,
+    /// The sorted prefixes of the keys that the site holds, or empty for all keys.
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub interest: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// Whether the site is waiting for a snapshot to fill some of these keys, so that it lacks writes below its frontier.
+    #[prost(bool, tag = "6")]
+    pub incomplete: bool,
+    /// For each origin, the HLC of the newest write that the site has seen. Every site keeps reporting its frontier until
+    /// it covers these writes.
+    #[prost(message, repeated, tag = "7")]
+    pub newest: ::prost::alloc::vec::Vec<OriginHlc>,
+    /// Data of other components. At most 16 attachments with 256 KiB in total. Unknown ones are passed on.
+    #[prost(message, repeated, tag = "8")]
+    pub attachments: ::prost::alloc::vec::Vec<ReportAttachment>,
+}
+/// Data that travels with a report.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportAttachment {
+    /// The name, which determines the type of the data. At most 63 bytes.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// An encoded message.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub data: ::prost::bytes::Bytes,
 }
 /// The reason why an applier temporarily accepts no pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
