@@ -13,8 +13,8 @@ pub enum Forward {
     Never,
     /// Forward the writes of all other sites. Written as `true` in the configuration.
     Always,
-    /// Forward the origins that the peer requests after waiting too long for them. Written as `"on_demand"` in the
-    /// configuration.
+    /// Forward the origins that the peer requests after missing their writes for too long. Written as `"on_demand"` in
+    /// the configuration, where it is the default.
     OnDemand,
 }
 

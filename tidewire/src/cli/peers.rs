@@ -11,7 +11,7 @@ use super::client::{Client, Connection, segment};
 use super::printable::on_one_line;
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
-use crate::config::TreeRight;
+use crate::config::{Forward, TreeRight};
 use crate::status::{Member, PeerSource};
 
 /// The commands about peers.
@@ -60,10 +60,10 @@ pub(crate) struct AddPeerArgs {
     /// Replicate only this tree; may be repeated
     #[arg(long = "tree", value_name = "TREE")]
     trees: Vec<String>,
-    /// Also forward writes from other sites: all of them (true), or those that the peer requests (on_demand)
-    #[arg(long, value_name = "true|on_demand", num_args = 0..=1, require_equals = true, default_value = "false",
+    /// Forward writes from other sites: all (true), none (false), or by default those that the peer requests
+    #[arg(long, value_name = "true|false|on_demand", num_args = 0..=1, require_equals = true,
           default_missing_value = "true")]
-    forward: String,
+    forward: Option<String>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -181,10 +181,12 @@ fn parse_right(given: &str) -> Result<TreeRight, String> {
 }
 
 fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let forward = match args.forward.as_str() {
-        "true" => json!(true),
-        "false" => json!(false),
-        other => json!(other),
+    let forward = match args.forward.as_deref() {
+        Some("true") => json!(true),
+        Some("false") => json!(false),
+        Some(other) => json!(other),
+        None if args.peer_url.is_some() => json!(Forward::OnDemand),
+        None => json!(false),
     };
     let mut peer = json!({
         "id": args.id, "url": args.peer_url, "send": args.peer_url.is_some(), "trees": args.trees,

@@ -197,7 +197,8 @@ impl PeerRegistry {
             },
             paused: entry.note.paused,
             sealed: entry.note.sealed,
-            peer: entry.peer().cloned(),
+            // Nothing is forwarded to a peer that nothing is sent to, whatever the default says.
+            peer: entry.peer().cloned().map(|peer| if peer.send { peer } else { peer.forward(false) }),
         };
         self.0.iter().map(show).collect()
     }

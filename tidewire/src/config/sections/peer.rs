@@ -47,11 +47,11 @@ settings! {
         pub receive: bool = true,
         /// The trees to replicate with the peer. An empty list means all trees.
         pub trees: Vec<String> = Vec::new(),
-        /// If true, writes from other sites are forwarded to the peer too. "on_demand" forwards only those that it
-        /// requests.
+        /// Which writes from other sites are forwarded to the peer: those that it requests ("on_demand"), all (true) or
+        /// none (false).
         ///
-        /// Use this for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
-        pub forward: Forward = Forward::Never,
+        /// Use `true` for sites that have no direct link to each other. A peer's own writes are never forwarded to it.
+        pub forward: Forward = Forward::OnDemand,
         /// If false, only the peer's own writes are accepted from it, and it cannot seed a tree on this site.
         #[serde(skip_serializing_if = "is_yes")]
         pub accept_forwarded: bool = true,
@@ -68,7 +68,7 @@ settings! {
 }
 
 impl Peer {
-    /// Creates a peer that replicates all trees in both directions.
+    /// Creates a peer that replicates all trees in both directions, and is forwarded the writes that it requests.
     pub fn new(id: impl Into<String>, url: impl Into<String>) -> Self {
         Self { url: Some(url.into()), ..Self::with_defaults(id.into()) }
     }

@@ -22,7 +22,7 @@ impl Peer {
                 format!("{message} {:?}, or write send = false to only receive from it", self.id),
             ));
         }
-        if self.forward != Forward::Never && !self.send {
+        if self.forward == Forward::Always && !self.send {
             let message = "nothing is sent to this peer, so nothing can be forwarded; write send = true, or forward = \
                 false";
             problems.push(("forward", message.to_owned()));
