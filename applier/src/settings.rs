@@ -56,8 +56,8 @@ pub struct Settings {
     pub max_page_bytes: usize,
     /// The maximum size of a record, which is the tree's own limit. Larger records are not applied.
     pub max_record_bytes: usize,
-    /// How long a group waits for another site's writes before they are requested from peers that forward on demand.
-    /// Zero disables these requests.
+    /// How long another site's writes may be missing before they are requested from peers that forward on demand. Zero
+    /// disables these requests.
     pub relay_after: Duration,
     /// How long a group waits for its dependencies, or `None` to wait indefinitely.
     ///

@@ -43,6 +43,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) knows_streams: bool,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
+    /// Whether it accepts announcements of the records that this site has.
+    pub(crate) takes_holdings: bool,
     /// Whether it accepts a forwarded append in several parts.
     pub(crate) joins_appends: bool,
     /// Whether it exchanges reports.
@@ -80,6 +82,7 @@ pub(crate) fn hello(
         (partial, wire::PARTIAL),
         (true, wire::STREAMS),
         (true, wire::VERIFY),
+        (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
@@ -178,6 +181,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         unpacks: welcome.capabilities.iter().any(|capability| capability == ZSTD),
         knows_streams: welcome.capabilities.iter().any(|capability| capability == wire::STREAMS),
         compares: welcome.capabilities.iter().any(|capability| capability == wire::VERIFY),
+        takes_holdings: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
         joins_appends: welcome.capabilities.iter().any(|capability| capability == wire::APPEND_PARTS),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,

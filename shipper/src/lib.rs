@@ -69,6 +69,7 @@ mod error;
 mod forward;
 mod handle;
 mod handshake;
+mod holdings;
 mod metrics;
 mod outbox;
 mod peer_client;

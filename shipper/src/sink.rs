@@ -1,62 +1,34 @@
 //! [`Shipper`]: the sink that sends the log to a peer's applier. This is the I/O around the session state machine.
 
+mod config;
 mod renewal;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use tidewire_core::clock::WallClock;
 use tidewire_core::error::{LinkError, SinkError, SinkErrorKind};
 use tidewire_core::feed::{Batch, Cursor};
-use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag};
-use tidewire_core::sink::{RetrySignal, Sink, SinkContext};
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Transport};
+use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
+use tidewire_core::sink::{Sink, SinkContext};
+use tidewire_core::transport::{Link, LinkReceiver};
 use tidewire_core::tree::{Located, LogView};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+pub use self::config::{Hold, ShipperConfig};
 use self::renewal::RENEWAL;
 use crate::dial::{DialedPeer, part};
 use crate::error::ShipError;
 use crate::forward::Forward;
 use crate::handshake::{self, PeerWelcome};
-use crate::metrics::{PeerMetrics, ShipperMetrics};
+use crate::holdings::HoldingsAnnouncer;
+use crate::metrics::PeerMetrics;
 use crate::outbox::Outbox;
 use crate::relief::MemoryRelief;
 use crate::reporting::Reporting;
 use crate::route::{Route, held_of};
 use crate::session::Session;
-use crate::settings::Settings;
 use crate::status::StatusBoard;
-
-/// A callback that retains the log from a position onward. It is called before reading and must take effect at once.
-pub type Hold = Arc<dyn Fn(Cursor) + Send + Sync>;
-
-/// The configuration and dependencies of a shipper. See the [crate documentation](crate) for an example.
-#[derive(Clone)]
-pub struct ShipperConfig {
-    /// The peer to ship to.
-    pub peer: DialTarget,
-    /// Whether to act as a relay and also send the writes of other sites. The peer's own writes are never sent.
-    pub forward: Forward,
-    /// Retains the log for the peer. Called with the position where shipping resumes, even if the peer had acknowledged
-    /// more before, and with the position where a snapshot for the peer begins.
-    pub hold: Hold,
-    /// The ID of this run of the process.
-    pub boot: BootId,
-    /// Returns all sites whose writes the log may contain. Called on each connect.
-    pub known_clusters: Arc<dyn Fn() -> Vec<ClusterId> + Send + Sync>,
-    /// The transport that connects to the peer.
-    pub transport: Arc<dyn Transport>,
-    /// The limits and timeouts.
-    pub settings: Settings,
-    /// The local wall clock, used to compute the lag in seconds.
-    pub wall: Arc<dyn WallClock>,
-    /// The metrics to update.
-    pub metrics: ShipperMetrics,
-    /// Signalled when this peer is reached. The shipper also retries early when another peer is reached.
-    pub news: RetrySignal,
-}
 
 /// A session with its link.
 struct OpenLink {
@@ -65,6 +37,8 @@ struct OpenLink {
     receiver: Box<dyn LinkReceiver>,
     log: Arc<dyn LogView>,
     reports: Reporting,
+    /// `None` if the peer is too old to accept holdings.
+    holdings: Option<HoldingsAnnouncer>,
 }
 
 /// The number of consecutive seeds after which the shipper backs off.
@@ -235,6 +209,8 @@ impl Shipper {
                 tracing::warn!(tree = %me.tree, %peer, reason, "an origin cannot be forwarded over a link");
             }
         }
+        let announcer = || HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());
+        let holdings = welcomed.takes_holdings.then(announcer);
         let settings = self.config.settings.clone();
         let session = Session::new(peer, me, welcomed, route, settings, Instant::now());
         self.live = Some(OpenLink {
@@ -243,8 +219,10 @@ impl Shipper {
             receiver: link.receiver,
             log: log.clone(),
             reports,
+            holdings,
         });
         self.stand_at = Instant::now();
+        self.announce_holdings();
         from
     }
 
@@ -304,12 +282,21 @@ impl Shipper {
             let ledger = session.ledger();
             self.board.moved(ledger.peer(), ledger.durable(), session.oldest(), session.waits());
         }
+        self.announce_holdings();
+    }
+
+    fn announce_holdings(&mut self) {
+        let Some(OpenLink { holdings: Some(holdings), outbox, log, .. }) = &mut self.live else { return };
+        let lag = || self.board.read().lag;
+        if let Some(frame) = holdings.next(&**log, lag, !outbox.is_empty(), Instant::now()) {
+            outbox.push(frame);
+        }
     }
 
     /// Waits for the next thing that happens on the link, and acts on it. Cancel-safe.
     async fn step(&mut self) -> Result<(), SinkError> {
         let peer = self.peer().clone();
-        let Some(OpenLink { session, outbox, receiver, log, reports }) = &mut self.live else {
+        let Some(OpenLink { session, outbox, receiver, log, reports, holdings }) = &mut self.live else {
             return self.live().map(drop);
         };
         let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
@@ -317,7 +304,10 @@ impl Shipper {
             self.live = None;
             return Err(SinkError::new_run("reconnecting to send a snapshot that frees the peer's memory"));
         }
-        let (deadline, check_at) = (session.deadline(), self.relief.check_at());
+        // Without a backlog, the pump's next batch leads to the announcement.
+        let announce_at = holdings.as_ref().filter(|_| session.has_backlog()).map(HoldingsAnnouncer::due_at);
+        let check_at = self.relief.check_at().into_iter().chain(announce_at).min();
+        let deadline = session.deadline();
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         let happened = tokio::select! { biased;
             frame = receiver.receive() => match frame {
@@ -339,6 +329,7 @@ impl Shipper {
             Ok(acknowledged) => {
                 if acknowledged {
                     self.board.heard(Instant::now());
+                    holdings.iter_mut().for_each(HoldingsAnnouncer::acknowledged);
                 }
                 self.flush();
                 self.show();
@@ -348,7 +339,10 @@ impl Shipper {
                 tracing::info!(%peer, origins = wanted.len(),
                     "the peer changed the origins that it requests");
                 self.asked.clone_from(&wanted);
-                Err(self.say_again(ShipError::Asked { peer, wanted }))
+                // Writes are waiting for the next session, so it starts without a backoff.
+                let asked = ShipError::Asked { peer, wanted };
+                self.board.failed(&asked);
+                Err(SinkError::new_run(asked.to_string()))
             }
             Err(error) => Err(self.fail(error)),
         }

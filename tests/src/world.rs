@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use tidewire::Peer;
+use tidewire::config::Table;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::transport::MemNetwork;
@@ -65,6 +67,19 @@ impl World {
             for other in ids.iter().filter(|other| **other != *site.id()).cloned().collect::<Vec<_>>() {
                 site.connect(&other);
             }
+        }
+        world
+    }
+
+    /// Like [`with_limits`](Self::with_limits), but each peer has the settings that a configuration file gives it when
+    /// only its id and URL are set.
+    pub fn with_default_peers(seed: u64, sites: usize, limits: &Limits) -> Self {
+        let mut world = Self::with_limits(seed, sites, limits);
+        let ids: Vec<_> = world.sites.iter().map(|site| site.id().clone()).collect();
+        for id in &ids {
+            let section: Table = format!("id = '{id}'\nurl = 'mem://{id}'").parse().expect("valid TOML");
+            let defaults: Peer = section.try_into().expect("a valid peer");
+            world.sites.iter_mut().for_each(|site| site.exchange(id, |peer| peer.clone_from(&defaults)));
         }
         world
     }

@@ -1,9 +1,9 @@
-//! [`Demands`]: decides which origins to request from relays because groups have waited too long for their writes. Does
+//! [`Demands`]: decides which origins to request from relays because their writes have been missing for too long. Does
 //! no I/O.
 //!
-//! A demand starts when a group has waited too long for an origin. It ends when the origin's direct link works again
-//! and no group is waiting for it. It also ends after a long period in which no group waited for the origin and no
-//! relay forwarded its writes.
+//! A demand starts when a group has waited too long for an origin, or when a gap is overdue (see `gaps`). It ends when
+//! the origin's direct link works again and nothing is missing. It also ends after a long period in which nothing was
+//! missing and no relay forwarded the origin's writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +21,7 @@ const UNUSED: Duration = Duration::from_mins(5);
 /// A demand for an origin's writes.
 #[derive(Debug)]
 struct Demand {
-    /// When a group last waited for the origin.
+    /// When the origin's writes were last missing.
     waited: Instant,
     /// When a relay last forwarded the origin's writes, or when the demand started.
     used: Instant,
@@ -55,6 +55,14 @@ impl Demands {
     /// Returns whether any demand is active. If so, the result of `look` can change just because time passes.
     pub(crate) fn is_asking(&self) -> bool {
         !self.demands.is_empty()
+    }
+
+    /// Starts or renews the demands for origins whose gaps are overdue.
+    pub(crate) fn insist(&mut self, origins: &BTreeSet<OriginTag>, now: Instant) {
+        for origin in origins {
+            self.demands.entry(*origin).or_insert(Demand { waited: now, used: now, heard: None }).waited =
+                now;
+        }
     }
 
     /// The origins to ask for now, given the groups that wait.

@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::admission::budget::{Budget, Permit};
 use crate::admission::faults::Attempts;
+use crate::admission::gaps::Gaps;
 use crate::admission::gate::page_cost;
 use crate::admission::stale_records::LeftOut;
 use crate::apply::exclusive_task::{Done, ExclusiveTask, Work};
@@ -56,6 +57,7 @@ pub(crate) struct Shared {
     pub(crate) seed: Mutex<Option<(ClusterId, u64)>>,
     pub(crate) attempts: Attempts,
     pub(crate) left_out: LeftOut,
+    pub(crate) gaps: Mutex<Gaps>,
 }
 
 /// Applies the writes that peers send to one tree.
@@ -166,8 +168,9 @@ impl Applier {
     /// The name of an origin, as far as it is known here.
     pub(crate) fn name(&self, origin: OriginTag) -> String {
         let Shared { identity, origins, .. } = &*self.0;
-        match origins.lock().get(&origin) {
-            Some((name, _)) => name.to_string(),
+        let enrolled = origins.lock().get(&origin).map(|(name, _)| name.clone());
+        match enrolled.or_else(|| self.gaps().name(origin)) {
+            Some(name) => name.to_string(),
             None if origin == identity.origin() => identity.cluster.to_string(),
             None => format!("an unknown site with tag {origin}"),
         }

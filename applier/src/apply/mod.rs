@@ -3,5 +3,6 @@
 pub(crate) mod applier;
 pub(crate) mod dead_lettering;
 pub(crate) mod exclusive_task;
+mod fetching;
 pub(crate) mod in_flight;
 pub(crate) mod runner;

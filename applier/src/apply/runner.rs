@@ -28,6 +28,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::admission::batch::Batch;
 use crate::admission::demand::Demands;
 use crate::admission::faults::TRIES;
+use crate::admission::gaps::{Gaps, Overdue};
 use crate::admission::gate::Gate;
 use crate::apply::applier::{Applier, AtRest, Message, Shared};
 use crate::apply::dead_lettering::{park_and_take_over, tell_given_up, tell_taken};
@@ -75,6 +76,7 @@ impl Applier {
         let shared = Arc::new(Shared {
             target,
             budget: Budget::new(settings.buffer_bytes, settings.max_page_bytes as u64),
+            gaps: Mutex::new(Gaps::new(settings.relay_after)),
             settings,
             metrics: metrics.clone(),
             origins: Mutex::default(),
@@ -391,8 +393,14 @@ impl Runner {
         let waiting = self.gate.waiting(&self.in_flight.reaches(self.shared.target.visible()));
         let Shared { identity, origins, .. } = &*self.shared;
         self.shared.metrics.show(identity, &origins.lock(), &waiting, &progress.frontier);
-        let wanted = self.demands.look(waiting.iter(), Instant::now());
+        let applier = Applier(self.shared.clone());
+        // A tree that cannot write has gaps through no fault of any link.
+        let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
+        self.demands.insist(&overdue.origins, Instant::now());
+        let mut wanted = self.demands.look(waiting.iter(), Instant::now());
+        applier.retain_requestable(&mut wanted);
+        let seed_from = overdue.seed_from.into_iter().next();
         let (stalled, epoch) = (self.stalled.clone(), self.epoch);
-        self.shared.view.set(Arc::new(View { progress, waiting, wanted, stalled, closed, epoch }));
+        self.shared.view.set(Arc::new(View { progress, waiting, wanted, seed_from, stalled, closed, epoch }));
     }
 }

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::apply::applier::Applier;
 use crate::apply::dead_lettering::judge;
+use crate::links::announcements::Announcements;
 use crate::links::enrolling::enroll;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
@@ -77,8 +78,9 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
         }
     };
     link.receiver.admitted();
-    let (slot, port) = (admission.slot.clone(), admission.port.clone());
+    let (applier, slot, port) = (admission.applier.clone(), admission.slot.clone(), admission.port.clone());
     open(link, admission, &server).await;
+    applier.gaps().disconnected(&port.peer, port.number, Instant::now());
     slot.leave(&port);
 }
 
@@ -105,6 +107,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
             return farewell(link.sender, link.receiver, vec![frame]).await;
         }
     };
+    server.register_source(&applier, &caller, &port);
     let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
     let mut view = applier.view();
     let now = view.get();
@@ -137,10 +140,21 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
     let barred = server.barred(tree);
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
     tracing::info!(%tree, %peer, session = %port.number, remote = link.remote, "link opened");
-    let (stop, said_at) = (server.stop.clone(), Instant::now());
+    let (stop, said_at, announcements) = (server.stop.clone(), Instant::now(), Announcements::new(&welcome));
     let Link { sender, receiver, .. } = link;
-    let mut running =
-        Running { sender, receiver, applier, slot, port, session, view, stop, reports, said_at };
+    let mut running = Running {
+        sender,
+        receiver,
+        applier,
+        slot,
+        port,
+        session,
+        view,
+        stop,
+        reports,
+        announcements,
+        said_at,
+    };
     let end = match running.send(Frame::new(running.port.number.get(), Body::Welcome(welcome))).await {
         Ok(()) => running.run().await,
         Err(end) => end,
@@ -189,6 +203,7 @@ pub(crate) struct Running {
     pub(crate) view: Follower<Arc<View>>,
     pub(crate) stop: CancellationToken,
     pub(super) reports: Option<ReportLink>,
+    pub(super) announcements: Announcements,
     /// When the last acknowledgement was sent.
     said_at: Instant,
 }
@@ -257,7 +272,7 @@ impl Running {
 
     fn take(&mut self, frame: Frame) -> Result<Pending, End> {
         self.slot.heard();
-        if self.take_reports(&frame)? {
+        if self.take_reports(&frame)? || self.hear_holdings(&frame)? {
             return Ok(Pending::default());
         }
         let target = self.applier.target();
@@ -317,6 +332,7 @@ impl Running {
             return Err(SHUTTING_DOWN);
         }
         self.check_epoch()?;
+        self.check_seed_request(&view)?;
         self.session.wish(&view.wanted);
         let pause = pause_of(&self.applier, &self.port, &view);
         self.slot.paused(pause.as_ref());
@@ -353,6 +369,9 @@ impl Running {
             End::Here(Ending::Refused(refusal)) => {
                 tracing::warn!(%tree, %peer, %session, %refusal, "link ended");
                 self.slot.refused(refusal);
+                if matches!(refusal.kind, RefusalKind::NotPermitted | RefusalKind::Reaped) {
+                    self.count_seed();
+                }
                 let view = self.view.get();
                 self.session.refuse(refusal, standing(&self.applier, &self.port, &view, None))
             }

@@ -1,5 +1,6 @@
 //! Incoming links: the server that accepts them, the task that serves each link, and the admin commands for peers.
 
+mod announcements;
 mod appending;
 pub(crate) mod comparing;
 mod enrolling;

@@ -51,6 +51,7 @@ impl Server {
             if !state.rights.set(peer, rights) {
                 return;
             }
+            state.update_gaps();
             for slot in state.peers.values().flat_map(|peer| peer.slots.values()) {
                 slot.end(Ending::Goodbye("the rights of a peer have changed"));
             }
@@ -94,6 +95,7 @@ impl Server {
     pub fn unseal(&self, cluster: &ClusterId) {
         let mut state = self.inner.state.lock();
         if state.sealed.remove(cluster) {
+            state.update_gaps();
             for slot in state.peers.values().flat_map(|peer| peer.slots.values()) {
                 slot.end(Ending::Goodbye("an origin was unsealed"));
             }

@@ -4,10 +4,12 @@
 //! chunks are acknowledged. While the seed is being merged into the tree, the last acknowledgement is repeated as a
 //! keep-alive.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::{ClusterId, Incarnation, OriginTag, TreeName};
+use tidewire_core::transport::wire;
 use tidewire_core::tree::{Imported, LateRows, Staging};
 use tokio::time::{Instant, sleep_until};
 
@@ -15,6 +17,8 @@ use crate::apply::applier::Applier;
 use crate::apply::exclusive_task::Work;
 use crate::links::link::{End, Running, SHUTTING_DOWN};
 use crate::links::port::Ending;
+use crate::links::server::ServerInner;
+use crate::protocol::hello::Caller;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::session::{Event, SeedFront};
 
@@ -49,11 +53,58 @@ impl Drop for Seeding {
     }
 }
 
+impl ServerInner {
+    /// Returns the conditions under which the caller should send a snapshot instead of pages: when its log lacks writes
+    /// that the tree needs, either its own or those of origins without a direct link. Returns `None` during another
+    /// seed, or if the caller may not forward writes.
+    pub(crate) fn snapshot_request(
+        &self,
+        applier: &Applier,
+        caller: &Caller,
+        carried: &BTreeMap<OriginTag, (ClusterId, Incarnation)>,
+    ) -> Option<wire::SnapshotRequest> {
+        if !applier.target().takes_seeds() || applier.seed().is_some() {
+            return None;
+        }
+        let wish = applier.target().seed_wish();
+        let progress = applier.target().progress();
+        let fills_gap = applier.overdue(&progress).seed_from.contains(&caller.peer);
+        let state = self.state.lock();
+        if !state.rights.forwards(&caller.peer) {
+            return None;
+        }
+        // If the peer named in the reseed command cannot seed the tree, any other peer may.
+        let cannot = |from: &ClusterId| {
+            let slot = state.peers.get(from).and_then(|peer| peer.slots.get(&caller.tree));
+            slot.is_some_and(|slot| slot.unfit().is_some())
+        };
+        let now = wish.is_some_and(|wish| wish.from.is_none_or(|from| from == caller.peer || cannot(&from)));
+        let linked = |name: &ClusterId| {
+            let slot = state.peers.get(name).and_then(|peer| peer.slots.get(&caller.tree));
+            slot.is_some_and(|slot| slot.is_live())
+        };
+        // Forwarding on demand needs no setting, so its seeds must not put the link at risk.
+        let may_seed = |name: &ClusterId| {
+            let (is_linked, gaps) = (linked(name), applier.gaps());
+            let is_down = !is_linked || gaps.is_overdue(name.tag(), &progress.watermarks, Instant::now());
+            is_down && gaps.may_seed(&caller.peer, name.tag(), &progress)
+        };
+        let here = |name: &ClusterId| {
+            *name == caller.peer || if caller.relays { may_seed(name) } else { !linked(name) }
+        };
+        let origins = carried.iter().filter(|(_, (name, _))| here(name)).map(|(origin, _)| origin.get());
+        Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect() })
+    }
+}
+
 impl Running {
     /// Receives and merges a seed. The session ends afterwards, whether or not that succeeds.
     pub(crate) async fn take_seed(&mut self, front: SeedFront) -> End {
         match self.receive_seed(front).await {
-            Ok(()) => End::Here(Ending::Goodbye("the snapshot was imported")),
+            Ok(()) => {
+                self.count_seed();
+                End::Here(Ending::Goodbye("the snapshot was imported"))
+            }
             Err(end) => end,
         }
     }

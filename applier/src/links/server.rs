@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag, SessionNumber, TreeName};
+use tidewire_core::id::{BootId, ClusterId, OriginTag, SessionNumber, TreeName};
 use tidewire_core::sink::RetrySignal;
 use tidewire_core::tasks::Tasks;
 use tidewire_core::transport::{CertificateNames, Link, Listener, PeerIdentity, wire};
@@ -47,7 +47,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(super) fn may_ship(&self, tree: &TreeName) -> bool {
+    pub(crate) fn may_ship(&self, tree: &TreeName) -> bool {
         self.trees.as_ref().is_none_or(|trees| trees.contains(tree))
     }
 
@@ -137,6 +137,7 @@ impl Server {
                 peer.slot(name, &applier);
             }
         }
+        state.update_gaps_of(&applier);
         state.trees.insert(tree, applier);
     }
 
@@ -169,6 +170,7 @@ impl Server {
                 slot.end(Ending::Refused(Refusal::new(RefusalKind::UnknownTree, detail)));
             }
         }
+        state.update_gaps();
     }
 
     /// Sets the names that identify a peer's certificate. If `required` is set, the peer must present a certificate
@@ -207,7 +209,9 @@ impl Server {
             let mut state = self.inner.state.lock();
             state.certificates.forget(peer);
             state.rights.forget(peer);
-            let Some(removed) = state.peers.remove(peer) else { return };
+            let removed = state.peers.remove(peer);
+            state.update_gaps();
+            let Some(removed) = removed else { return };
             let detail = format!("{peer} is no longer a peer of {}", self.inner.config.cluster);
             let mut forgotten = Vec::new();
             for (tree, slot) in &removed.slots {
@@ -233,7 +237,11 @@ impl Server {
     pub fn status(&self) -> Vec<ReceiveStatus> {
         let state = self.inner.state.lock();
         let slots = state.peers.values().flat_map(|peer| peer.slots.iter().map(|slot| (slot, peer.paused)));
-        slots.filter_map(|((tree, slot), paused)| Some(slot.status(state.trees.get(tree)?, paused))).collect()
+        let statuses = slots.filter_map(|((tree, slot), paused)| {
+            let applier = state.trees.get(tree)?;
+            Some(slot.status(applier, paused, |waiting| state.explain_wait(applier, waiting)))
+        });
+        statuses.collect()
     }
 
     /// Returns one reason for each peer that is known to be unable to seed `tree`, and the number of other peers that
@@ -336,38 +344,6 @@ impl ServerInner {
         }
         let proven = state.certificates.check(me, peer, identity, self.proves_identity);
         proven.inspect_err(|_| state.refused.note(remote, peer, identity))
-    }
-
-    /// Returns the conditions under which the caller should send a snapshot instead of pages: when its log lacks writes
-    /// that the tree needs, either its own or those of origins without a direct link. Returns `None` during another
-    /// seed, or if the caller may not forward writes.
-    pub(crate) fn snapshot_request(
-        &self,
-        applier: &Applier,
-        caller: &Caller,
-        carried: &BTreeMap<OriginTag, (ClusterId, Incarnation)>,
-    ) -> Option<wire::SnapshotRequest> {
-        if !applier.target().takes_seeds() || applier.seed().is_some() {
-            return None;
-        }
-        let wish = applier.target().seed_wish();
-        let state = self.state.lock();
-        if !state.rights.forwards(&caller.peer) {
-            return None;
-        }
-        // If the peer named in the reseed command cannot seed the tree, any other peer may.
-        let cannot = |from: &ClusterId| {
-            let slot = state.peers.get(from).and_then(|peer| peer.slots.get(&caller.tree));
-            slot.is_some_and(|slot| slot.unfit().is_some())
-        };
-        let now = wish.is_some_and(|wish| wish.from.is_none_or(|from| from == caller.peer || cannot(&from)));
-        let linked = |name: &ClusterId| {
-            let slot = state.peers.get(name).and_then(|peer| peer.slots.get(&caller.tree));
-            slot.is_some_and(|slot| slot.is_live())
-        };
-        let here = |name: &ClusterId| *name == caller.peer || !linked(name);
-        let origins = carried.iter().filter(|(_, (name, _))| here(name)).map(|(origin, _)| origin.get());
-        Some(wire::SnapshotRequest { now, origins: origins.collect() })
     }
 
     /// Opens the session of an enrolled caller. Repeats some checks, because the state may have changed since `admit`.

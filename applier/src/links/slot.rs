@@ -8,6 +8,7 @@ use tidewire_core::id::{BootId, ClusterId, Offset, OriginTag, PartitionId};
 use tidewire_core::transport::wire;
 use tokio::time::Instant;
 
+use crate::admission::gate::Waiting;
 use crate::apply::applier::Applier;
 use crate::links::loop_guard::LoopGuard;
 use crate::links::port::{Ending, Port};
@@ -16,6 +17,7 @@ use crate::observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 use crate::observe::view::View;
 use crate::protocol::boot_history::{Arrival, BootHistory};
 use crate::protocol::hello::Caller;
+use crate::protocol::holdings::Holdings;
 use crate::protocol::pause::{Pause, Stall};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
@@ -33,6 +35,8 @@ struct SlotState {
     wire: LoopGuard,
     /// The known end of the records that the peer has for this site.
     tails: BTreeMap<(OriginTag, PartitionId), Offset>,
+    /// The peer's latest announcement, and when it arrived.
+    holdings: Option<(Holdings, Instant)>,
     last_page: Option<Instant>,
     /// The bytes that the peer last reported as unsent, minus those received since.
     to_come: u64,
@@ -66,6 +70,7 @@ impl Slot {
             parted: None,
             wire: LoopGuard::default(),
             tails: BTreeMap::new(),
+            holdings: None,
             last_page: None,
             to_come: 0,
             pause: None,
@@ -95,7 +100,7 @@ impl Slot {
         }
         let now = Instant::now();
         state.heard = now;
-        state.parted = None;
+        (state.parted, state.holdings) = (None, None);
         state.wire.entered(now);
         if let Some(before) = state.live.replace(port.clone()) {
             before.end(Ending::Goodbye("replaced by a newer link"));
@@ -134,6 +139,17 @@ impl Slot {
         self.state.lock().live.is_some()
     }
 
+    /// Whether there is a session on which the peer has not fallen silent.
+    pub(crate) fn is_reachable(&self) -> bool {
+        let state = self.state.lock();
+        state.live.is_some() && state.heard.elapsed() < SILENT
+    }
+
+    /// Whether the peer's last session or frame was refused.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.state.lock().refused.is_some()
+    }
+
     /// The origins that the present session carries.
     pub(crate) fn carried(&self) -> Vec<OriginTag> {
         self.state.lock().live.iter().flat_map(|port| port.origins().collect::<Vec<_>>()).collect()
@@ -142,6 +158,21 @@ impl Slot {
     /// The origins whose records the peer has announced, in this session or an earlier one.
     pub(crate) fn announced(&self) -> BTreeSet<OriginTag> {
         self.state.lock().tails.keys().map(|(origin, _)| *origin).collect()
+    }
+
+    /// Records the peer's announcement of its holdings.
+    pub(crate) fn announces(&self, holdings: Holdings, view: &View) {
+        self.progress(view);
+        self.state.lock().holdings = Some((holdings, Instant::now()));
+    }
+
+    /// Stops counting the records of these origins as lag, because they will not be accepted.
+    pub(crate) fn forget_origins(&self, origins: &BTreeSet<OriginTag>) {
+        let mut state = self.state.lock();
+        state.tails.retain(|(origin, _), _| !origins.contains(origin));
+        if let Some((holdings, _)) = &mut state.holdings {
+            holdings.origins.retain(|origin, _| !origins.contains(origin));
+        }
     }
 
     /// Ends the session that is there.
@@ -254,15 +285,21 @@ impl Slot {
     }
 
     /// Returns the current status and refreshes the gauges. `rests` is whether an operator has paused the peer.
-    pub(crate) fn status(&self, applier: &Applier, rests: bool) -> ReceiveStatus {
+    /// `explain` describes a wait for dependencies, and may look at other slots.
+    pub(crate) fn status(
+        &self,
+        applier: &Applier,
+        rests: bool,
+        explain: impl FnOnce(&Waiting) -> String,
+    ) -> ReceiveStatus {
         let view = applier.view().get();
         applier.show_dead_letters();
         let series = applier.metrics(&self.peer);
+        let live = self.state.lock().live.clone();
+        let waiting = live.as_ref().and_then(|port| view.waiting(port).next());
+        let explanation = waiting.map(explain);
         let state = self.state.lock();
-        let entries = state.behind(&view);
-        let to_come = if entries > 0 { state.to_come } else { 0 };
-        let bytes = applier.queued(&self.peer).saturating_add(to_come);
-        let waiting = state.live.as_ref().and_then(|port| view.waiting(port).next());
+        let lag = state.lag(&view, applier.queued(&self.peer));
         let waits_for = waiting.map(|waiting| WaitsFor {
             origin: applier.name(waiting.on),
             hlc: waiting.until.to_string(),
@@ -272,7 +309,7 @@ impl Slot {
         let seed = applier.seed().filter(|(from, _)| *from == self.peer);
         let pause = state.pause.clone().or_else(|| view.stalled.as_deref().map(Stall::pause));
         let paused = pause.is_some() && state.live.is_some();
-        let (state_name, reason) = match (&state.refused, &state.live, pause, &waits_for) {
+        let (state_name, reason) = match (&state.refused, &state.live, pause, explanation) {
             _ if rests => {
                 (ReceiveState::Paused, Some("paused by the operator; received writes are kept".into()))
             }
@@ -288,32 +325,28 @@ impl Slot {
                 let said = format!("{} is not connected{}", self.peer, parted.unwrap_or_default());
                 (ReceiveState::Connecting, Some(said))
             }
-            (_, _, Some(Pause { kind, detail }), _) => (
-                ReceiveState::Waiting,
-                Some(format!("{} is asked to pause ({}): {detail}", self.peer, kind.name())),
-            ),
-            (_, _, _, Some(WaitsFor { origin, seconds, bytes, .. })) => {
-                let reason = format!("{bytes} bytes are waiting for writes from {origin} ({seconds:.1} s)");
+            (_, _, Some(Pause { kind, detail }), explanation) => {
+                let wait = explanation.map_or_else(String::new, |text| format!(". {text}"));
+                let reason = format!("{} is asked to pause ({}): {detail}{wait}", self.peer, kind.name());
                 (ReceiveState::Waiting, Some(reason))
             }
+            (_, _, _, Some(explanation)) => (ReceiveState::Waiting, Some(explanation)),
             _ if state.heard.elapsed() >= SILENT => {
                 let seconds = state.heard.elapsed().as_secs();
                 let reason =
                     format!("received nothing from {} for {seconds} s; its link may be down", self.peer);
                 (ReceiveState::Connecting, Some(reason))
             }
-            _ if entries > 0 => (ReceiveState::Streaming, None),
+            _ if lag.entries > 0 => (ReceiveState::Streaming, None),
             _ => (ReceiveState::CaughtUp, None),
         };
-        let caught_up = entries == 0 && state.live.is_some();
-        let seconds = if caught_up { 0.0 } else { state.caught_up.elapsed().as_secs_f64() };
         let status = ReceiveStatus {
             id: self.peer.to_string(),
             tree: applier.identity().tree.to_string(),
             direction: "receive",
             state: state_name,
             reason: state.with_left_out(reason, waits_for.is_some()),
-            lag: ReceiveLag { entries, bytes, seconds },
+            lag,
             waits_for,
             paused,
             applied_without_dependencies: series.gave_up.get(),
@@ -329,9 +362,26 @@ impl SlotState {
     /// Adds the excluded origins to the reason if there is no other reason, or if writes may be waiting for them.
     fn with_left_out(&self, reason: Option<String>, waits: bool) -> Option<String> {
         match (reason, &self.left_out) {
-            (Some(reason), Some(left_out)) if waits => Some(format!("{reason}; {left_out}")),
+            (Some(reason), Some(left_out)) if waits => Some(format!("{reason} Also, {left_out}")),
             (reason, left_out) => reason.or_else(|| left_out.clone()),
         }
+    }
+
+    /// Returns the lag. `queued` is the number of bytes that have arrived and are not applied.
+    fn lag(&self, view: &View, queued: u64) -> ReceiveLag {
+        let entries = self.behind(view);
+        let is_pending = |holdings: &Holdings| {
+            holdings.undelivered(&view.progress.watermarks).any(|(_, records)| records > 0)
+        };
+        if let Some((holdings, at)) = self.holdings.as_ref().filter(|(holdings, _)| is_pending(holdings)) {
+            // The sender knows best, because most of a backlog has not left its log.
+            let seconds = holdings.lag_seconds as f64 + at.elapsed().as_secs_f64();
+            return ReceiveLag { entries, bytes: holdings.lag_bytes, seconds };
+        }
+        let to_come = if entries > 0 { self.to_come } else { 0 };
+        let is_caught_up = entries == 0 && self.live.is_some();
+        let seconds = if is_caught_up { 0.0 } else { self.caught_up.elapsed().as_secs_f64() };
+        ReceiveLag { entries, bytes: queued.saturating_add(to_come), seconds }
     }
 
     /// Records that the peer is known to have and that are not applied.
@@ -343,6 +393,8 @@ impl SlotState {
         let behind =
             self.tails.iter().map(|((origin, partition), tail)| tail.since(applied(*origin, *partition)));
         // The offsets come from the peer and cannot be trusted not to overflow.
-        behind.fold(0, u64::saturating_add)
+        let by_pages = behind.fold(0, u64::saturating_add);
+        let announced = self.holdings.iter().flat_map(|(holdings, _)| holdings.undelivered(watermarks));
+        by_pages.max(announced.map(|(_, records)| records).fold(0, u64::saturating_add))
     }
 }

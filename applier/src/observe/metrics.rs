@@ -173,7 +173,7 @@ impl ApplierMetrics {
             ),
             lag_seconds: metrics.gauges(
                 "tidewire_receive_lag_seconds",
-                "Time since this site was last caught up with a peer; 0 while it is caught up",
+                "How far this site is behind a peer in time; 0 while it is caught up",
             ),
         }
     }

@@ -27,7 +27,8 @@ pub struct ReceiveLag {
     pub entries: u64,
     /// The number of bytes that the peer is known to have but that are not applied yet.
     pub bytes: u64,
-    /// The seconds since this site was last caught up with the peer, or 0 if it is caught up.
+    /// The age in seconds of the oldest missing record, as the peer announced it. Without an announcement, the time
+    /// since this site was last caught up. It is 0 if the site is caught up.
     pub seconds: f64,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidewire_core::dead_letters::Letter;
-use tidewire_core::id::OriginTag;
+use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::tree::Progress;
 
@@ -30,6 +30,8 @@ pub(crate) struct View {
     pub(crate) waiting: Vec<Waiting>,
     /// The origins whose writes neighbours are asked for.
     pub(crate) wanted: BTreeSet<OriginTag>,
+    /// The peer that is asked for a seed, to get writes that cannot be forwarded.
+    pub(crate) seed_from: Option<ClusterId>,
     /// Why the tree is currently not accepting writes.
     pub(crate) stalled: Option<Arc<Stall>>,
     /// Whether the applier has stopped.

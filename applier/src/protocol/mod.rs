@@ -5,6 +5,7 @@ pub(crate) mod boot_history;
 pub(crate) mod certificates;
 pub(crate) mod heartbeat;
 pub(crate) mod hello;
+pub(crate) mod holdings;
 pub(crate) mod pause;
 pub(crate) mod refusal;
 pub(crate) mod refusal_cause;

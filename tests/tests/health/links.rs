@@ -83,7 +83,7 @@ fn writes_that_wait_for_their_causes_name_the_missing_site_even_after_their_send
             &world,
             2,
             WorkKind::Receiving,
-            &["from b have waited", "writes from a", "restore the link"],
+            &["from b are held back", "writes from a, which is unreachable", "`tidewire peers retire a`"],
         );
         demand_stall(&world, 1, WorkKind::Sending, &["peer c (t)", "holding back"]);
         world.sites[1].crash().await;

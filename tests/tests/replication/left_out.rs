@@ -68,7 +68,7 @@ fn what_a_relay_is_asked_for_gets_in_though_its_own_writes_fill_the_buffer() {
             let mut world = chain(seed, Forward::OnDemand);
             world.start_all().await;
             causes_and_effects(&world).await;
-            assert!(reasons(&world)[1].contains("waiting for writes from"), "{:?}", reasons(&world));
+            assert!(reasons(&world)[1].contains("for writes from a"), "{:?}", reasons(&world));
             world.demand_convergence(20 * SECOND).await;
             world.demand_causal_order().await;
         });
@@ -94,7 +94,10 @@ fn a_link_that_waits_names_the_origin_that_is_left_out_and_goes_on_when_it_is_le
         assert_eq!(world.sites[RELAY].counter("tidewire_shipped_records_total"), shipped, "no new session");
         let [sends, takes] = reasons(&world);
         assert!(sends.contains("other sites") && sends.contains("of a are not forwarded"), "{sends}");
-        assert!(takes.contains("waiting for writes") && takes.contains("from a are not accepted"), "{takes}");
+        assert!(
+            takes.contains("s for writes from a") && takes.contains("from a are not accepted"),
+            "{takes}"
+        );
 
         let taker = world.sites[TAKER].cluster().expect("it runs");
         taker.remove_peer("a").await.expect("removed");

@@ -65,7 +65,7 @@ fn f15_a_site_asks_its_neighbours_for_what_a_cut_link_does_not_bring_until_it_is
         assert!(has(&world, 2, "alone"), "{}", world.account());
         put(&world, 2, "back").await;
         tokio::time::sleep(SECOND).await;
-        assert!(!has(&world, 0, "back"), "a has waited for nothing, so it has not asked");
+        assert!(!has(&world, 0, "back"), "a has missed nothing until now, so it has not asked");
 
         // The direct link is back: b is let off.
         world.heal().await;
@@ -106,9 +106,9 @@ fn f15_without_forwarding_the_status_names_what_is_waited_for_from_whom_since_wh
         let status = world.sites[2].cluster().expect("it runs").status();
         let said = status.health.reasons.join("\n");
         assert!(
-            said.contains("from b have waited")
-                && said.contains("writes from a")
-                && said.contains("a is connecting"),
+            said.contains("from b are held back")
+                && said.contains("writes from a, which is unreachable")
+                && said.contains("b could forward them if you set forward = \"on_demand\" for c there"),
             "{said}"
         );
         let status = world.sites[1].cluster().expect("it runs").status();

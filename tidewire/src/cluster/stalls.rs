@@ -11,7 +11,7 @@ use tidewire_core::tree::{ConsumerState, Tree};
 use tokio::time::{Instant, sleep};
 
 use super::handle::Cluster;
-use crate::status::{Direction, PeerState, PeerStatus, SinkStatus, WaitingStatus};
+use crate::status::{Direction, PeerState, PeerStatus, SinkStatus};
 
 /// The time between two samples.
 const SAMPLE_EVERY: Duration = Duration::from_secs(5);
@@ -96,8 +96,7 @@ impl Cluster {
             }
             (PeerState::Paused, _) => format!("run `tidewire peers resume {}` on {id}", self.id()),
             (PeerState::Connecting, Direction::Send) => format!(
-                "check that {id} is running and reachable, or run `tidewire peers seal {id}` if it is gone \
-                 permanently"
+                "check that {id} is running and reachable, or run `tidewire peers retire {id}` if it is lost"
             ),
             (PeerState::Connecting, Direction::Receive) => {
                 format!("check that {id} is running and can reach this site")
@@ -109,8 +108,14 @@ impl Cluster {
         };
         let work = if link.direction == Direction::Send { "send" } else { "receive" };
         let cause = link.reason.clone().unwrap_or_else(|| format!("the link is {}", link.state.name()));
+        // A cause that is written in sentences includes its own advice.
+        let cause = if cause.ends_with('.') && link.direction == Direction::Receive {
+            cause
+        } else {
+            format!("{cause}; {advice}")
+        };
         Some(format!(
-            "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}; {advice}",
+            "peer {id} ({tree}): nothing delivered for {} s, with {} to {work}: {cause}",
             waited.as_secs(),
             records(link.lag.entries)
         ))
@@ -130,25 +135,11 @@ impl Cluster {
         ))
     }
 
-    /// Describes each origin whose writes have long been waiting for the writes that they depend on.
+    /// Describes the writes that have long been missing although other writes depend on them or a peer has them.
     fn long_waits(&self, tree: &Tree) -> Vec<String> {
         let name = &tree.identity().tree;
-        let (waiting, now) = (self.0.links.waiting(name), self.0.links.wall.now_millis());
-        let describe = |WaitingStatus { origin, bytes, since_ms, waits_for, .. }| {
-            let seconds = Some(now.saturating_sub(since_ms) / 1_000)
-                .filter(|seconds| *seconds >= STALLED_AFTER.as_secs())?;
-            let sources: Vec<String> =
-                waits_for.from.iter().map(|from| format!("{} is {}", from.peer, from.state.name())).collect();
-            let sources =
-                if sources.is_empty() { "no peer sends them".to_owned() } else { sources.join(", ") };
-            let missing = waits_for.origin;
-            Some(format!(
-                "tree {name}: {bytes} bytes from {origin} have waited {seconds} s for writes from {missing}: \
-                 {sources}; restore the link from {missing}, or set forward = true for this site on a peer that \
-                 has those writes"
-            ))
-        };
-        waiting.into_iter().filter_map(describe).collect()
+        let missing = self.0.links.server().map(|server| server.missing_writes(name, STALLED_AFTER));
+        missing.into_iter().flatten().map(|description| format!("tree {name}: {description}")).collect()
     }
 
     /// Returns a health reason for each tree and sink with dead letters, which wait for an operator.

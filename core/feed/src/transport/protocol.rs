@@ -6,8 +6,16 @@ use super::{ZSTD, wire};
 pub const PROTOCOLS: Protocols = Protocols { lowest: 1, highest: 1 };
 
 /// The optional protocol features that this build supports.
-const CAPABILITIES: &[&str] =
-    &[ZSTD, wire::RELAY, wire::PARTIAL, wire::STREAMS, wire::VERIFY, wire::APPEND_PARTS, wire::REPORTS];
+const CAPABILITIES: &[&str] = &[
+    ZSTD,
+    wire::RELAY,
+    wire::PARTIAL,
+    wire::STREAMS,
+    wire::VERIFY,
+    wire::HOLDINGS,
+    wire::APPEND_PARTS,
+    wire::REPORTS,
+];
 
 /// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

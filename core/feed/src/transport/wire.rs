@@ -29,6 +29,9 @@ pub const STREAMS: &str = "streams";
 /// The capability of a site that answers digest requests, so that trees can be compared.
 pub const VERIFY: &str = "verify";
 
+/// The capability of a shipper that announces how many records it has of each origin.
+pub const HOLDINGS: &str = "holdings";
+
 /// The capability of a site that accepts a forwarded append in several parts.
 pub const APPEND_PARTS: &str = "append_parts";
 

@@ -1,0 +1,253 @@
+//! [`Gaps`]: finds the writes that a peer has and that do not reach this site, and decides how to get them. Does no I/O.
+//!
+//! Suppose that `c` sends its last write to `a` and dies before it reaches `b`. `a` announces 10 records of `c`, and `b`
+//! has 9, so `b` has a gap. If nothing arrives from `c` for `relay_after`, the gap is overdue and `b` asks its peers to
+//! forward `c`. If the log of `a` no longer has the write, `a` sends a seed instead.
+//!
+//! A new tree must get everything that its peers had when they first connected. It requests a seed for the writes that
+//! cannot be forwarded, because their origin is sealed here or because no peer forwards.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tidewire_core::causal::Watermarks;
+use tidewire_core::id::{ClusterId, OriginTag, SessionNumber};
+use tidewire_core::tree::Progress;
+use tokio::time::Instant;
+
+use crate::admission::sources::{Source, SourceTerms};
+use crate::protocol::holdings::{Holdings, covered};
+
+/// How the settings of this site treat other origins in one tree.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OriginRules {
+    /// The peers that may send the tree.
+    pub(crate) senders: BTreeSet<OriginTag>,
+    /// The other peers. Their writes are requested only if something waits for them.
+    pub(crate) non_senders: BTreeSet<OriginTag>,
+    pub(crate) sealed: BTreeSet<OriginTag>,
+    /// The origins that may not write to the tree.
+    pub(crate) barred: BTreeSet<OriginTag>,
+}
+
+/// The records of one origin that another peer has and this site lacks.
+#[derive(Clone, Copy, Debug)]
+struct Gap {
+    /// The number of records here.
+    covered: u64,
+    /// The highest number of records that a peer has announced.
+    end: u64,
+    /// When the gap opened or last shrank, or when the origin itself was last heard.
+    since: Instant,
+}
+
+/// The gaps that should be acted on.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(crate) struct Overdue {
+    /// The origins to request from relays.
+    pub(crate) origins: BTreeSet<OriginTag>,
+    /// The peers that could close a gap with a seed, where forwarding cannot.
+    pub(crate) seed_from: Vec<ClusterId>,
+}
+
+/// What each peer has of one tree, and what this site lacks of that.
+#[derive(Debug, Default)]
+pub(crate) struct Gaps {
+    /// How long a gap must last, or zero to never act on one.
+    after: Duration,
+    /// Whether the site has a new data directory that has not caught up yet.
+    site_is_new: bool,
+    rules: OriginRules,
+    sources: BTreeMap<ClusterId, Source>,
+    open: BTreeMap<OriginTag, Gap>,
+}
+
+impl Gaps {
+    pub(crate) fn new(after: Duration) -> Self {
+        Self { after, ..Self::default() }
+    }
+
+    pub(crate) fn set_site_is_new(&mut self, is_new: bool) {
+        self.site_is_new = is_new;
+    }
+
+    pub(crate) fn rules(&self) -> &OriginRules {
+        &self.rules
+    }
+
+    /// Replaces the rules, and forgets the peers that may no longer send the tree.
+    pub(crate) fn set_rules(&mut self, rules: OriginRules, here: &Watermarks, now: Instant) {
+        self.sources.retain(|peer, _| rules.senders.contains(&peer.tag()));
+        self.rules = rules;
+        self.find_gaps(here, now);
+    }
+
+    pub(crate) fn sources(&self) -> impl Iterator<Item = (&ClusterId, &Source)> {
+        self.sources.iter()
+    }
+
+    /// Returns the name under which a peer has announced `origin`.
+    pub(crate) fn name(&self, origin: OriginTag) -> Option<ClusterId> {
+        self.sources.values().find_map(|source| Some(source.holdings.origins.get(&origin)?.name.clone()))
+    }
+
+    /// Registers a peer's new session. `has_received` says whether the tree has any records from other sites.
+    pub(crate) fn connected(&mut self, peer: &ClusterId, terms: SourceTerms, has_received: bool) {
+        if !self.rules.senders.contains(&peer.tag()) {
+            return;
+        }
+        let fills_tree = self.site_is_new || !has_received;
+        let source = self.sources.entry(peer.clone()).or_insert_with(|| Source::new(fills_tree));
+        (source.terms, source.disconnected_at) = (terms, None);
+    }
+
+    pub(crate) fn disconnected(&mut self, peer: &ClusterId, session: SessionNumber, now: Instant) {
+        if let Some(source) = self.sources.get_mut(peer).filter(|source| source.terms.session == session) {
+            source.disconnected_at = Some(now);
+        }
+    }
+
+    /// Records a peer's announcement.
+    pub(crate) fn hear(&mut self, peer: &ClusterId, holdings: Holdings, here: &Watermarks, now: Instant) {
+        let Some(source) = self.sources.get_mut(peer) else { return };
+        let counts = holdings.origins.iter().map(|(origin, holding)| (*origin, holding.records));
+        source.initial.get_or_insert_with(|| counts.collect());
+        source.holdings = holdings;
+        // A direct link that is only slow keeps announcing its lag, so no relay is asked in its place.
+        self.open.remove(&peer.tag());
+        self.find_gaps(here, now);
+    }
+
+    /// Records the end of the log of an older peer, which announces no holdings.
+    pub(crate) fn hear_older_peer(&mut self, peer: &ClusterId, own_records: u64) {
+        if let Some(source) = self.sources.get_mut(peer) {
+            source.initial.get_or_insert_with(|| BTreeMap::from([(peer.tag(), own_records)]));
+            source.holdings = Holdings::default();
+        }
+    }
+
+    /// Notes that a seed from `peer` was imported, refused or declined.
+    pub(crate) fn seed_ended(&mut self, peer: &ClusterId, here: &Watermarks) {
+        if let Some(source) = self.sources.get_mut(peer) {
+            source.seed_ended(here);
+        }
+    }
+
+    fn find_gaps(&mut self, here: &Watermarks, now: Instant) {
+        let before = std::mem::take(&mut self.open);
+        for (peer, source) in self.sources.iter().filter(|(_, source)| source.terms.is_complete) {
+            for (origin, holding) in &source.holdings.origins {
+                let is_sealed = self.rules.sealed.contains(origin);
+                let end = if is_sealed { source.to_fill(*origin) } else { holding.records };
+                let covered = covered(here, *origin);
+                if end <= covered || *origin == peer.tag() || self.rules.excludes(*origin) {
+                    continue;
+                }
+                let unchanged = before.get(origin).filter(|gap| gap.covered == covered);
+                let since = unchanged.map_or(now, |gap| gap.since);
+                let gap = self.open.entry(*origin).or_insert(Gap { covered, end, since });
+                gap.end = gap.end.max(end);
+            }
+        }
+    }
+
+    /// Closes or shrinks the gaps according to the records that this site has now.
+    pub(crate) fn advance(&mut self, here: &Watermarks, now: Instant) {
+        self.open.retain(|origin, gap| {
+            let covered = covered(here, *origin);
+            if covered != gap.covered {
+                (gap.covered, gap.since) = (covered, now);
+            }
+            covered < gap.end
+        });
+    }
+
+    /// Returns each origin with a gap, the number of missing records, and how long none of them has arrived.
+    pub(crate) fn all(&self, now: Instant) -> impl Iterator<Item = (OriginTag, u64, Duration)> {
+        self.open.iter().map(move |(origin, gap)| (*origin, gap.end - gap.covered, now - gap.since))
+    }
+
+    /// Whether this site should have the records of `origin` even if nothing depends on them: it lists the origin as a
+    /// peer, a peer is set to forward them, or the tree is new. Otherwise the operator has kept the two sites apart.
+    pub(crate) fn is_expected(&self, origin: OriginTag, here: &Watermarks) -> bool {
+        self.rules.senders.contains(&origin)
+            || self.is_needed_to_fill(origin, here)
+            || self.sources.values().any(|source| source.forwards() && source.is_ahead(origin, here))
+    }
+
+    fn is_needed_to_fill(&self, origin: OriginTag, here: &Watermarks) -> bool {
+        self.sources.values().any(|source| source.to_fill(origin) > covered(here, origin))
+    }
+
+    /// Whether the gap in `origin` has lasted long enough to act on it.
+    pub(crate) fn is_overdue(&self, origin: OriginTag, here: &Watermarks, now: Instant) -> bool {
+        let Some(gap) = self.open.get(&origin).filter(|_| !self.after.is_zero()) else { return false };
+        // No direct link can bring the writes of a site that is not a peer, so a new tree does not wait for one. If it
+        // did, it might remove tombstones in the meantime and then have to refuse those writes as too old.
+        let cannot_come = !self.rules.senders.contains(&origin) && self.is_needed_to_fill(origin, here);
+        cannot_come || now - gap.since >= self.after
+    }
+
+    /// Returns the gaps that should be acted on.
+    pub(crate) fn overdue(&mut self, here: &Progress, now: Instant) -> Overdue {
+        let marks = &here.watermarks;
+        self.advance(marks, now);
+        let mut overdue = Overdue::default();
+        for origin in self.open.keys().copied().filter(|origin| self.is_overdue(*origin, marks, now)) {
+            let is_sealed = self.rules.sealed.contains(&origin);
+            if !is_sealed {
+                overdue.origins.insert(origin);
+            }
+            let holders = self.sources.iter().filter(|(_, source)| {
+                source.terms.is_complete && source.is_connected(now) && source.is_ahead(origin, marks)
+            });
+            if !is_sealed && holders.clone().any(|(_, source)| source.forwards()) {
+                continue;
+            }
+            let seeds = |(peer, source): &(&ClusterId, &Source)| {
+                source.to_fill(origin) > covered(marks, origin) && self.may_seed(peer, origin, here)
+            };
+            overdue.seed_from.extend(holders.filter(seeds).map(|(peer, _)| peer.clone()));
+        }
+        overdue
+    }
+
+    /// Whether `peer` should be allowed to close the gap in `origin` with a seed.
+    ///
+    /// Each peer gets one attempt per gap. It gets none if this site would probably refuse the seed, because a peer
+    /// sends no pages while it is trying to seed, not even its own writes.
+    pub(crate) fn may_seed(&self, peer: &ClusterId, origin: OriginTag, here: &Progress) -> bool {
+        let Some(source) = self.sources.get(peer) else { return false };
+        let (marks, others) = (&here.watermarks, source.holdings.origins.keys().copied());
+        let has_barred_writes = others.clone().any(|other| self.rules.barred.contains(&other));
+        // Rows that are older than the removed tombstones could bring deleted keys back.
+        let mut missing = others.filter(|other| source.is_ahead(*other, marks)).chain([origin]);
+        let may_be_stale = missing.any(|other| here.frontier.get(other) < here.reaped);
+        source.terms.can_seed && !source.seed_has_failed(origin, marks) && !has_barred_writes && !may_be_stale
+    }
+
+    /// Returns how many of the records that `peer` first announced are still missing here, or `None` if it has not
+    /// announced any. Records that this site will never take from it do not count.
+    pub(crate) fn initial_backlog(&self, peer: &ClusterId, here: &Progress) -> Option<u64> {
+        let source = self.sources.get(peer)?;
+        let counts = |origin: OriginTag| {
+            let is_obtainable = !self.rules.sealed.contains(&origin) || self.may_seed(peer, origin, here);
+            origin == peer.tag() || source.terms.is_complete && !self.rules.excludes(origin) && is_obtainable
+        };
+        let missing = source.initial.as_ref()?.iter().filter(|(origin, _)| counts(**origin));
+        let missing =
+            missing.map(|(origin, records)| records.saturating_sub(covered(&here.watermarks, *origin)));
+        Some(missing.fold(0, u64::saturating_add))
+    }
+}
+
+impl OriginRules {
+    /// Whether the writes of `origin` are of no interest unless other writes depend on them.
+    fn excludes(&self, origin: OriginTag) -> bool {
+        self.barred.contains(&origin) || self.non_senders.contains(&origin)
+    }
+}
+
+#[cfg(test)]
+#[path = "gaps_tests.rs"]
+mod tests;

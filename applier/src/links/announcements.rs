@@ -1,0 +1,143 @@
+//! Passes what the links learn about their peers, and the server's settings, to each tree's table of gaps.
+
+use tidewire_core::id::{ClusterId, OriginTag, TreeName};
+use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tokio::time::Instant;
+
+use crate::admission::gaps::OriginRules;
+use crate::admission::sources::SourceTerms;
+use crate::apply::applier::Applier;
+use crate::links::link::{End, Running};
+use crate::links::port::{Ending, Port};
+use crate::links::server::{Enrolled, Server, ServerInner};
+use crate::observe::view::View;
+use crate::protocol::hello::Caller;
+use crate::protocol::holdings::Holdings;
+
+/// The state of a session that concerns the peer's holdings.
+#[derive(Debug)]
+pub(crate) struct Announcements {
+    /// Whether the peer announces its holdings. Releases up to 0.2 do not.
+    expected: bool,
+    /// The sequence number of the latest announcement.
+    sequence: u64,
+    /// Whether the Welcome asked for a seed regardless of the peer's log.
+    seed_requested: bool,
+}
+
+impl Announcements {
+    pub(crate) fn new(welcome: &wire::Welcome) -> Self {
+        Self {
+            expected: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
+            sequence: 0,
+            seed_requested: welcome.snapshot.as_ref().is_some_and(|request| request.now),
+        }
+    }
+}
+
+impl Running {
+    /// Takes what a frame says about the peer's holdings. Returns `true` if the frame has no other content.
+    pub(crate) fn hear_holdings(&mut self, frame: &Frame) -> Result<bool, End> {
+        if frame.session != self.port.number.get() {
+            return Ok(false);
+        }
+        let (port, peer) = (&self.port, &self.port.peer);
+        match &frame.body {
+            Some(Body::Holdings(announced)) if self.announcements.expected => {
+                if announced.sequence <= self.announcements.sequence {
+                    return Ok(true);
+                }
+                let me = self.applier.identity().origin();
+                let holdings = Holdings::read(announced, me, |origin| port.carries(origin))
+                    .map_err(|refusal| End::Here(Ending::Refused(refusal)))?;
+                self.slot.announces(holdings.clone(), &self.applier.view().get());
+                let here = self.applier.target().progress().watermarks;
+                let mut gaps = self.applier.gaps();
+                gaps.hear(peer, holdings, &here, Instant::now());
+                if self.announcements.seed_requested && self.announcements.sequence == 0 {
+                    // A peer announces holdings only when it sends pages, so it has declined the request.
+                    gaps.seed_ended(peer, &here);
+                }
+                self.announcements.sequence = announced.sequence;
+                Ok(true)
+            }
+            Some(Body::Heartbeat(heartbeat))
+                if !self.announcements.expected && heartbeat.origin == peer.tag().get() =>
+            {
+                let records = heartbeat.tails.iter().map(|tail| tail.offset).fold(0, u64::saturating_add);
+                self.applier.gaps().hear_older_peer(peer, records);
+                Ok(false)
+            }
+            _ => Ok(false),
+        }
+    }
+
+    /// Ends the session if the tree needs a seed from this peer, because only a Welcome can request one.
+    pub(crate) fn check_seed_request(&self, view: &View) -> Result<(), End> {
+        if view.seed_from.as_ref() == Some(&self.port.peer) && !self.announcements.seed_requested {
+            return Err(End::Here(Ending::Goodbye("the tree asks for a snapshot")));
+        }
+        Ok(())
+    }
+
+    /// Counts a seed that was imported or permanently refused as the peer's one attempt to close the current gaps.
+    pub(crate) fn count_seed(&self) {
+        let here = self.applier.target().progress().watermarks;
+        self.applier.gaps().seed_ended(&self.port.peer, &here);
+    }
+}
+
+impl ServerInner {
+    /// Registers a session as a source of missing writes.
+    pub(crate) fn register_source(&self, applier: &Applier, caller: &Caller, port: &Port) {
+        let may_forward = self.state.lock().rights.forwards(&caller.peer);
+        let is_complete = may_forward && caller.interest.includes(&applier.target().interest());
+        let terms = SourceTerms {
+            session: port.number,
+            is_complete,
+            can_seed: is_complete && !caller.partial,
+            on_demand: caller.relays,
+            forwarded: port.origins().filter(|origin| *origin != caller.peer.tag()).collect(),
+        };
+        let (me, here) = (applier.identity().origin(), applier.target().progress().watermarks);
+        let has_received = here.iter().any(|(origin, marks)| origin != me && marks.covered() > 0);
+        applier.gaps().connected(&caller.peer, terms, has_received);
+    }
+}
+
+impl Enrolled {
+    /// Tells every tree which origins it may request. Call this after changing peers, seals or rights.
+    pub(crate) fn update_gaps(&self) {
+        self.trees.values().for_each(|applier| self.update_gaps_of(applier));
+    }
+
+    pub(crate) fn update_gaps_of(&self, applier: &Applier) {
+        let tree = &applier.identity().tree;
+        let peers = |sends: bool| {
+            let matching = self.peers.iter().filter(move |(_, peer)| peer.may_ship(tree) == sends);
+            matching.map(|(name, _)| name.tag()).collect()
+        };
+        let rules = OriginRules {
+            senders: peers(true),
+            non_senders: peers(false),
+            sealed: self.sealed.iter().map(ClusterId::tag).collect(),
+            barred: self.rights.barred(tree).iter().map(ClusterId::tag).collect(),
+        };
+        for slot in self.peers.values().filter_map(|peer| peer.slots.get(tree)) {
+            slot.forget_origins(&rules.sealed);
+        }
+        let here = applier.target().progress().watermarks;
+        applier.gaps().set_rules(rules, &here, Instant::now());
+    }
+}
+
+impl Server {
+    /// Returns how many records of `origin` each peer that sends `tree` has announced.
+    #[doc(hidden)]
+    pub fn peer_holdings(&self, tree: &TreeName, origin: OriginTag) -> Vec<(ClusterId, u64)> {
+        let Some(applier) = self.inner.state.lock().trees.get(tree).cloned() else { return Vec::new() };
+        let gaps = applier.gaps();
+        let announced = gaps.sources().filter(|(_, source)| !source.holdings.origins.is_empty());
+        announced.map(|(peer, source)| (peer.clone(), source.holdings.records(origin))).collect()
+    }
+}
