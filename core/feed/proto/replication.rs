@@ -11,7 +11,7 @@ pub struct Frame {
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
     #[prost(
         oneof = "frame::Body",
-        tags = "2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19"
+        tags = "2, 3, 4, 5, 6, 28, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19"
     )]
     pub body: ::core::option::Option<frame::Body>,
 }
@@ -35,6 +35,9 @@ pub mod frame {
         /// Shipper to applier: progress without records.
         #[prost(message, tag = "6")]
         Heartbeat(super::Heartbeat),
+        /// Shipper to applier: how many records the shipper has of each origin. Requires the capability "holdings".
+        #[prost(message, tag = "28")]
+        Holdings(super::Holdings),
         /// Applier to shipper: the applier's durable progress.
         #[prost(message, tag = "7")]
         Ack(super::Ack),
@@ -111,6 +114,7 @@ pub struct Hello {
     /// - "partial": the caller is waiting for a snapshot itself, and cannot provide one for all of its keys.
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
+    /// - "holdings": the caller sends Holdings.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "reports": the caller sends and accepts Reports.
     #[prost(string, repeated, tag = "10")]
@@ -366,6 +370,40 @@ pub struct Heartbeat {
     #[prost(uint64, tag = "7")]
     pub clock_ms: u64,
 }
+/// The records that the shipper has, from which the applier learns its lag and the writes that it is missing. It is the
+/// first frame of a session that sends pages. Afterwards it is sent when it changes, at most twice a second, also while
+/// pages have to wait. It covers no offsets.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Holdings {
+    /// The number of this message within the session, from 1. The applier ignores one that is not the newest.
+    #[prost(uint64, tag = "1")]
+    pub sequence: u64,
+    /// Every origin that the shipper knows, including itself and excluding the applier. At most 256.
+    #[prost(message, repeated, tag = "2")]
+    pub origins: ::prost::alloc::vec::Vec<OriginHolding>,
+    /// The bytes in the shipper's log after the last acknowledged record, or 0 if the applier is not behind.
+    #[prost(uint64, tag = "3")]
+    pub lag_bytes: u64,
+    /// The age in seconds of the oldest unacknowledged record.
+    #[prost(uint64, tag = "4")]
+    pub lag_seconds: u64,
+    /// Human-readable reasons why some origins cannot be forwarded on this link, or empty.
+    #[prost(string, tag = "5")]
+    pub left_out: ::prost::alloc::string::String,
+}
+/// The records that a shipper has of one origin.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OriginHolding {
+    /// The name of the origin.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The sum of the shipper's watermarks over all partitions.
+    #[prost(uint64, tag = "2")]
+    pub records: u64,
+    /// Whether the shipper sends the origin's records in this session.
+    #[prost(bool, tag = "3")]
+    pub carried: bool,
+}
 /// The progress that the applier has made durable and applied. Acks are cumulative, so each supersedes all earlier ones.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Ack {
@@ -392,8 +430,8 @@ pub struct Ack {
     /// pause.
     #[prost(message, optional, tag = "7")]
     pub pause: ::core::option::Option<Pause>,
-    /// The tags of the origins that the applier asks the shipper to forward, because other writes have waited too long for
-    /// them. It is set only if the Hello had the capability "relay". Every Ack has the complete list. If the list differs
+    /// The tags of the origins that the applier asks the shipper to forward, because their writes have been missing for too
+    /// long. It is set only if the Hello had the capability "relay". Every Ack has the complete list. If the list differs
     /// from the one on which the session's Hello was based, the shipper ends the session and sends a new Hello with the
     /// origins that it can forward.
     #[prost(fixed64, repeated, tag = "9")]

@@ -26,6 +26,7 @@ use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner, Meta};
+use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
 use super::peers::transports::Transports;
@@ -283,6 +284,7 @@ impl ClusterBuilder {
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),
             restored: RestoreState::default(),
+            first_catch_up: FirstCatchUp::default(),
             started: Instant::now(),
         };
         Cluster::start(inner).await

@@ -9,6 +9,8 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, MetaStore};
 
+use super::peers::first_catch_up::CATCHING_UP;
+
 /// The layout that this program writes.
 const VERSION: &str = "1";
 /// The file that marks a directory into which a backup has not been restored completely.
@@ -114,7 +116,8 @@ impl DataDirectory {
                  and added and sealed peers are reset");
         }
         let pin = MetaChange::put(KEY, Bytes::copy_from_slice(id.as_str().as_bytes()));
-        meta.commit(vec![pin]).await?;
+        let is_new = trees.is_empty().then(|| MetaChange::put(CATCHING_UP, Bytes::new()));
+        meta.commit([pin].into_iter().chain(is_new).collect()).await?;
         self.mark(disk)
     }
 

@@ -30,6 +30,7 @@ use super::builder::ClusterBuilder;
 use super::certificates::CertificateWatch;
 use super::directory::DataDirectory;
 use super::directory_watch::SiteFiles;
+use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::sinks::Sinks;
@@ -105,6 +106,7 @@ pub(super) struct Inner {
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
     pub(super) restored: RestoreState,
+    pub(super) first_catch_up: FirstCatchUp,
     pub(super) started: Instant,
 }
 
@@ -217,6 +219,7 @@ impl Cluster {
         for tree in self.trees() {
             self.enroll(&tree).await?;
         }
+        self.recall_first_catch_up().await?;
         self.0.links.recall(&config.peers).await?;
         for peer in &config.peers {
             self.0.links.list(&ClusterId::new(&peer.id)?, peer.clone()).await?;
@@ -224,6 +227,7 @@ impl Cluster {
         self.0.links.complete_roll();
         self.0.links.connect(&self.0.random).await?;
         self.catch_up();
+        self.watch_first_catch_up();
         self.watch_directory();
         self.watch_progress();
         self.start_sinks().await

@@ -51,7 +51,8 @@ impl Cluster {
         links
     }
 
-    /// Checks that the site is ready: it accepts writes, and its sinks are working.
+    /// Checks that the site is ready: it accepts writes, its sinks are working, and if its data directory is new, it has
+    /// caught up with its peers.
     ///
     /// # Errors
     /// Returns one reason for each problem.
@@ -70,6 +71,7 @@ impl Cluster {
         reasons.extend(self.failures());
         reasons.extend(culprit(self.id().as_str(), &self.0.links.status()));
         reasons.extend(self.seeding());
+        reasons.extend(self.first_catch_up_delays());
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
@@ -127,6 +129,7 @@ impl Cluster {
             .into_iter()
             .chain(failures)
             .chain(self.seeding())
+            .chain(self.first_catch_up_troubles())
             .chain(self.dropping())
             .chain(self.alarms())
             .chain(self.certificate_troubles())

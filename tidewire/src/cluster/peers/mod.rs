@@ -3,6 +3,7 @@
 mod api;
 mod certificate;
 pub(super) mod clock_skew;
+pub(super) mod first_catch_up;
 pub(super) mod flow_control;
 mod joined_listener;
 mod link_status;

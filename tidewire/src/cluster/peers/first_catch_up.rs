@@ -1,0 +1,282 @@
+//! Keeps a new site unready until it has caught up with its peers for the first time.
+//!
+//! A new data directory gets a marker in its metadata. The site is ready once it has what each peer had when that peer
+//! connected. It stops waiting for a peer that stays unreachable. The marker then lists that peer, and health reports it
+//! until the site has caught up with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_applier::{Applier, RefusalCause};
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::MetaChange;
+use tidewire_shipper::ShipError;
+use tokio::time::{Instant, sleep};
+
+use super::links::Links;
+use crate::cluster::handle::Cluster;
+use crate::status::{Direction, PeerState, PeerStatus};
+
+/// The key of the marker. Its value is empty while the site is unready, and then lists the peers that it gave up on.
+pub(in crate::cluster) const CATCHING_UP: &str = "catching_up";
+/// How long an unreachable peer keeps the site unready.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(30);
+/// How long to wait for a peer's reply to this site's own link, which may be a refusal, after catching up with it.
+const REPLY_WAIT: Duration = Duration::from_secs(2);
+/// The time between two checks at first. It grows with the time since the start, up to the second value.
+const CHECK_EVERY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(2));
+
+/// The progress of the first catch-up, or `None` if it is complete.
+#[derive(Default)]
+pub(in crate::cluster) struct FirstCatchUp(Mutex<Option<CatchUpState>>);
+
+struct CatchUpState {
+    /// The peers in the marker. The site is unready while there are none.
+    given_up: BTreeSet<ClusterId>,
+    timers: BTreeMap<(ClusterId, TreeName), LinkTimers>,
+}
+
+struct LinkTimers {
+    /// When the peer was last seen connected, or when the wait began.
+    connected_at: Instant,
+    /// When the site had everything that the peer first announced.
+    caught_up_at: Option<Instant>,
+}
+
+/// A tree that this site receives from a peer.
+struct IncomingTree {
+    peer: ClusterId,
+    tree: TreeName,
+    applier: Applier,
+    /// Whether this site has an address for the peer. If not, the peer's writes may come through a relay only.
+    is_dialled: bool,
+    is_paused_here: bool,
+}
+
+/// A peer that the site has not caught up with.
+struct AwaitedPeer {
+    keeps_unready: bool,
+    reason: String,
+}
+
+impl Cluster {
+    /// Reads the marker. Must run after the trees are enrolled and before any peer is admitted.
+    pub(in crate::cluster) async fn recall_first_catch_up(&self) -> Result<(), Error> {
+        let Some(marker) = self.0.meta.store().get(CATCHING_UP).await? else { return Ok(()) };
+        let names = String::from_utf8_lossy(&marker);
+        let given_up = names.split_whitespace().filter_map(|name| ClusterId::new(name).ok()).collect();
+        *self.0.first_catch_up.0.lock() = Some(CatchUpState { given_up, timers: BTreeMap::new() });
+        self.mark_appliers();
+        Ok(())
+    }
+
+    fn is_new(&self) -> bool {
+        self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up.is_empty())
+    }
+
+    /// Tells the appliers whether the site is new, in which case they fetch everything that the peers have.
+    fn mark_appliers(&self) {
+        let is_new = self.is_new();
+        self.0.links.enrolled().iter().for_each(|enrolled| enrolled.applier.set_site_is_new(is_new));
+    }
+
+    /// Starts a task that updates the marker, and ends when the site has caught up with every peer.
+    pub(in crate::cluster) fn watch_first_catch_up(&self) {
+        if self.0.first_catch_up.0.lock().is_none() {
+            return;
+        }
+        let (inner, stop, began) = (Arc::downgrade(&self.0), self.stop_token(), Instant::now());
+        self.0.tasks.spawn("first catch-up", async move {
+            let mut has_failed = false;
+            loop {
+                tokio::select! { biased;
+                    () = stop.cancelled() => return,
+                    () = sleep((began.elapsed() / 50).clamp(CHECK_EVERY.0, CHECK_EVERY.1)) => {}
+                }
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                match cluster.update_marker().await {
+                    Ok(true) => return,
+                    Err(error) if !has_failed => {
+                        has_failed = true;
+                        tracing::warn!(%error, "cannot store that the new site has caught up; retrying");
+                    }
+                    Ok(false) | Err(_) => {}
+                }
+            }
+        });
+    }
+
+    /// Stores the progress before it takes effect, so that a ready site stays ready after a crash. Returns `true` once
+    /// the site has caught up with every peer.
+    async fn update_marker(&self) -> Result<bool, Error> {
+        let (was_new, awaited) = (self.is_new(), self.awaited_peers());
+        if was_new && awaited.values().any(|peer| peer.keeps_unready) {
+            return Ok(false);
+        }
+        let given_up: BTreeSet<ClusterId> = awaited.into_keys().collect();
+        let is_complete = given_up.is_empty();
+        let is_stored =
+            self.0.first_catch_up.0.lock().as_ref().is_some_and(|state| state.given_up == given_up);
+        if is_stored && !is_complete {
+            return Ok(false);
+        }
+        let names = given_up.iter().map(ClusterId::as_str).collect::<Vec<_>>().join(" ");
+        let change = if is_complete {
+            MetaChange::delete(CATCHING_UP)
+        } else {
+            MetaChange::put(CATCHING_UP, names.clone().into_bytes())
+        };
+        self.0.meta.store().commit(vec![change]).await?;
+        {
+            let mut state = self.0.first_catch_up.0.lock();
+            *state = state.take().filter(|_| !is_complete).map(|state| CatchUpState { given_up, ..state });
+        }
+        self.mark_appliers();
+        if was_new && !is_complete {
+            tracing::warn!(
+                peers = names,
+                "the new site is ready without having caught up with unreachable peers"
+            );
+        }
+        Ok(is_complete)
+    }
+
+    /// Returns the reasons why a new site is not ready yet.
+    pub(in crate::cluster) fn first_catch_up_delays(&self) -> Vec<String> {
+        if !self.is_new() || self.0.links.incoming_trees().is_empty() {
+            return Vec::new();
+        }
+        let awaited = self.awaited_peers().into_values().filter(|peer| peer.keeps_unready);
+        let reasons: Vec<String> = awaited.map(|peer| peer.reason).collect();
+        if reasons.is_empty() {
+            return vec!["catching_up: this new site is storing that it is ready".to_owned()];
+        }
+        reasons
+    }
+
+    /// Returns a health reason for each peer that the site has never caught up with.
+    pub(in crate::cluster) fn first_catch_up_troubles(&self) -> Vec<String> {
+        self.awaited_peers().into_values().map(|peer| peer.reason).collect()
+    }
+
+    /// Returns the peers that the site has not caught up with, each with its most pressing tree.
+    fn awaited_peers(&self) -> BTreeMap<ClusterId, AwaitedPeer> {
+        let mut awaited: BTreeMap<ClusterId, AwaitedPeer> = BTreeMap::new();
+        if self.0.first_catch_up.0.lock().is_none() {
+            return awaited;
+        }
+        let (incoming, links, now) = (self.0.links.incoming_trees(), self.0.links.status(), Instant::now());
+        let links: BTreeMap<_, _> = links
+            .iter()
+            .map(|link| ((link.id.as_str(), link.tree.as_str(), link.direction == Direction::Send), link))
+            .collect();
+        let mut state = self.0.first_catch_up.0.lock();
+        let Some(CatchUpState { given_up, timers }) = state.as_mut() else { return awaited };
+        for tree in incoming.iter().filter(|tree| given_up.is_empty() || given_up.contains(&tree.peer)) {
+            let link = |sends| links.get(&(tree.peer.as_str(), tree.tree.as_str(), sends)).copied();
+            let Some(receiving) = link(false) else { continue };
+            let timers = timers
+                .entry((tree.peer.clone(), tree.tree.clone()))
+                .or_insert(LinkTimers { connected_at: now, caught_up_at: None });
+            timers.update(tree, receiving, now);
+            let found = if given_up.is_empty() {
+                tree.delay(timers, receiving, link(true))
+            } else {
+                timers.caught_up_at.is_none().then(|| tree.never_caught_up())
+            };
+            let is_known = awaited.get(&tree.peer).is_some_and(|known| known.keeps_unready);
+            if let Some(found) = found.filter(|_| !is_known) {
+                awaited.insert(tree.peer.clone(), found);
+            }
+        }
+        awaited
+    }
+}
+
+impl LinkTimers {
+    fn update(&mut self, tree: &IncomingTree, receiving: &PeerStatus, now: Instant) {
+        if !matches!(receiving.state, PeerState::Connecting | PeerState::Paused) {
+            self.connected_at = now;
+        }
+        if tree.applier.initial_backlog(&tree.peer) == Some(0)
+            || tree.applier.has_caught_up_through_relay(&tree.peer, !tree.is_dialled)
+        {
+            self.caught_up_at.get_or_insert(now);
+        }
+    }
+}
+
+impl IncomingTree {
+    /// Returns why a new site still waits for this tree from this peer, if it does.
+    fn delay(
+        &self,
+        timers: &LinkTimers,
+        receiving: &PeerStatus,
+        sending: Option<&PeerStatus>,
+    ) -> Option<AwaitedPeer> {
+        let Self { peer, tree, .. } = self;
+        let is_refused = |link: &&PeerStatus| {
+            link.state == PeerState::Refused || link.state == PeerState::Paused && !self.is_paused_here
+        };
+        let cause =
+            |link: &PeerStatus| link.reason.as_ref().map_or_else(String::new, |text| format!(": {text}"));
+        let reason = if let Some(link) = sending.into_iter().chain([receiving]).find(is_refused) {
+            format!(
+                "cannot replicate tree {tree} with {peer} until the link is fixed or removed{}",
+                cause(link)
+            )
+        } else if let Some(caught_up_at) = timers.caught_up_at {
+            let is_dialling = sending.is_some_and(|link| link.state == PeerState::Connecting);
+            if !is_dialling || caught_up_at.elapsed() >= REPLY_WAIT {
+                return None;
+            }
+            format!("is waiting for {peer} to accept its writes to tree {tree}")
+        } else if timers.connected_at.elapsed() >= UNREACHABLE_AFTER {
+            return Some(self.never_caught_up());
+        } else if let Some(records) = self.applier.initial_backlog(peer) {
+            let noun = if records == 1 { "record" } else { "records" };
+            format!("is {records} {noun} behind {peer} in tree {tree}{}", cause(receiving))
+        } else {
+            format!("has not received tree {tree} from {peer} yet{}", cause(receiving))
+        };
+        Some(AwaitedPeer { keeps_unready: true, reason: format!("catching_up: this new site {reason}") })
+    }
+
+    fn never_caught_up(&self) -> AwaitedPeer {
+        let Self { peer, tree, .. } = self;
+        let reason = format!(
+            "tree {tree}: this site has never caught up with {peer}, so it may lack data. Check that {peer} is \
+             running and sends to this site, or set receive = false for it. If {peer} is lost, run `tidewire \
+             peers retire {peer}`."
+        );
+        AwaitedPeer { keeps_unready: false, reason }
+    }
+}
+
+impl Links {
+    /// Returns every pair of a tree and a peer that sends it here. A peer that does not have the tree is left out.
+    fn incoming_trees(&self) -> Vec<IncomingTree> {
+        let (state, mut incoming) = (self.state.lock(), Vec::new());
+        for (id, peer, is_paused_here) in state.roll.active() {
+            for (name, enrolled) in state.trees.iter().filter(|(name, _)| peer.brings(name)) {
+                let shipper = state.shippers.get(&(id.clone(), name.clone()));
+                if let Some(ShipError::Refused { detail, .. }) = shipper.and_then(|shipper| shipper.failure())
+                    && matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
+                {
+                    continue;
+                }
+                incoming.push(IncomingTree {
+                    peer: id.clone(),
+                    tree: name.clone(),
+                    applier: enrolled.applier.clone(),
+                    is_dialled: peer.send,
+                    is_paused_here,
+                });
+            }
+        }
+        incoming
+    }
+}
