@@ -5,6 +5,7 @@
 
 mod cells;
 mod deadlines;
+mod early_arrivals;
 mod entries;
 mod entry;
 mod key_index;

@@ -20,6 +20,7 @@ use self::digest::PartialDigest;
 pub(crate) use self::group_apply::GroupOutcome;
 use self::reaping::ReapedSlots;
 use self::totals::EntryTotals;
+use super::early_arrivals::EarlyArrivals;
 use super::entries::Entries;
 use super::entry::{Entry, NewEntry, Row, Value};
 use super::key_index::KeyIndex;
@@ -30,7 +31,7 @@ use super::superseded::Superseded;
 use crate::contract::Progress;
 use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_key};
 use crate::dead_letters::Parked;
-use crate::id::{Lsn, OriginTag};
+use crate::id::{Lsn, OriginTag, Version};
 use crate::record::Interest;
 
 #[cfg(test)]
@@ -59,6 +60,7 @@ pub(crate) struct State {
     totals: EntryTotals,
     ranges: RangeTombstones,
     superseded: Superseded,
+    early_arrivals: EarlyArrivals,
     /// The slots of reaped entries that are not free yet.
     leavings: ReapedSlots,
     /// The digest that is being computed, if any.
@@ -87,6 +89,7 @@ impl State {
             totals: EntryTotals::default(),
             ranges: RangeTombstones::default(),
             superseded: Superseded::default(),
+            early_arrivals: EarlyArrivals::default(),
             leavings: ReapedSlots::default(),
             digesting: Mutex::default(),
             interest: Interest::all(),
@@ -210,6 +213,13 @@ impl State {
 
     pub(crate) fn find(&self, key: &[u8]) -> Option<Entry<'_>> {
         self.slot(KeyTag::of(key), key).map(|slot| self.entries.get(slot as usize))
+    }
+
+    /// Returns the version and position of the last write or delete of a key, which may be a range delete.
+    pub(crate) fn latest_write(&self, key: &[u8]) -> Option<(Version, Lsn)> {
+        let range = self.ranges.covering(key).map(|cut| (cut.version, cut.lsn));
+        let entry = self.find(key).map(|entry| (entry.version, entry.lsn));
+        range.into_iter().chain(entry).max_by_key(|(version, _)| *version)
     }
 
     /// Sorts a few of the new keys, which the next walk would otherwise sort first. Returns whether there may be more.

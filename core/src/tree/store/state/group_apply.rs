@@ -1,6 +1,7 @@
 //! Applies groups to a [`State`]: last writer wins, record by record, in the order of the log.
 
 use super::State;
+use crate::contract::stream_keys::is_stream_key;
 use crate::id::{Hlc, Lsn, OriginTag, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::{FormatError, FramedBlock, Group, Kind, RecordView};
@@ -72,6 +73,10 @@ impl State {
         let mut last = [Hlc::ZERO; MAX_PARTITIONS as usize];
         let origin = framed.block.origin();
         let deps = (origin != self.origin).then(|| framed.block.deps());
+        if let Some(deps) = &deps {
+            let first = Version { hlc: framed.block.first_hlc(), origin };
+            self.early_arrivals.note(first, deps, &self.progress.frontier, self.origin);
+        }
         let seen = |other: Version| match &deps {
             None => true,
             Some(deps) => other.origin == origin || deps.get(other.origin) >= other.hlc,
@@ -177,7 +182,7 @@ impl State {
             here = here.max(self.ranges.covering(record.key).map(|cut| cut.version));
         }
         if let Some(here) = here {
-            outcome.conflicts += u64::from(!seen(here));
+            outcome.conflicts += u64::from(!seen(here) && self.is_conflict(record.key, here, version));
             if here >= version {
                 return false;
             }
@@ -188,6 +193,12 @@ impl State {
             None => self.insert(tag, &fresh),
         }
         true
+    }
+
+    /// Returns whether a write that has not seen the version `applied` counts as a conflict with it. The internal keys
+    /// of streams and consumers have their own rules, and never count.
+    fn is_conflict(&self, key: &[u8], applied: Version, arriving: Version) -> bool {
+        !is_stream_key(key) && !self.early_arrivals.had_seen(applied, arriving)
     }
 
     /// Deletes the entries of a range that have a lower version, and remembers the range for older writes that arrive
@@ -211,7 +222,8 @@ impl State {
             if !entry.is_live() {
                 continue;
             }
-            outcome.conflicts += u64::from(!seen(entry.version));
+            outcome.conflicts +=
+                u64::from(!seen(entry.version) && self.is_conflict(entry.key(), entry.version, cut.version));
             if entry.version < cut.version {
                 let key = entry.key().to_vec();
                 self.replace(slot, &NewEntry::new(&key, None, None, cut.version, cut.lsn));
