@@ -42,8 +42,11 @@ pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};
+pub use read::conflicts::{Conflict, ConflictEvent, Conflicts};
 pub use read::filtered_feed::{FilteredFeed, PartitionPage};
 pub use read::keys::Page;
+#[doc(hidden)]
+pub use read::last_write::LastWrite;
 pub use read::named_changes::{NamedChanges, NamedStart};
 pub use read::position::ReadPosition;
 pub use read::token::Token;

@@ -35,6 +35,10 @@ pub(crate) struct WatchArgs {
     /// Also print resolved markers, which show that all changes up to a time have been delivered
     #[arg(long)]
     resolved: bool,
+    /// Print the writes that lost to a concurrent write instead, each with the version that won. Starts at the
+    /// beginning of the log unless --from is given
+    #[arg(long, conflicts_with = "name")]
+    conflicts: bool,
     /// The output format
     #[arg(long, value_enum, default_value = "json")]
     format: WatchFormat,
@@ -161,11 +165,15 @@ fn final_error(line: &[u8]) -> CommandFailure {
 pub(crate) fn watch(args: &WatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::new(&args.connection)?;
     let mut reader = args.name.as_deref().map(|name| NamedReader { client: &client, args, name, told: None });
-    let named = [("as", args.name.as_deref()), ("ttl", args.ttl.as_deref())];
+    let named = [
+        ("as", args.name.as_deref()),
+        ("ttl", args.ttl.as_deref()),
+        ("conflicts", args.conflicts.then_some("true")),
+    ];
     let more: Vec<(&str, &[u8])> =
         named.into_iter().filter_map(|(name, value)| Some((name, value?.as_bytes()))).collect();
     let is_json = matches!(args.format, WatchFormat::Json);
-    let now = || args.name.is_none().then(|| "now".to_owned());
+    let now = || (args.name.is_none() && !args.conflicts).then(|| "now".to_owned());
     let (mut from, mut is_known, mut tries) = (args.from.clone().or_else(now), false, 0);
     loop {
         let broken = match ChangeLines::open_as(&client, &args.tree, from.as_deref(), args.format, &more) {

@@ -342,6 +342,11 @@ impl Readers {
         known.iter().map(info).collect()
     }
 
+    /// Returns the last acknowledged position of a reader, or `None` if it is unknown, new or expired.
+    pub fn position(&self, name: &ReaderName) -> Option<String> {
+        self.known.lock().get(name)?.stored.position.clone()
+    }
+
     fn hear(&self, name: &ReaderName) {
         self.known.lock().get_mut(name).into_iter().for_each(Known::hear);
     }

@@ -1,9 +1,11 @@
 //! The read path: keys and pages of keys, read-your-writes tokens, and the log as a feed of changes.
 
 pub(super) mod changes;
+pub(super) mod conflicts;
 mod feed_source;
 pub(super) mod filtered_feed;
 pub(super) mod keys;
+pub(super) mod last_write;
 pub(super) mod named_changes;
 pub(super) mod position;
 pub(super) mod token;

@@ -3,6 +3,7 @@
 //! The connection pulls data on demand, so even a slow client holds only one log read and one chunk of lines
 //! in memory.
 
+mod conflicts;
 mod rows;
 
 use std::convert::Infallible;
@@ -31,7 +32,7 @@ use super::json::{json_answer, write_change, write_line, write_resolved};
 use super::query::Query;
 
 /// The query parameters of a request for changes.
-const PARAMETERS: &[&str] = &["cursor", "from", "format", "resolved", "as", "ttl"];
+const PARAMETERS: &[&str] = &["cursor", "from", "format", "resolved", "conflicts", "as", "ttl"];
 /// One JSON object a line.
 const TYPE: &str = "application/x-ndjson";
 /// After this long without a line an empty one is sent.
@@ -54,11 +55,10 @@ impl Api {
                 return Err(invalid(format!("unknown format {other:?}; use json, flat or debezium")));
             }
         };
-        let resolved = match query.take_text("resolved")?.as_deref() {
-            None | Some("false") => false,
-            Some("true") => true,
-            Some(_) => return Err(invalid("resolved must be true or false")),
-        };
+        let (resolved, conflicts) = (flag(&mut query, "resolved")?, flag(&mut query, "conflicts")?);
+        if conflicts && (rows.is_some() || query.take("as").is_some() || query.take("ttl").is_some()) {
+            return Err(invalid("conflicts are available only in the json format, and not to named readers"));
+        }
         let start = match (query.take_text("cursor")?, query.take_text("from")?.as_deref()) {
             (Some(_), Some(_)) => return Err(invalid("cursor and from cannot be used together")),
             (Some(cursor), None) => NamedStart::Behind(cursor.parse()?),
@@ -72,6 +72,9 @@ impl Api {
         let place = self.streams.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many change streams are open; close one or retry later")
         })?;
+        if conflicts {
+            return self.conflicts(tree, start, resolved, place);
+        }
         let (reading, reader) = reading(tree, start, &mut query).await?;
         let mut events: Events = Box::pin(told(reading));
         // Poll once, so that a cursor from another log is reported with an HTTP error status.
@@ -90,6 +93,15 @@ impl Api {
         };
         let body = Body::from_stream(futures::stream::unfold(lines, ChangeLines::next));
         Ok(([(CONTENT_TYPE, TYPE)], body).into_response())
+    }
+}
+
+/// Takes a parameter that is `true` or `false`, and false by default.
+fn flag(query: &mut Query, name: &str) -> Result<bool, Error> {
+    match query.take_text(name)?.as_deref() {
+        None | Some("false") => Ok(false),
+        Some("true") => Ok(true),
+        Some(_) => Err(invalid(format!("{name} must be true or false"))),
     }
 }
 

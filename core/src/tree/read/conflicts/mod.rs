@@ -1,0 +1,292 @@
+//! [`Conflicts`]: a reader of the writes that lost to a concurrent write.
+//!
+//! Nothing is stored for it, and writes do no extra work. The reader replays the retained log from its start, wherever
+//! its caller wants to begin, because a write that arrives now can replace one that is much older.
+
+mod finder;
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::{Instant, sleep_until};
+
+use self::finder::{ConflictFinder, FoundConflict, LoggedWrite, WantedKeys};
+use super::position::ReadPosition;
+use crate::causal::VersionVector;
+use crate::contract::{Change, Start, decode_block};
+use crate::error::{Error, ErrorKind, StorageErrorKind};
+use crate::feed::{Batch, Cursor, FeedError, FeedReader};
+use crate::id::{Lsn, Version};
+use crate::tree::handle::Tree;
+
+/// The number of log bytes decoded at once.
+const STEP_BYTES: usize = 1024 * 1024;
+/// The number of log bytes read to fetch a losing write. Its neighbors often lost too.
+const FETCH_BYTES: usize = 16 * 1024;
+/// The memory above which a reader forgets the oldest keys. It holds about 200,000 short keys.
+const MEMORY_BYTES: usize = 32 * 1024 * 1024;
+/// The minimum time between two [`ConflictEvent::Resolved`] events.
+const MARK_EVERY: Duration = Duration::from_millis(500);
+
+/// A write that lost to a concurrent write of the same key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Conflict {
+    /// The key that both writes affected. A range delete can lose once for each key in its range.
+    pub key: Bytes,
+    /// The write that lost, with its value and version.
+    pub lost: Change,
+    /// The version that won.
+    pub winner: Version,
+    /// The cursor from which to resume. Resuming among the conflicts of one range delete repeats them.
+    pub cursor: Cursor,
+}
+
+/// An event returned by [`Conflicts`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConflictEvent {
+    /// A write lost.
+    Conflict(Box<Conflict>),
+    /// The reader has reached the end of the log.
+    Resolved {
+        /// The timestamp up to which each origin's writes have been examined.
+        frontier: VersionVector,
+        /// The cursor from which to resume.
+        cursor: Cursor,
+    },
+}
+
+/// A reader of the writes that lost a conflict on this site, in the order in which the conflicts occurred.
+///
+/// Two writes of a key conflict if neither site had received the other write. The reader returns the loser whether it
+/// arrived too late to take effect or was replaced by the winner, for as long as the log contains it.
+///
+/// # Examples
+/// ```
+/// use tidewire_core::tree::{ConflictEvent, Start};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let tree = include!(concat!(env!("CARGO_MANIFEST_DIR"), "/src/tree/write/example_tree.in"));
+/// // Print the conflicts in the log, and stop at its end.
+/// let mut conflicts = tree.conflicts(Start::Beginning);
+/// while let ConflictEvent::Conflict(conflict) = conflicts.next().await? {
+///     println!("{:?} lost the value {:?}", conflict.key, conflict.lost.value);
+/// }
+/// # Ok(())
+/// # }
+/// ```
+pub struct Conflicts {
+    tree: Tree,
+    reader: Box<dyn FeedReader>,
+    /// Conflicts that occurred before this position are not returned.
+    from: Cursor,
+    finder: ConflictFinder,
+    memory_bytes: usize,
+    /// The writes of the last batch.
+    writes: Vec<LoggedWrite>,
+    /// Set while `writes` wait for forgotten keys: those keys, and the position at which the search continues.
+    recalling: Option<(WantedKeys, Lsn)>,
+    /// The conflicts among `writes` that have not been returned yet.
+    found: VecDeque<FoundConflict>,
+    /// The older writes that were last read to fetch a loser.
+    fetched: Vec<LoggedWrite>,
+    /// The position and time of the last `Resolved` event.
+    marked: Option<(Lsn, Instant)>,
+}
+
+impl std::fmt::Debug for Conflicts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Conflicts").field("cursor", &self.reader.cursor()).finish_non_exhaustive()
+    }
+}
+
+impl Tree {
+    /// Returns a reader of the conflicts that occurred on this site from `start` on. It does not retain the log.
+    pub fn conflicts(&self, start: Start) -> Conflicts {
+        let first = self.cursor_at(self.0.storage.bounds().first);
+        Conflicts {
+            tree: self.clone(),
+            reader: self.feed_in_steps(first, STEP_BYTES),
+            from: match start {
+                Start::Beginning => first,
+                Start::Now => self.cursor_at(self.0.applied.shown().next_lsn),
+                Start::At(cursor) => cursor,
+            },
+            finder: ConflictFinder::new(self.0.identity.origin()),
+            memory_bytes: MEMORY_BYTES,
+            writes: Vec::new(),
+            recalling: None,
+            found: VecDeque::new(),
+            fetched: Vec::new(),
+            marked: None,
+        }
+    }
+
+    /// Like [`conflicts`](Self::conflicts), but starts at the position of a change reader or a page.
+    pub fn conflicts_from(&self, position: &ReadPosition) -> Conflicts {
+        self.conflicts(Start::At(position.cursor))
+    }
+
+    /// Decodes all writes of a batch, including those that had no effect.
+    fn logged_writes(&self, batch: &Batch) -> Vec<LoggedWrite> {
+        let without_effect =
+            self.0.applied.read().superseded_records().within(batch.start().lsn..batch.end().lsn);
+        let (known_log, mut changes, mut writes) = (self.0.known.get(), Vec::new(), Vec::new());
+        for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
+            let incarnation =
+                known_log.incarnation_of(framed.block.origin()).unwrap_or(known_log.incarnation);
+            decode_block(framed, incarnation, batch, Lsn::ZERO, |_| true, &mut changes);
+            let deps = Arc::new(framed.block.deps());
+            writes.extend(changes.drain(..).map(|change| LoggedWrite {
+                took_effect: !without_effect.contains(change.lsn),
+                deps: deps.clone(),
+                change,
+            }));
+        }
+        writes
+    }
+
+    /// Reads about `bytes` of the log from `from` on. Returns `None` if that position has been trimmed.
+    pub(super) async fn read_batch(&self, from: Lsn, bytes: usize) -> Result<Option<Batch>, Error> {
+        if from < self.0.storage.bounds().first {
+            return Ok(None);
+        }
+        let groups = match self.0.applied.log.read(from, bytes).await {
+            Ok(groups) => groups,
+            Err(error) if error.kind() == StorageErrorKind::Trimmed => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let end = groups.last().map(|last| self.cursor_at(last.next_lsn()));
+        Ok(end.map(|end| Batch::new(groups, self.cursor_at(from), end)))
+    }
+}
+
+impl Conflicts {
+    /// Returns the next event, waiting until there is one. Cancel-safe.
+    ///
+    /// # Errors
+    /// - `Conflict` if the start position belongs to another log or is past the end of this one.
+    /// - `NotFound` if the tree was deleted.
+    /// - `TooLarge` if a range delete conflicted with more keys than a reader can hold.
+    /// - A storage error if the log cannot be read.
+    pub async fn next(&mut self) -> Result<ConflictEvent, Error> {
+        if let Err(error @ FeedError::Foreign { .. }) = self.tree.check_cursor(self.from) {
+            return Err(Error::new(ErrorKind::Conflict, error.to_string()));
+        }
+        loop {
+            if self.recalling.is_some() {
+                self.recall_some().await?;
+            } else if !self.found.is_empty() {
+                if let Some(conflict) = self.take_found().await? {
+                    return Ok(ConflictEvent::Conflict(Box::new(conflict)));
+                }
+            } else if let Some(mark) = self.read_on().await? {
+                return Ok(mark);
+            }
+        }
+    }
+
+    /// Examines the next batch of the log, or returns a `Resolved` event if one is due.
+    async fn read_on(&mut self) -> Result<Option<ConflictEvent>, Error> {
+        let (cursor, shown) = (self.reader.cursor(), self.tree.0.applied.shown());
+        (self.writes, self.fetched) = (Vec::new(), Vec::new());
+        self.finder.shrink(self.memory_bytes, cursor.lsn);
+        let needs_mark = cursor.lsn >= shown.next_lsn && self.marked.is_none_or(|(lsn, _)| lsn < cursor.lsn);
+        let mark_at = self.marked.map_or_else(Instant::now, |(_, at)| at + MARK_EVERY);
+        let batch = tokio::select! {
+            biased;
+            gone = self.tree.gone() => return Err(gone),
+            () = sleep_until(mark_at), if needs_mark => {
+                self.marked = Some((cursor.lsn, Instant::now()));
+                return Ok(Some(ConflictEvent::Resolved { frontier: shown.claimed.frontier.clone(), cursor }));
+            }
+            batch = self.reader.next() => batch,
+        };
+        match batch {
+            Ok(batch) => self.examine(&batch),
+            // Trimmed writes cannot be shown, and the rows of a seed are not in the log. The rest is still valid.
+            Err(FeedError::FellOff { .. } | FeedError::Seeded) => {
+                let next = cursor.lsn.max(self.tree.0.storage.bounds().first);
+                self.reader = self.tree.feed_in_steps(self.tree.cursor_at(next), STEP_BYTES);
+            }
+            Err(FeedError::Failed(error)) => return Err(error),
+            Err(error) => return Err(Error::new(ErrorKind::Conflict, error.to_string())),
+        }
+        tokio::task::yield_now().await;
+        Ok(None)
+    }
+
+    fn examine(&mut self, batch: &Batch) {
+        self.writes = self.tree.logged_writes(batch);
+        let reported = self.writes.iter().filter(|write| write.change.lsn >= self.from.lsn);
+        self.recalling = self.finder.wanted(reported).map(|wanted| (wanted, Lsn::ZERO));
+        if self.recalling.is_none() {
+            self.replay_writes();
+        }
+    }
+
+    fn replay_writes(&mut self) {
+        for write in &self.writes {
+            // The state still shows the winner that this write met if the key has not been written since.
+            let unlogged = || {
+                let latest = self.tree.0.applied.read().latest_write(&write.change.key);
+                latest.filter(|(_, lsn)| *lsn <= write.change.lsn).map(|(version, _)| version)
+            };
+            let found = self.finder.replay(write, unlogged);
+            if write.change.lsn >= self.from.lsn {
+                self.found.extend(found);
+            }
+        }
+    }
+
+    /// Searches the next part of the older log for forgotten keys. After the last part, replays the waiting writes.
+    async fn recall_some(&mut self) -> Result<(), Error> {
+        let Some((wanted, next)) = &mut self.recalling else { return Ok(()) };
+        let from = (*next).max(self.tree.0.storage.bounds().first);
+        if from >= self.finder.forgotten_until() {
+            self.recalling = None;
+            self.replay_writes();
+            return Ok(());
+        }
+        let batch = self.tree.read_batch(from, STEP_BYTES).await?;
+        for write in batch.iter().flat_map(|batch| self.tree.logged_writes(batch)) {
+            self.finder.recall(&write, wanted);
+        }
+        if self.finder.bytes() > 3 * MEMORY_BYTES {
+            let message =
+                "a range delete covers too many keys to list its conflicts; start from now to skip it";
+            return Err(Error::new(ErrorKind::TooLarge, message));
+        }
+        *next = batch.map_or(from.next(), |batch| batch.end().lsn);
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    /// Removes the first found conflict and fetches its loser. Returns `None` if the loser has been trimmed.
+    async fn take_found(&mut self) -> Result<Option<Conflict>, Error> {
+        let Some(loser) = self.found.front().map(|found| found.loser) else { return Ok(None) };
+        if self.decoded(loser).is_none() {
+            let batch = self.tree.read_batch(loser, FETCH_BYTES).await?;
+            self.fetched = batch.map(|batch| self.tree.logged_writes(&batch)).unwrap_or_default();
+        }
+        let Some(FoundConflict { key, winner, revealed_at, .. }) = self.found.pop_front() else {
+            return Ok(None);
+        };
+        let has_more = self.found.front().is_some_and(|next| next.revealed_at == revealed_at);
+        let cursor = self.tree.cursor_at(if has_more { revealed_at } else { revealed_at.next() });
+        let lost = self.decoded(loser).map(|lost| Change { cursor, part: None, ..lost.clone() });
+        Ok(lost.map(|lost| Conflict { key, lost, winner, cursor }))
+    }
+
+    fn decoded(&self, lsn: Lsn) -> Option<&Change> {
+        [&self.writes, &self.fetched].into_iter().find_map(|writes| {
+            let at = writes.binary_search_by_key(&lsn, |write| write.change.lsn).ok()?;
+            Some(&writes[at].change)
+        })
+    }
+}

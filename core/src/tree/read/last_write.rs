@@ -1,0 +1,114 @@
+//! [`LastWrite`]: the write that determines the current state of a key, and whether readers of the log have passed it.
+
+use super::position::{ReadPosition, WhichRows};
+use crate::contract::stream_keys::is_stream_key;
+use crate::contract::{Change, decode_block};
+use crate::error::{Error, ErrorKind};
+use crate::feed::Cursor;
+use crate::id::{Dot, Lsn, ReaderName, SeedNumber, Version};
+use crate::record::Kind;
+use crate::tree::handle::Tree;
+
+/// The write or delete that determines the current state of a key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastWrite {
+    /// The version of the write.
+    pub version: Version,
+    /// The effect on the key.
+    pub kind: Kind,
+    /// The size of the value, expired or not. `None` for a delete.
+    pub value_bytes: Option<usize>,
+    /// When the value expires, in milliseconds since 1970.
+    pub deadline_ms: Option<u64>,
+    /// Whether the value has expired.
+    pub is_expired: bool,
+    /// The position of the write in this site's log, or `None` if it came with a seed or a replayed dead letter.
+    pub lsn: Option<Lsn>,
+    /// The identity of the write, while the log contains its record.
+    pub dot: Option<Dot>,
+}
+
+impl Tree {
+    /// Returns the last write or delete of a key, or `None` if it was never written or its tombstone has been removed.
+    ///
+    /// # Errors
+    /// Returns `Invalid` for an internal key of a stream or consumer. Also fails if the log cannot be read.
+    #[doc(hidden)]
+    pub async fn last_write(&self, key: &[u8]) -> Result<Option<LastWrite>, Error> {
+        if is_stream_key(key) {
+            return Err(Error::new(ErrorKind::Invalid, "this key is reserved for streams and consumers"));
+        }
+        let Some((write, lsn)) = self.last_write_in_state(key) else { return Ok(None) };
+        let record = self.record_at(lsn).await?.filter(|record| record.version == write.version);
+        // Entries that are not in the log share the first position with the first record.
+        let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;
+        Ok(Some(LastWrite {
+            kind: record.as_ref().map_or(write.kind, |record| record.kind),
+            lsn: is_logged.then_some(lsn),
+            dot: record.and_then(|record| record.dot),
+            ..write
+        }))
+    }
+
+    fn last_write_in_state(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
+        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
+        let (version, lsn) = state.latest_write(key)?;
+        let live = state.find(key).filter(|entry| entry.version == version && entry.is_live());
+        let is_range = state.range_tombstones().covering(key).is_some_and(|cut| cut.version == version);
+        let deadline_ms = live.and_then(|entry| entry.deadline_ms());
+        let write = LastWrite {
+            version,
+            kind: match live {
+                Some(_) => Kind::Set,
+                None if is_range => Kind::DeleteRange,
+                None => Kind::Delete,
+            },
+            value_bytes: live.and_then(|entry| entry.value()).map(<[u8]>::len),
+            deadline_ms,
+            is_expired: deadline_ms.is_some_and(|deadline| deadline <= now),
+            lsn: None,
+            dot: None,
+        };
+        Some((write, lsn))
+    }
+
+    async fn record_at(&self, lsn: Lsn) -> Result<Option<Change>, Error> {
+        if lsn >= self.0.storage.bounds().next {
+            return Ok(None);
+        }
+        let Some(batch) = self.read_batch(lsn, 1).await? else { return Ok(None) };
+        let (batch, known_log, mut changes) = (batch.slice(lsn, lsn.next()), self.0.known.get(), Vec::new());
+        for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
+            let incarnation =
+                known_log.incarnation_of(framed.block.origin()).unwrap_or(known_log.incarnation);
+            decode_block(framed, incarnation, &batch, lsn, |_| true, &mut changes);
+        }
+        Ok(changes.pop())
+    }
+
+    /// Returns whether a sink has passed a write, given its position and the last seed whose rows it has delivered.
+    #[doc(hidden)]
+    pub fn has_passed(&self, cursor: Cursor, seed: SeedNumber, write: &LastWrite) -> bool {
+        cursor.incarnation == self.0.identity.incarnation
+            && write.lsn.map_or(seed >= self.0.seeds.joined(), |lsn| lsn < cursor.lsn)
+    }
+
+    /// Returns whether a named reader has acknowledged `write`, the last write of `key`.
+    #[doc(hidden)]
+    pub fn reader_has_passed(&self, name: &ReaderName, key: &[u8], write: &LastWrite) -> bool {
+        let stored = self.readers().ok().and_then(|readers| readers.position(name));
+        let Some(ReadPosition { cursor, seed, rows }) = stored.and_then(|text| text.parse().ok()) else {
+            return false;
+        };
+        // The cursor of a reader that is within the snapshot rows is already past the writes of those rows.
+        let row_is_due = rows.is_some_and(|rows| {
+            let is_among = match rows.which {
+                WhichRows::All | WhichRows::AllAndNoOther => true,
+                WhichRows::Since(since) => write.lsn.unwrap_or(Lsn::ZERO) >= since,
+                WhichRows::Unlogged => write.lsn.is_none(),
+            };
+            is_among && rows.after.is_none_or(|after| after[..] < *key)
+        });
+        !row_is_due && self.has_passed(cursor, seed, write)
+    }
+}
