@@ -60,6 +60,7 @@ pub use observe::blocked_origins::BlockedOrigin;
 #[doc(hidden)]
 pub use observe::blocked_origins::BlockedOrigin as Held;
 pub use observe::metrics::ApplierMetrics;
+pub use observe::queued_writes::QueuedWrite;
 pub use observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 pub use protocol::certificates::RefusedCaller;
 #[doc(hidden)]

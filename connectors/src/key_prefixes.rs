@@ -45,6 +45,10 @@ impl<S: Sink> Sink for KeyPrefixes<S> {
         (self.prefixes.is_empty() || has(&self.prefixes, key)) && self.sink.wants(key)
     }
 
+    fn key_prefixes(&self) -> Vec<String> {
+        if self.prefixes.is_empty() { self.sink.key_prefixes() } else { self.prefixes.to_vec() }
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         if self.prefixes.is_empty() {
             return self.sink.resume(ctx).await;

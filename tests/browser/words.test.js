@@ -5,7 +5,7 @@ import { test } from 'node:test';
 
 const from = (name) => import(`${process.env.PAGE_FILES}/${name}`);
 const { affects, bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
-const { causes } = await from('causes.js');
+const { causes, remoteLinks } = await from('causes.js');
 const { command, dropSinkLetter } = await from('orders.js');
 
 const link = (more) => ({ id: 'us-east', tree: 'orders', direction: 'send', state: 'caught_up', reason: null,
@@ -115,7 +115,8 @@ test('a running sink that reports a reason is listed after a few seconds of lag'
   const at = (seconds, reason) => titles(status({ sinks: [sink({ state: 'running', reason, lag: { entries: 1, bytes: 9, seconds } })] }));
   assert.deepEqual([at(12, 'any reason'), at(1, 'any reason'), at(12, null)], [['Sink to-kafka is 12 s behind'], [], []]);
   const silent = sink({ state: 'running', reason: 'nothing from kafka:9092', destination: 'kafka:9092' });
-  assert.deepEqual(titles(status({ sinks: [silent] })), ['Sink to-kafka is not delivering']);
+  assert.deepEqual(titles(status({ sinks: [{ ...silent, unresponsive: true }] })), ['Sink to-kafka is not delivering']);
+  assert.deepEqual(titles(status({ sinks: [silent] })), [], 'a reason that merely names the destination is no failure');
 });
 
 test('the live tail selects changes by the bytes of their keys', () => {
@@ -130,6 +131,23 @@ test('a problem is named although it has no link or its reason is withheld', () 
   const trees = [{ ...tree(), dead_letters: { relayed: 2 } }, { ...tree(), name: 'carts', dead_letters: { relayed: 1 } }];
   assert.deepEqual(titles(status({ trees })), ['3 records from relayed could not be applied']);
   assert.deepEqual(titles(status({ health: { state: 'failing', reasons: [] } })), ['The node is failing']);
+});
+
+test('dead letters and paused sinks are listed once, with or without a link and in any wording', () => {
+  const trees = [{ ...tree(), dead_letters: { relayed: 2 }, dead_letters_reason: 'orders has 2 records on hold for 9 s' }];
+  const sinks = [sink({ state: 'paused', reason: 'on a break', dead_letters: 1, dead_letters_reason: 'to-kafka (orders) refused 1' })];
+  const reasons = ['orders has 2 records on hold for 10 s', 'to-kafka (orders) refused 1', 'to-kafka (orders) is idle: on a break',
+    'to-kafka (orders) has paused over dead letters'];
+  assert.deepEqual(titles(status({ trees, sinks, health: { state: 'degraded', reasons } })), [
+    '2 records from relayed could not be applied', 'The destination of to-kafka rejected 1 record from orders', reasons[3],
+    'Sink to-kafka is paused',
+  ]);
+});
+
+test('the links between other sites are grouped by state, and broken ones come first', () => {
+  const between = (name, state) => ({ ...tree(), name, remote_links: [{ from: 'us-east', to: 'ap-south', state, stale: false }] });
+  const links = remoteLinks(status({ trees: [between('a', 'working'), between('b', 'refused'), between('c', 'working'), tree()] }));
+  assert.deepEqual(links.map(({ state, trees }) => [state, trees]), [['refused', ['b']], ['working', ['a', 'c']]]);
 });
 
 test('a sink is not blamed for the log that its namesake in another tree retains', () => {

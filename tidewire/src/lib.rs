@@ -37,6 +37,7 @@
 //! - [`plugin`] has the traits for custom sinks, transports and other components.
 //! - [`feed`] has the types for reading a log through a filter.
 //! - [`status`] has the types that describe the state and health of a site.
+//! - [`trace`] has the types that describe where a write is.
 //!
 //! # Feature flags
 //!
@@ -76,6 +77,7 @@ mod serve;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod server;
 pub mod status;
+pub mod trace;
 
 pub use bytes::Bytes;
 pub use cluster::{Cluster, ClusterBuilder, Reloaded, SinkOptions};
@@ -96,4 +98,5 @@ pub use tidewire_core::tree::{
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
     StreamProducer, StreamReader, StreamStart, Token, Tree, TreeSize, Value, Verified,
 };
+pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
 pub use tokio_util::sync::CancellationToken;

@@ -3,12 +3,15 @@
 //! In JSON, positions, timestamps and ids are strings, because a JSON number cannot represent them exactly. Counts,
 //! bytes and seconds are numbers.
 
+mod site_link;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::config::{Peer, TreeConfig};
 
+pub use site_link::SiteLink;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
@@ -195,6 +198,12 @@ pub struct TreeStatus {
     /// The number of dead letters from each origin that has any, whether or not it is a peer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub dead_letters: BTreeMap<String, u64>,
+    /// The health reason about these dead letters, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dead_letters_reason: Option<String>,
+    /// The links between other sites, according to their reports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remote_links: Vec<SiteLink>,
 }
 
 /// The status of a named reader, and the amount of log retained for it.
@@ -421,11 +430,17 @@ pub struct SinkStatus {
     pub delivered: u64,
     /// The number of consecutive failed attempts.
     pub failures: u32,
+    /// Whether the destination has failed, or has not responded for several seconds.
+    #[serde(default)]
+    pub unresponsive: bool,
     /// The time of the next automatic retry, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_try_ms: Option<u64>,
     /// The number of records that the destination rejected and that are stored as dead letters.
     pub dead_letters: u64,
+    /// The health reason about these dead letters, if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dead_letters_reason: Option<String>,
 }
 
 /// How far a peer or a destination is behind.

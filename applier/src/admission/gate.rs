@@ -26,6 +26,7 @@ use crate::admission::budget::Permit;
 use crate::admission::faults;
 use crate::admission::sifting::sift;
 use crate::apply::in_flight::InFlight;
+use crate::observe::queued_writes::QueuedGroup;
 use crate::protocol::heartbeat::Heartbeat;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::settings::BLOCK_OVERHEAD;
@@ -287,6 +288,21 @@ impl Gate {
             _ => None,
         };
         self.queues.iter().filter_map(waiting).collect()
+    }
+
+    /// Returns all waiting groups, each with the dependency that holds it up, given the applied frontier.
+    pub(crate) fn queued(&self, frontier: &VersionVector) -> Vec<QueuedGroup> {
+        let mut groups = Vec::new();
+        for queue in self.queues.values() {
+            // A group also waits for whatever the groups ahead of it wait for.
+            let mut waits_for = None;
+            for item in &queue.items {
+                let Item::Group(held) = item else { continue };
+                waits_for = waits_for.or_else(|| frontier.first_missing(&held.deps));
+                groups.push(QueuedGroup { group: held.group.clone(), since: held.since, waits_for });
+            }
+        }
+        groups
     }
 
     fn queue(

@@ -24,6 +24,7 @@ use crate::admission::stale_records::LeftOut;
 use crate::apply::exclusive_task::{Done, ExclusiveTask, Work};
 use crate::links::port::Port;
 use crate::observe::metrics::{ApplierMetrics, OriginMetrics, show_dead_letters};
+use crate::observe::queued_writes::QueuedGroup;
 use crate::observe::view::{Input, View};
 use crate::settings::Settings;
 use tidewire_core::latest::{Follower, Latest};
@@ -33,6 +34,8 @@ use tidewire_core::latest::{Follower, Latest};
 pub(crate) enum Message {
     From(Arc<Port>, Input),
     AtRest(AtRest),
+    /// Asks for the groups that wait in the gate.
+    ListQueued(oneshot::Sender<Vec<QueuedGroup>>),
 }
 
 /// Work that is done when no batch is in flight into the tree. Later messages wait in the inbox.

@@ -321,6 +321,11 @@ impl Runner {
                 self.at_rest = Some(work);
                 return;
             }
+            Message::ListQueued(answer) => {
+                let _gone =
+                    answer.send(self.gate.queued(&self.in_flight.reaches(self.shared.target.visible())));
+                return;
+            }
             Message::From(port, input) => (port, input),
         };
         let mut applied = self.shared.target.progress();

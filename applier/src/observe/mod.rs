@@ -4,5 +4,6 @@ pub(crate) mod blocked_origins;
 mod explanation;
 pub(crate) mod latency_probes;
 pub(crate) mod metrics;
+pub(crate) mod queued_writes;
 pub(crate) mod status;
 pub(crate) mod view;

@@ -19,6 +19,7 @@ mod relay;
 mod rights;
 mod starting;
 mod survivors;
+mod trace;
 mod verbatim;
 mod verify;
 mod widening;

@@ -78,6 +78,8 @@ enum Command {
     Load(LoadArgs),
     /// Print changes as they happen, one line each
     Watch(WatchArgs),
+    /// Show the last write of a key, and which sites, sinks and readers have it
+    Trace(KeyArgs),
     /// Create, append to, read and manage streams
     #[command(subcommand)]
     Streams(StreamsCommand),
@@ -165,6 +167,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Certificates(command) => certificates::run(&command, out)?,
         Command::Wal(command) => return wal::run(&command, out),
         Command::Verify(args) => return verify::verify(&args, out),
+        Command::Trace(args) => return super::trace::trace(&args, out),
         Command::Put(args) => data::put(args, out)?,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,

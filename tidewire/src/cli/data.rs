@@ -57,12 +57,12 @@ pub(crate) struct RangeArgs {
 #[derive(Debug, Args)]
 pub(crate) struct KeyArgs {
     /// The tree
-    tree: String,
+    pub(super) tree: String,
     /// The key: any bytes
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
-    key: OsString,
+    pub(super) key: OsString,
     #[command(flatten)]
-    connection: Connection,
+    pub(super) connection: Connection,
 }
 
 #[derive(Debug, Args)]

@@ -39,6 +39,7 @@ mod stream_items;
 mod streams;
 mod symlinks;
 mod table;
+mod trace;
 mod trees;
 mod verify;
 mod wal;

@@ -119,6 +119,10 @@ impl Site for Cluster {
         Box::pin(Self::gc(self, tree, dry_run))
     }
 
+    async fn trace(&self, tree: &str, key: &[u8]) -> Result<crate::trace::KeyTrace, Error> {
+        Self::trace(self, tree, key).await
+    }
+
     fn metrics(&self) -> &Metrics {
         Self::metrics(self)
     }

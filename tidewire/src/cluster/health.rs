@@ -26,7 +26,7 @@ impl Cluster {
                 refused: self.0.links.refused_callers(),
             },
             health: self.health(&peers, &sinks),
-            trees: self.trees().iter().map(|tree| self.tree_status(tree)).collect(),
+            trees: self.trees().iter().map(|tree| self.tree_status(tree, &peers)).collect(),
             peers,
             members: self.peers(),
             sinks,
@@ -160,7 +160,7 @@ impl Cluster {
         self.trees().iter().flat_map(of_tree).collect()
     }
 
-    fn tree_status(&self, tree: &Tree) -> TreeStatus {
+    fn tree_status(&self, tree: &Tree, links: &[PeerStatus]) -> TreeStatus {
         let size = tree.size();
         let frontier = tree.frontier();
         TreeStatus {
@@ -190,6 +190,8 @@ impl Cluster {
             waiting: self.0.links.waiting(&tree.identity().tree),
             readers: self.reader_statuses(tree),
             dead_letters: dead_letters_by_origin(tree),
+            dead_letters_reason: self.tree_letters_reason(tree),
+            remote_links: self.remote_links(tree, links),
         }
     }
 }

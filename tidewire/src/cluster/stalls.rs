@@ -37,7 +37,9 @@ impl Cluster {
             loop {
                 sleep(SAMPLE_EVERY).await;
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                cluster.stalls(&cluster.0.links.status(), &cluster.0.sinks.status());
+                let links = cluster.0.links.status();
+                cluster.report_links(&links);
+                cluster.stalls(&links, &cluster.0.sinks.status());
             }
         };
         let renewing = async move {
@@ -144,28 +146,33 @@ impl Cluster {
 
     /// Returns a health reason for each tree and sink with dead letters, which wait for an operator.
     pub(super) fn dead_letter_reasons(&self, sinks: &[SinkStatus]) -> Vec<String> {
-        let now = self.0.clock.wall_millis();
-        let of_trees = self.trees().into_iter().filter_map(|tree| {
-            let (name, letters) = (&tree.identity().tree, tree.dead_letters());
-            let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
-            Some(format!(
-                "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
-                 dead-letters list {name}`, then replay or drop them",
-                records(letters.len() as u64),
-                now.saturating_sub(oldest.first_seen_ms) / 1_000,
-                oldest.reason
-            ))
-        });
-        let of_sinks = sinks.iter().filter(|sink| sink.dead_letters > 0).map(|sink| {
-            let SinkStatus { name, tree, .. } = sink;
-            format!(
-                "dead letters of sink {name} ({tree}): the destination did not accept {}; see `tidewire \
-                 dead-letters list {tree} --sink {name}`, then replay or drop them",
-                records(sink.dead_letters)
-            )
-        });
-        of_trees.chain(of_sinks).collect()
+        let of_trees = self.trees().into_iter().filter_map(|tree| self.tree_letters_reason(&tree));
+        of_trees.chain(sinks.iter().filter_map(|sink| sink.dead_letters_reason.clone())).collect()
     }
+
+    /// Describes the dead letters of a tree, if it has any.
+    pub(super) fn tree_letters_reason(&self, tree: &Tree) -> Option<String> {
+        let (name, letters) = (&tree.identity().tree, tree.dead_letters());
+        let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
+        Some(format!(
+            "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
+             dead-letters list {name}`, then replay or drop them",
+            records(letters.len() as u64),
+            self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000,
+            oldest.reason
+        ))
+    }
+}
+
+/// Describes the dead letters of a sink, if it has any.
+pub(super) fn sink_letters_reason(tree: &str, name: &str, count: u64) -> Option<String> {
+    (count > 0).then(|| {
+        format!(
+            "dead letters of sink {name} ({tree}): the destination did not accept {}; see `tidewire \
+             dead-letters list {tree} --sink {name}`, then replay or drop them",
+            records(count)
+        )
+    })
 }
 
 fn records(count: u64) -> String {

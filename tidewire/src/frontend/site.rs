@@ -14,10 +14,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
 use crate::status::Status;
+use crate::trace::KeyTrace;
 
 /// The interface through which the API server accesses a site.
 ///
-/// The server may call these methods once per request. All of them except [`gc`](Site::gc) and
+/// The server may call these methods once per request. All of them except [`gc`](Site::gc), [`trace`](Site::trace) and
 /// [`carry_out`](Site::carry_out) must therefore be served from memory.
 #[async_trait]
 pub trait Site: Send + Sync + 'static {
@@ -38,6 +39,15 @@ pub trait Site: Send + Sync + 'static {
     /// # Errors
     /// Fails if the tree does not exist, or if the pass cannot determine what to keep or cannot trim the log.
     fn gc<'a>(&'a self, tree: &'a str, dry_run: bool) -> BoxFuture<'a, Result<GcReport, Error>>;
+
+    /// Finds out where the last write of a key is.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::trace`](crate::Cluster::trace). The default implementation always returns `NotFound`.
+    async fn trace(&self, tree: &str, key: &[u8]) -> Result<KeyTrace, Error> {
+        let _ = (tree, key);
+        Err(Error::new(ErrorKind::NotFound, "this server does not support tracing keys"))
+    }
 
     /// Returns the metrics registry that `/metrics` serves.
     fn metrics(&self) -> &Metrics;

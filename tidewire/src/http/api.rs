@@ -47,6 +47,8 @@ const BODY_BUDGET: usize = 64 * 1024 * 1024;
 const PAGE_BUDGET: usize = 128 * 1024 * 1024;
 /// The maximum number of scan pages built concurrently.
 const PAGES_AT_ONCE: usize = 16;
+/// The maximum number of open streams of conflicts. Each reads the whole log, and remembers up to 32 MiB of its keys.
+const CONFLICT_READERS: usize = 8;
 /// The budget is counted in pieces of this many bytes.
 pub(super) const BUDGET_PIECE: usize = 1024;
 
@@ -59,6 +61,8 @@ pub(super) struct Api {
     pub(super) tasks: Tasks,
     /// Limits open streams to half of the connections, so that other requests always get through.
     pub(super) streams: Arc<Semaphore>,
+    /// Limits the streams of conflicts.
+    pub(super) conflict_readers: Arc<Semaphore>,
     /// Limits waiting reads to a quarter of the connections.
     pub(super) waits: Semaphore,
     /// Limits the scan pages that are built concurrently.
@@ -85,6 +89,7 @@ impl Api {
             config,
             tasks,
             streams: Arc::new(Semaphore::new(connections.div_ceil(2))),
+            conflict_readers: Arc::new(Semaphore::new(CONFLICT_READERS)),
             waits: Semaphore::new(connections.div_ceil(4)),
             paging: Semaphore::new(PAGES_AT_ONCE),
             pages: Arc::new(Semaphore::new(PAGE_BUDGET / BUDGET_PIECE)),
@@ -203,6 +208,7 @@ impl Api {
         // Reads of keys wait for their token themselves. Writes with a token have been refused.
         if !special.is_empty()
             && let Resource::Changes(tree)
+            | Resource::Trace(tree)
             | Resource::Digest(tree)
             | Resource::Streams(tree)
             | Resource::Stream(tree, _) = &resource
@@ -234,6 +240,7 @@ impl Api {
             (Resource::Streams(tree), _) => self.list_streams(&self.tree(&tree)?, query)?,
             (Resource::Stream(tree, path), _) => self.stream(&self.tree(&tree)?, &path, parts, body).await?,
             (Resource::Digest(tree), _) => self.digest(self.tree(&tree)?, headers).await?,
+            (Resource::Trace(tree), _) => self.trace(&tree, query).await?,
             (Resource::Backup, _) => self.backup(query).await?,
             (Resource::Verify(tree), _) => self.verify(&tree, query).await?,
             (Resource::Export(tree), _) => self.export(self.tree(&tree)?, query).await?,

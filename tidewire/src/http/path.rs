@@ -33,6 +33,8 @@ pub(super) enum Resource {
     Changes(String),
     /// A named reader of the changes of a tree.
     Reader(String, String),
+    /// Where the last write of a key is.
+    Trace(String),
     Digest(String),
     /// Comparing a tree with that of a peer.
     Verify(String),
@@ -103,6 +105,7 @@ impl Resource {
             "keys" => Ok(Self::Keys(tree)),
             "batch" => Ok(Self::Batch(tree)),
             "changes" => Ok(Self::Changes(tree)),
+            "trace" => Ok(Self::Trace(tree)),
             "digest" => Ok(Self::Digest(tree)),
             "verify" => Ok(Self::Verify(tree)),
             "export" => Ok(Self::Export(tree)),
@@ -128,6 +131,7 @@ impl Resource {
             | Self::Batch(tree)
             | Self::Changes(tree)
             | Self::Reader(tree, _)
+            | Self::Trace(tree)
             | Self::Digest(tree)
             | Self::Verify(tree)
             | Self::Export(tree)

@@ -13,10 +13,11 @@ const PAGE: &str = "
 PUT GET DELETE  /v1/trees/{tree}/keys/{key}   percent-encoded key, raw value in the body
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
-GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true; stays open (curl -N)
+GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true, &conflicts=true; stays open (curl -N)
 POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol
 GET POST PUT    /v1/stream/__ds/subscriptions/{name}   consumers; POST .../claim|ack|release|retry|dead-letter
+GET             /v1/trees/{tree}/trace        ?key= shows which sites, sinks and readers have its last write
 GET             /v1/trees/{tree}/digest       a checksum that is equal on sites with the same data
 POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
 GET             /v1/trees/{tree}/export       streams and consumers as JSON lines; POST .../import loads them

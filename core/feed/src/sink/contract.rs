@@ -176,6 +176,12 @@ pub trait Sink: Send {
         true
     }
 
+    /// Returns the prefixes of the keys that the sink delivers, or an empty list if it delivers all keys. A trace uses
+    /// them to explain why a key was not delivered. A sink that wraps another one should forward this call.
+    fn key_prefixes(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Starts a run. Returns the position to resume from if the destination stores one with its data, or `None` to
     /// start at the checkpoint.
     ///
@@ -240,6 +246,10 @@ impl Sink for Box<dyn Sink> {
 
     fn wants(&self, key: &[u8]) -> bool {
         self.as_ref().wants(key)
+    }
+
+    fn key_prefixes(&self) -> Vec<String> {
+        self.as_ref().key_prefixes()
     }
 
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {

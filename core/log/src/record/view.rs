@@ -100,6 +100,11 @@ impl RecordView<'_> {
         }
     }
 
+    /// Returns whether the record has this key, or deletes a range that contains it.
+    pub fn affects(&self, key: &[u8]) -> bool {
+        self.end_key.map_or(self.key == key, |end| self.key <= key && key < end)
+    }
+
     /// Validates the record as part of `block`, in a tree with `partitions` partitions.
     ///
     /// The fields must fit the record's kind, and the record must be in the partition of its key. The mark of a

@@ -70,6 +70,8 @@ pub(in crate::cluster) struct LinksState {
     pub(in crate::cluster) roll: PeerRegistry,
     pub(in crate::cluster) trees: BTreeMap<TreeName, ReplicatedTree>,
     pub(in crate::cluster) shippers: BTreeMap<(ClusterId, TreeName), ShipperHandle>,
+    /// The links that this site last described in its reports, by tree.
+    pub(super) reported_links: super::site_links::LinkLists,
     /// The names that prove each peer, as they are now.
     pub(super) proofs: BTreeMap<ClusterId, Arc<Latest<CertificateNames>>>,
     /// Whether the registry contains every peer from before this start.

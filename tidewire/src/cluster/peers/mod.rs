@@ -12,5 +12,6 @@ mod named_transport;
 mod registry;
 mod reports;
 mod rights;
+mod site_links;
 pub(super) mod transports;
 mod updates;

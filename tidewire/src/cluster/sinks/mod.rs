@@ -5,6 +5,7 @@ mod api;
 mod dead_letters;
 mod registry;
 mod resend;
+mod trace;
 mod unstarted;
 
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use tidewire_core::tree::Tree;
 
 use self::registry::kept_key;
 use self::unstarted::UnstartedSink;
+use super::stalls::sink_letters_reason;
 use super::trees::gc::release;
 use crate::status::{Lag, SinkStatus};
 
@@ -417,7 +419,9 @@ fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> SinkStatu
         checkpoint: status.checkpoint.map(|checkpoint| checkpoint.to_string()),
         delivered: status.delivered,
         failures: status.failures,
+        unresponsive: handle.is_unresponsive(),
         next_try_ms: status.next_try_ms,
         dead_letters: status.dead_letters,
+        dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), status.dead_letters),
     }
 }

@@ -10,6 +10,7 @@ use tidewire_core::tree::{LogView, Tree};
 
 use super::{SinkKey, Sinks};
 use crate::cluster::handle::Cluster;
+use crate::cluster::stalls::sink_letters_reason;
 use crate::status::{Lag, SinkStatus};
 
 #[derive(Clone)]
@@ -46,8 +47,10 @@ impl UnstartedSink {
             checkpoint: position.map(|position| position.to_string()),
             delivered: 0,
             failures: 0,
+            unresponsive: false,
             next_try_ms: None,
             dead_letters,
+            dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), dead_letters),
         }
     }
 }

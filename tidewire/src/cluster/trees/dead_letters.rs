@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::Dot;
-use tidewire_core::record::{Kind, RecordView};
+use tidewire_core::record::RecordView;
 use tidewire_core::tree::Tree;
 
+use super::trace::{dot_text, op_name};
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
 
@@ -46,10 +46,6 @@ impl Cluster {
     }
 }
 
-fn dot_text(tree: &Tree, dot: Dot) -> String {
-    format!("{}/{}/{}", tree.origin_name(dot.origin), dot.partition, dot.offset)
-}
-
 fn find(tree: &Tree, name: &str) -> Result<Letter, Error> {
     let mut letters = tree.dead_letters().into_iter();
     letters.find(|letter| dot_text(tree, letter.dot()) == name).ok_or_else(|| {
@@ -63,12 +59,7 @@ fn letter_json(tree: &Tree, letter: &Letter) -> Value {
     let origin = tree.origin_name(letter.origin);
     let record = RecordView::parse(&letter.bytes).ok().map(|(record, _)| record);
     let (key, key_base64) = record.map_or((None, None), |record| text_or_base64(record.key));
-    let op = record.map(|record| match record.kind {
-        Kind::Set => "set",
-        Kind::Delete => "delete",
-        Kind::DeleteRange => "delete_range",
-        Kind::Mark => "mark",
-    });
+    let op = record.map(|record| op_name(record.kind));
     json!({
         "dot": dot_text(tree, letter.dot()),
         "origin": origin,

@@ -15,6 +15,7 @@ pub(super) mod registry;
 mod removal;
 mod reseed;
 mod stream_homes;
+mod trace;
 mod verification;
 #[cfg(feature = "server")]
 mod verification_json;

@@ -3,6 +3,7 @@
 
 pub(super) mod batch;
 mod scan;
+mod trace;
 
 use std::time::Duration;
 

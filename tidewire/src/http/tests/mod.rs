@@ -3,6 +3,7 @@
 mod access;
 mod batch_errors;
 mod browsers;
+mod conflicts;
 mod dashboard;
 mod encodings;
 mod harness;

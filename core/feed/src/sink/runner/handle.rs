@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::state::{NAMED_AFTER, Phase, RunnerState};
 use super::status::{SinkState, SinkStatus};
+use crate::feed::Cursor;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
 
@@ -39,6 +40,25 @@ impl SinkHandle {
     /// Returns where the sink writes, if it names its destination.
     pub fn destination(&self) -> Option<&str> {
         self.board.destination.as_deref()
+    }
+
+    /// Returns whether `key` matches the sink's [`key_prefixes`](crate::sink::Sink::key_prefixes).
+    pub fn wants(&self, key: &[u8]) -> bool {
+        let prefixes = &self.board.key_prefixes;
+        prefixes.is_empty() || prefixes.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+    }
+
+    /// Returns the position before which the destination has everything, or `None` if the sink is not running or is
+    /// still delivering its first snapshot rows.
+    pub fn delivered_until(&self) -> Option<Cursor> {
+        self.board.pump().and(self.board.durable()).map(|(cursor, _)| cursor)
+    }
+
+    /// Returns whether the destination has failed or has not responded for several seconds.
+    pub fn is_unresponsive(&self) -> bool {
+        self.board.pump().map(|pump| pump.status()).is_some_and(|pump| {
+            pump.error.is_some() || pump.waiting_since.is_some_and(|since| since.elapsed() >= NAMED_AFTER)
+        })
     }
 
     /// Returns the records that the destination has rejected.

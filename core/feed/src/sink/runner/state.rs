@@ -62,6 +62,7 @@ struct Now {
 pub(crate) struct RunnerState {
     pub(super) kind: &'static str,
     pub(super) destination: Option<String>,
+    pub(super) key_prefixes: Vec<String>,
     /// The position that was stored when the runner began.
     begins: Option<Cursor>,
     pub(super) log: Arc<dyn PumpLog>,
@@ -82,6 +83,7 @@ impl RunnerState {
         Self {
             kind: sink.kind(),
             destination: sink.destination_for(runner.tree.as_str()),
+            key_prefixes: sink.key_prefixes(),
             begins: stored.into_iter().find(|(name, _)| *name == consumer).and_then(|(_, cursor)| cursor),
             log: runner.log.clone(),
             wall: runner.wall.clone(),

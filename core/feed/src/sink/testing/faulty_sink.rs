@@ -153,6 +153,10 @@ impl Sink for FaultySink {
         self.sink.wants(key)
     }
 
+    fn key_prefixes(&self) -> Vec<String> {
+        self.sink.key_prefixes()
+    }
+
     async fn resume(&mut self, ctx: &SinkContext) -> Result<Option<Cursor>, SinkError> {
         self.faults.act(SinkCall::Resume).await?;
         (self.context, self.answer) = (Some(ctx.clone()), None);

@@ -32,6 +32,22 @@ export function together(links) {
   return { ...worst, lag: { entries: sum('entries'), bytes: sum('bytes'), seconds: Math.max(...links.map((link) => link.lag.seconds)) } };
 }
 
+/**
+ * Returns the links between other sites, each with its trees. Trees in which a link has the same state share an entry,
+ * and links that do not work come first.
+ */
+export function remoteLinks(status) {
+  const links = new Map();
+  for (const tree of status.trees) {
+    for (const link of tree.remote_links ?? []) {
+      const key = [link.from, link.to, link.state, link.stale].join(' ');
+      if (!links.has(key)) links.set(key, { ...link, key, trees: [] });
+      links.get(key).trees.push(tree.name);
+    }
+  }
+  return [...links.values()].sort((a, b) => (GRAVE[b.state] ?? 0) - (GRAVE[a.state] ?? 0) || a.key.localeCompare(b.key));
+}
+
 /** The named readers of a tree, in the form of links and sinks. */
 export const namedReaders = (tree) => (tree.readers ?? []).map((reader) =>
   ({ ...reader, kind: 'reader', lag: { entries: reader.held_entries, bytes: reader.held_bytes, seconds: reader.held_seconds } }));
@@ -120,10 +136,8 @@ function ofPeer(status, id, links) {
 
 function ofSink(status, sink) {
   const { entries, seconds } = sink.lag;
-  // A running sink names its destination in the reason only if the destination has failed or is not responding.
-  const isUnanswered = Boolean(sink.destination && sink.reason?.includes(sink.destination));
   const fails = ['backing_off', 'stalled', 'halted'].includes(sink.state)
-    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || isUnanswered));
+    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || sink.unresponsive));
   const isSlow = !fails && sink.state !== 'paused' && entries > 0
     && seconds >= (sink.reason ? SLOW_WITH_REASON_SECONDS : SLOW_SECONDS);
   if (!fails && !isSlow && sink.state !== 'paused') return undefined;
@@ -239,12 +253,11 @@ export function causes(status, history, consumers = []) {
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
   // Add the node's health reasons, except those that already have a more detailed entry.
   const above = [
-    ...status.sinks.filter((sink) => ofSink(status, sink)?.level === 'bad'),
-    ...status.sinks.filter((sink) => sink.state === 'paused').map((sink) => ({ ...sink, reason: 'paused' })),
+    ...status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad'),
     ...status.peers.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
       .map((link) => ({ ...link, name: link.id })),
-    ...[...status.peers, ...status.sinks].filter((source) => source.dead_letters)
-      .map(({ name, tree }) => ({ name: name ?? tree, tree, reason: 'dead letters' })),
+    ...[...status.trees, ...status.sinks].filter((source) => source.dead_letters_reason)
+      .map(({ name, tree, dead_letters_reason: reason }) => ({ name, tree: tree ?? name, reason })),
     ...consumers.filter(({ now }) => now.state === 'paused').map(({ id, tree, now }) => ({ name: id, tree, reason: now.reason })),
   ];
   for (const reason of status.health.reasons.filter((reason) => !above.some((problem) => repeats(reason, problem)))) {

@@ -1,18 +1,20 @@
 // The Overview page: current problems, the lag of each peer and sink, and the trees.
 
-import { behind, byPeer, causes, together } from './causes.js';
+import { behind, byPeer, causes, remoteLinks, together } from './causes.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
-import { badge, el, part, svg } from './dom.js';
-import { count, many, moment, millisOf, span, visible } from './words.js';
+import { badge, el, part, svg, table } from './dom.js';
+import { count, many, moment, millisOf, span, visible, withTimes } from './words.js';
 import { largest, treeTable } from './trees.js';
 
 /** The maximum number of sinks in the diagram. The Replication and delivery page lists all of them. */
 const SINKS = 8;
 /** The maximum number of trees on this page. Those with the largest logs are shown. */
 const TREES = 20;
+/** The maximum number of links between other sites on this page. Those that do not work are shown first. */
+const REMOTE_LINKS = 12;
 const LEVELS = {
-  caught_up: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
+  caught_up: 'good', working: 'good', streaming: 'busy', running: 'busy', connecting: 'bad', refused: 'bad', halted: 'bad', stalled: 'bad',
   backing_off: 'bad', leased: 'busy', waking: 'busy', idle: 'good', waiting: 'warn', fell_off: 'warn', starting: 'quiet', paused: 'quiet', stopped: 'quiet',
 };
 
@@ -21,6 +23,29 @@ export const wordOf = (state) => String(state).replaceAll('_', ' ');
 export const directionOf = (direction) => (direction === 'send' ? 'outgoing' : 'incoming');
 export const stateOf = ({ state, reason }) =>
   [badge(levelOf(state), wordOf(state)), reason ? el('p', { class: 'why' }, visible(reason)) : null];
+
+/** The state of a link as one of its ends reported it, with its time and reason. */
+export const linkState = ({ state, reason, since_ms: since, stale, reported_by: site }) => [
+  stale ? badge('quiet', `last known: ${wordOf(state)}`) : badge(levelOf(state), wordOf(state)),
+  since ? ` since ${moment(since)}` : null,
+  stale ? el('p', { class: 'why' }, `This site is cut off from ${site}, so the state may have changed.`)
+    : reason && el('p', { class: 'why' }, visible(withTimes(reason))),
+];
+
+/** The links between other sites, at most `most` of them. Returns nothing if there are none. */
+export function remoteLinkPart(status, most = Infinity) {
+  const all = remoteLinks(status);
+  const links = all.slice(0, most);
+  const rows = links.map((link) => [
+    `${link.from} \u2192 ${link.to}`,
+    link.trees.length > 3 ? `${link.trees.slice(0, 3).join(', ')} and ${count(link.trees.length - 3)} more` : link.trees.join(', '),
+    linkState(link),
+    link.reported_by,
+  ]);
+  return links.length > 0 && part('remote', 'Links between other sites',
+    table('As reported by those sites, with a delay of a few seconds', ['Link', 'Trees', 'State', 'Reported by'], rows, links.map(({ key }) => key)),
+    all.length > most && el('p', null, el('a', { href: '#/delivery' }, many(all.length - most, 'more link'))));
+}
 
 /** Where a sink writes. The node reports this without credentials, and not every sink has it. */
 export const destinationOf = ({ destination }) => (destination ? el('code', { class: 'destination' }, visible(destination)) : null);
@@ -32,6 +57,7 @@ export function draw({ status, history, consumers, rates, again }) {
     causesPart(causes(status, history, consumers), status, again),
     el('div', { class: 'beside' }, map(status, history), part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`)))),
+    remoteLinkPart(status, REMOTE_LINKS),
   ];
 }
 

@@ -7,7 +7,7 @@ import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
   replaySinkLetter, resumePeer, resumeSink, skipItem,
 } from './orders.js';
-import { destinationOf, directionOf, stateOf } from './overview.js';
+import { destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
 import { bytes, count, many, moment, span, visible, withTimes } from './words.js';
 
@@ -69,6 +69,7 @@ export function draw({ status, again, redraw }) {
   return [
     isAside && aside,
     part('links', 'Peers', status.peers.length ? linkTable(status, again) : el('p', null, 'No peers are configured.')),
+    remoteLinkPart(status),
     part('sinks', 'Sinks', status.sinks.length ? sinkTable(status, again) : el('p', null, 'No sinks are configured.')),
     part('named', 'Named readers', namedTable(status.trees.flatMap(namedReaders))),
     part('consumers', 'Consumers', otherTrees(status, redraw), consumerErrors.map((error) => el('p', { role: 'status' }, error)),

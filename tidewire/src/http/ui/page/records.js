@@ -1,9 +1,10 @@
-// The Records page: scans the keys of a tree by prefix, or follows its changes live.
+// The Records page: scans the keys of a tree by prefix, or follows its changes or its conflicts live.
 
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
 import { command } from './orders.js';
 import { ask, askJson, ofTree } from './server.js';
+import { closeTrace, openTrace, tracePart } from './trace.js';
 import { affects, bytes, count, dump, escaped, exactMoment, fromBase64, indented, many, millisOf, moment, sentence, visible } from './words.js';
 
 export const title = 'Records';
@@ -17,8 +18,8 @@ const SHOWN = 640;
 
 const FORMS = ['text', 'JSON', 'bytes'];
 
-/** The state of the page. */
-const view = { tree: '', prefix: '', form: 'text', live: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() };
+/** The state of the page. `mode` is `keys`, `live` or `conflicts`. */
+const view = { tree: '', prefix: '', form: 'text', mode: 'keys', isCaughtUp: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() };
 let following;
 /** The number of the latest request for a page. Responses to earlier ones are dropped, so that no key appears twice. */
 let lastRequest = 0;
@@ -28,7 +29,7 @@ export function enter({ args, query, status, redraw: draw }) {
   redraw = draw;
   view.tree = args[0] ?? (view.tree || (status?.trees[0]?.name ?? ''));
   view.prefix = query.get('prefix') ?? '';
-  restart(query.has('live'));
+  restart(['conflicts', 'live'].find((mode) => query.has(mode)) ?? 'keys');
 }
 
 export function leave() {
@@ -38,18 +39,19 @@ export function leave() {
 
 /** Stops following changes while the tab is hidden, and resumes from the cursor when it is visible again. */
 export function hidden(isHidden) {
-  if (!view.live) return;
+  if (view.mode === 'keys') return;
   leave();
   if (!isHidden) follow();
 }
 
-function restart(live) {
+function restart(mode) {
   leave();
+  closeTrace();
   lastRequest += 1;
-  Object.assign(view, { live, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() });
+  Object.assign(view, { mode, isCaughtUp: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() });
   if (!view.tree) return;
-  if (live) follow();
-  else more();
+  if (mode === 'keys') more();
+  else follow();
 }
 
 async function more() {
@@ -80,8 +82,9 @@ async function follow() {
   };
   while (!signal.aborted) {
     try {
-      const from = view.cursor ? { cursor: view.cursor } : { from: 'now' };
-      const answer = await ask(`${ofTree(view.tree, 'changes')}?${new URLSearchParams({ ...from, resolved: true })}`, { signal });
+      const conflicts = view.mode === 'conflicts';
+      const from = view.cursor ? { cursor: view.cursor } : { from: conflicts ? 'beginning' : 'now' };
+      const answer = await ask(`${ofTree(view.tree, 'changes')}?${new URLSearchParams({ ...from, resolved: true, conflicts })}`, { signal });
       view.said = '';
       drawSoon();
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -111,6 +114,7 @@ function take(lines) {
     const change = JSON.parse(line);
     if (change.error) view.said = sentence(change.error.message);
     if (change.cursor) view.cursor = change.cursor;
+    if (change.resolved) view.isCaughtUp = true;
     if (change.op && affects(change, view.prefix)) changes.push(change);
   }
   view.seen += changes.length;
@@ -118,38 +122,52 @@ function take(lines) {
 }
 
 /** Puts the selection in the URL, so that it can be shared. */
-function open(tree, prefix, live) {
-  const query = new URLSearchParams({ ...(prefix && { prefix }), ...(live && { live: 1 }) }).toString();
+function open(tree, prefix, mode) {
+  const query = new URLSearchParams({ ...(prefix && { prefix }), ...(mode !== 'keys' && { [mode]: 1 }) }).toString();
   const hash = `#/records/${encodeURIComponent(tree)}${query && `?${query}`}`;
-  if (location.hash === hash) restart(live);
+  if (location.hash === hash) restart(mode);
   else location.hash = hash;
 }
 
 export function draw({ status }) {
   if (!status.trees.length) return part('records', 'Records', el('p', null, 'There are no trees yet.'));
   const field = (name) => document.getElementById(name);
-  const go = (live) => open(field('tree').value, field('prefix').value, live);
-  const form = el('form', { class: 'search', role: 'search', onsubmit: (event) => { event.preventDefault(); go(false); } },
+  const go = (mode) => open(field('tree').value, field('prefix').value, mode);
+  const toggle = (mode, name) =>
+    el('button', { type: 'button', 'aria-pressed': String(view.mode === mode), onclick: () => go(view.mode === mode ? 'keys' : mode) }, name);
+  // A key that is deleted or has not arrived has no row, but can be traced too.
+  const traceTyped = () => (field('prefix').value ? openTrace(view.tree, { key: field('prefix').value }, redraw) : field('prefix').focus());
+  const form = el('form', { class: 'search', role: 'search', onsubmit: (event) => { event.preventDefault(); go('keys'); } },
     el('p', null, el('label', { for: 'tree' }, 'Tree'),
-      el('select', { id: 'tree', onchange: () => go(view.live) }, status.trees.map(({ name }) => el('option', { value: name, selected: name === view.tree }, name)))),
+      el('select', { id: 'tree', onchange: () => go(view.mode) }, status.trees.map(({ name }) => el('option', { value: name, selected: name === view.tree }, name)))),
     el('p', { class: 'wide' }, el('label', { for: 'prefix' }, 'Key or prefix'),
       el('input', { id: 'prefix', value: view.prefix, autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false' })),
     el('p', { class: 'buttons' }, el('button', { class: 'yes' }, 'Search'),
-      el('button', { type: 'button', 'aria-pressed': String(view.live), onclick: () => go(!view.live) }, 'Live tail')),
+      el('button', { type: 'button', onclick: traceTyped }, 'Trace key'), toggle('live', 'Live tail'), toggle('conflicts', 'Conflicts')),
     el('fieldset', null, el('legend', null, 'Show values as'), FORMS.map((name) => el('label', null,
       el('input', { type: 'radio', name: 'form', value: name, checked: view.form === name, onchange: () => { view.form = name; redraw(); } }), name))));
-  const words = view.live ? ['watch', view.tree] : ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])];
-  const heads = view.live ? ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'] : ['Key', 'Value', 'Written', 'Origin', 'Expires'];
-  return part('records', view.live ? `Changes to ${view.tree}` : `Records in ${view.tree}`, form,
+  const [heading, heads, words] = {
+    keys: [`Records in ${view.tree}`, ['Key', 'Value', 'Written', 'Origin', 'Expires'], ['scan', view.tree, ...(view.prefix ? ['--prefix', view.prefix] : [])]],
+    live: [`Changes to ${view.tree}`, ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'], ['watch', view.tree]],
+    conflicts: [`Conflicts in ${view.tree}`, ['Key', 'Lost change', 'Lost value', 'Written', 'Origin', 'Lost to'], ['watch', view.tree, '--conflicts']],
+  }[view.mode];
+  return [tracePart(redraw), part('records', heading, form,
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
-    view.rows.length > 0 && table(view.live ? 'Newest first' : 'Sorted by key', heads, view.rows.map(row), view.rows.map(keyOf)),
-    !view.live && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),
-    copied(command(words)));
+    view.rows.length > 0 && table(view.mode === 'keys' ? 'Sorted by key' : 'Newest first', [...heads, 'Actions'], view.rows.map(row), view.rows.map(keyOf)),
+    view.mode === 'keys' && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),
+    copied(command(words)))];
+}
+
+function conflictSummary(shown) {
+  if (view.seen) return `${many(view.seen, 'write')} in the log lost to a concurrent write${shown}`;
+  if (!view.isCaughtUp) return 'Searching the log\u2026';
+  return `The log contains no conflicts${view.prefix ? ` for ${visible(view.prefix)}` : ''}. Writes that have been trimmed from it cannot be shown.`;
 }
 
 function summary() {
-  if (view.live) {
+  if (view.mode !== 'keys') {
     const shown = view.seen > view.rows.length ? `. The newest ${count(view.rows.length)} are shown` : '';
+    if (view.mode === 'conflicts') return conflictSummary(shown);
     const gap = view.hasGap ? 'The log was replaced, so some changes may be missing. ' : '';
     return gap + (view.seen ? `${many(view.seen, 'change')} since the live tail started${shown}` : 'Waiting for the next change\u2026');
   }
@@ -157,7 +175,7 @@ function summary() {
   return `${view.next ? 'First ' : ''}${many(view.rows.length, 'key')}`;
 }
 
-const keyOf = (entry) => [entry.key ?? entry.key_base64, entry.cursor ?? '', entry.dot ?? ''].join(' ');
+const keyOf = (entry) => [entry.key ?? entry.key_base64, entry.cursor ?? '', entry.dot ?? '', entry.winner_key ?? entry.winner_key_base64 ?? ''].join(' ');
 
 function nameOf(text, base64) {
   if (text !== undefined && text !== null) return el('span', { class: 'key' }, visible(text));
@@ -173,12 +191,22 @@ function row(entry) {
   const change = { set: ['busy', 'set'], delete: ['warn', 'deleted'], delete_range: ['warn', 'range deleted'] }[entry.op];
   return [
     key,
-    ...(view.live ? [change ? badge(...change) : String(entry.op)] : []),
+    ...(view.mode !== 'keys' ? [change ? badge(...change) : String(entry.op)] : []),
     entry.op && entry.op !== 'set' ? '\u2014' : value(entry),
     el('span', { class: 'name', title: `Version ${entry.version}` }, exactMoment(Number(ms))),
     el('span', { class: 'name' }, origin ?? ''),
-    entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
+    entry.winner ? winnerOf(entry) : entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
+    el('button', { type: 'button', onclick: () => openTrace(view.tree, survivorOf(entry) ?? entry, redraw) }, 'Trace'),
   ];
+}
+
+/** If a range delete lost, the key that survived it. */
+const survivorOf = ({ winner_key: key, winner_key_base64: base64 }) => (key ?? base64 ? { key, key_base64: base64 } : undefined);
+
+function winnerOf(entry) {
+  const survivor = survivorOf(entry);
+  return el('span', { title: `Version ${entry.winner}` }, survivor && [nameOf(survivor.key, survivor.key_base64), ', '],
+    `${exactMoment(millisOf(entry.winner))} on ${entry.winner.split('@')[1]}`);
 }
 
 function value(entry) {

@@ -21,6 +21,9 @@ const compared = new Map();
 export const largest = (trees, number) => (trees.length <= number ? trees
   : trees.toSorted((a, b) => b.log.physical_bytes - a.log.physical_bytes).slice(0, number));
 
+const conflictLink = ({ name }, text) =>
+  el('a', { href: `#/records/${encodeURIComponent(name)}?conflicts=1`, title: `Show the writes that lost a conflict in ${name}` }, text);
+
 export function treeTable(status, history, rates, trees = status.trees) {
   if (!trees.length) return el('p', null, 'There are no trees yet. Add a [[trees]] section to the configuration file.');
   const rows = trees.map((tree) => {
@@ -30,7 +33,7 @@ export function treeTable(status, history, rates, trees = status.trees) {
       el('a', { href: `#/trees/${encodeURIComponent(tree.name)}` }, tree.name),
       count(tree.entries),
       rates.has(tree.name) ? `${count(rates.get(tree.name))}/s` : '\u2026',
-      line ? count(sum(line.conflicts)) : history?.left_out ? 'not recorded' : '\u2026',
+      conflictLink(tree, line ? count(sum(line.conflicts)) : history?.left_out ? 'not recorded' : '\u2026'),
       bytes(tree.log.physical_bytes),
       holder ? `${[holder.kind, holder.name].join(' ').trim()}, ${bytes(holder.bytes)}` : '\u2014',
     ];
@@ -60,7 +63,8 @@ function details(status, history, tree, redraw) {
   const { tombstones, expired, ranges, held_by: why } = tree.dead;
   const dead = tombstones + expired + ranges;
   return part(`tree-${tree.name}`, tree.name,
-    el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(tree.entries, 'key')})`),
+    el('p', null, el('a', { href: `#/records/${encodeURIComponent(tree.name)}`, 'aria-label': `Browse records in ${tree.name}` }, 'Browse records'), ` (${many(tree.entries, 'key')}), `,
+      conflictLink(tree, 'show conflicts')),
     charts ? el('div', { class: 'charts' }, charts) : history && el('p', { class: 'quiet' }, 'This tree has no charts. The node keeps history only for the trees with the largest logs.'),
     el('dl', null,
       fact('Partitions', tree.partitions),

@@ -1,0 +1,76 @@
+//! Determines whether each sink of a tree has delivered a write, for [`Cluster::trace`].
+
+use tidewire_core::cursors::consumer_of;
+use tidewire_core::error::Error;
+use tidewire_core::id::SinkName;
+use tidewire_core::sink::{DeadLetter, SinkHandle};
+use tidewire_core::tree::{LastWrite, Tree};
+
+use crate::cluster::handle::Cluster;
+use crate::status::SinkStatus;
+use crate::trace::{DeliveryState, DeliveryTrace};
+
+impl Cluster {
+    /// Returns the state of `write`, the last write of `key`, in each sink of the tree.
+    pub(in crate::cluster) async fn trace_sinks(
+        &self,
+        tree: &Tree,
+        key: &[u8],
+        write: &LastWrite,
+    ) -> Result<Vec<DeliveryTrace>, Error> {
+        let (tree_name, mut traces) = (&tree.identity().tree, Vec::new());
+        let mut sinks = self.0.sinks.status();
+        sinks.retain(|sink| sink.tree == tree_name.as_str());
+        for sink in sinks {
+            let name = SinkName::new(&sink.name)?;
+            // A stored sink that could not be started has no handle, but still has a position and dead letters.
+            let handle = self.0.sinks.handle(tree_name, &name).ok();
+            let letters = match self.0.sinks.letters_of(tree_name, &name) {
+                Ok(letters) if letters.count() > 0 => letters.list().await?,
+                _ => Vec::new(),
+            };
+            let (state, reason) = if handle.as_ref().is_some_and(|handle| !handle.wants(key)) {
+                (DeliveryState::LeftOut, None)
+            } else if let Some(letter) = letters.into_iter().find(|letter| holds(letter, key, write)) {
+                (DeliveryState::SetAside, Some(letter.error))
+            } else if self.sink_has_passed(tree, &name, handle.as_ref(), write)? {
+                (DeliveryState::Passed, None)
+            } else {
+                (DeliveryState::Pending, why_pending(&sink))
+            };
+            traces.push(DeliveryTrace { name: sink.name, state, reason, owner: None });
+        }
+        Ok(traces)
+    }
+
+    fn sink_has_passed(
+        &self,
+        tree: &Tree,
+        name: &SinkName,
+        handle: Option<&SinkHandle>,
+        write: &LastWrite,
+    ) -> Result<bool, Error> {
+        let (cursors, consumer) = (self.0.links.cursors(&tree.identity().tree)?, consumer_of(name));
+        let stored =
+            || cursors.stored().into_iter().find(|(of, _)| *of == consumer).and_then(|(_, cursor)| cursor);
+        // A sink that is starting or paused knows only its stored position.
+        let position = handle.and_then(SinkHandle::delivered_until).or_else(stored);
+        Ok(position.is_some_and(|position| tree.has_passed(position, cursors.filled(&consumer), write)))
+    }
+}
+
+/// Returns whether a dead letter is the record of `write`. All records of an atomic batch have the same version.
+fn holds(letter: &DeadLetter, key: &[u8], write: &LastWrite) -> bool {
+    let has_key = match &letter.end_key {
+        Some(end) => letter.key[..] <= *key && *key < end[..],
+        None => letter.key[..] == *key,
+    };
+    has_key && letter.version == write.version
+}
+
+fn why_pending(sink: &SinkStatus) -> Option<String> {
+    let is_working = matches!(sink.state.as_str(), "running" | "caught_up");
+    sink.reason
+        .clone()
+        .or_else(|| (!is_working).then(|| format!("the sink is {}", sink.state.replace('_', " "))))
+}

@@ -1,0 +1,35 @@
+//! The endpoint that traces the last write of a key.
+
+use axum::response::Response;
+use serde::Serialize;
+use tidewire_connectors::json::text_or_base64;
+use tidewire_core::error::Error;
+
+use crate::http::api::Api;
+use crate::http::failure::invalid;
+use crate::http::json::json_answer;
+use crate::http::path::check_key;
+use crate::http::query::Query;
+use crate::trace::KeyTrace;
+
+#[derive(Serialize)]
+struct TraceJson<'a> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_base64: Option<String>,
+    #[serde(flatten)]
+    trace: KeyTrace,
+}
+
+impl Api {
+    pub(in crate::http) async fn trace(&self, tree: &str, raw: Option<&str>) -> Result<Response, Error> {
+        let key = Query::parse(raw, &["key", "key_base64"])?.take_bytes("key", "key_base64")?;
+        let key = key.ok_or_else(|| invalid("key is missing; set it to the key to trace"))?;
+        check_key(&key)?;
+        self.tree(tree)?;
+        let trace = self.site.trace(tree, &key).await?;
+        let (key, key_base64) = text_or_base64(&key);
+        Ok(json_answer(&TraceJson { key, key_base64, trace }))
+    }
+}
