@@ -4,6 +4,7 @@
 //! bytes and seconds are numbers.
 
 mod site_link;
+mod tombstones;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +17,7 @@ pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
 pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::Bounds;
+pub use tombstones::DeadStatus;
 
 /// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status).
 ///
@@ -225,58 +227,6 @@ pub struct ReaderStatus {
     pub held_bytes: u64,
     /// The age of the oldest retained record, in seconds.
     pub held_seconds: u64,
-}
-
-/// The tombstones, expired entries and deleted ranges of a tree.
-///
-/// They are kept until no older write can arrive that would bring a key back.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-pub struct DeadStatus {
-    /// The number of deleted keys.
-    pub tombstones: u64,
-    /// The number of expired keys.
-    pub expired: u64,
-    /// The number of deleted ranges, counted as non-overlapping pieces.
-    pub ranges: u64,
-    /// The HLC timestamp up to which tombstones were removed.
-    pub reaped: String,
-    /// Why the last garbage collection kept the rest, or `None` if there are no tombstones.
-    #[serde(default)]
-    pub held_by: Option<String>,
-    /// The time up to which the cause in `held_by` allows removal, in milliseconds since 1970. For a site, this is the
-    /// time up to which all its writes have arrived.
-    #[serde(default)]
-    pub held_since_ms: Option<u64>,
-}
-
-impl DeadStatus {
-    /// The state after a garbage collection.
-    pub(crate) fn of(report: &ReapReport) -> Self {
-        let held = (report.left.total() > 0).then_some(report);
-        Self {
-            tombstones: report.left.tombstones,
-            expired: report.left.expired,
-            ranges: report.left.ranges,
-            reaped: report.reaped.to_string(),
-            held_by: held.map(|report| held_by(&report.held_by)),
-            held_since_ms: held.map(|report| report.complete.millis()),
-        }
-    }
-}
-
-/// Describes why tombstones are kept, to follow the words "kept by".
-fn held_by(hold: &ReapHold) -> String {
-    match hold {
-        ReapHold::Undeclared => "site startup, which is still in progress".to_owned(),
-        ReapHold::Origin(name) => format!("writes from {name} that may still arrive"),
-        ReapHold::Consumer(name) => format!("{name}, which has not acknowledged more of the log"),
-        ReapHold::Unheard(name) => format!("{name}, which has not responded since this site started"),
-        ReapHold::Unfilled(name) => format!("{name}, which has not delivered the changes from the last seed"),
-        ReapHold::Seed => "the seed that this tree is waiting for".to_owned(),
-        ReapHold::Reading => "a snapshot that is being written or sent".to_owned(),
-        ReapHold::Parked => "a dead letter that may be replayed".to_owned(),
-        ReapHold::Age => "the minimum tombstone age".to_owned(),
-    }
 }
 
 /// The writes from one origin that have arrived but are waiting for their dependencies.

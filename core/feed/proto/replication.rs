@@ -485,6 +485,32 @@ pub struct ReportAttachment {
     #[prost(bytes = "bytes", tag = "2")]
     pub data: ::prost::bytes::Bytes,
 }
+/// The attachment "links": the states of the reporting site's links for the tree.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LinkReports {
+    /// At most 128, starting with those that do not work.
+    #[prost(message, repeated, tag = "1")]
+    pub links: ::prost::alloc::vec::Vec<LinkReport>,
+}
+/// One link of the reporting site.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LinkReport {
+    /// The name of the site at the other end.
+    #[prost(string, tag = "1")]
+    pub peer: ::prost::alloc::string::String,
+    /// Whether the peer sends on this link. Otherwise the reporting site does.
+    #[prost(bool, tag = "2")]
+    pub incoming: bool,
+    /// "working", "connecting", "waiting", "paused", "refused" or "fell_off". A link in another state is ignored.
+    #[prost(string, tag = "3")]
+    pub state: ::prost::alloc::string::String,
+    /// Why the link is not working, in at most 400 bytes.
+    #[prost(string, tag = "4")]
+    pub reason: ::prost::alloc::string::String,
+    /// When the site noticed this state, in milliseconds since 1970.
+    #[prost(uint64, tag = "5")]
+    pub since_ms: u64,
+}
 /// The reason why an applier temporarily accepts no pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Pause {
