@@ -85,6 +85,31 @@ impl TreeLetters {
         Ok(())
     }
 
+    /// Durably and atomically records the same outcome for several dead letters. Their reasons are discarded, which
+    /// frees space at once.
+    ///
+    /// # Errors
+    /// Fails if the metadata store fails.
+    #[doc(hidden)]
+    pub async fn settle_all(&self, letters: &[Letter], fate: Fate) -> Result<(), Error> {
+        let settle = |letter: &Letter| {
+            let bytes = if let Fate::Dropped(_) = fate { Bytes::new() } else { letter.bytes.clone() };
+            (letter.name(), Letter { fate, bytes, reason: String::new(), ..letter.clone() })
+        };
+        let settled: Vec<(String, Letter)> = letters.iter().map(settle).collect();
+        self.store
+            .replace(settled.iter().map(|(name, letter)| (name.clone(), letter.encode())).collect())
+            .await?;
+        self.letters.lock().extend(settled);
+        Ok(())
+    }
+
+    /// Returns whether a dead letter is still waiting for an operator's decision.
+    #[doc(hidden)]
+    pub fn is_waiting(&self, letter: &Letter) -> bool {
+        self.letters.lock().get(&letter.name()).is_some_and(|stored| stored.fate == Fate::Parked)
+    }
+
     /// Removes the dead letters that were replayed or dropped before `checkpoint`. Call this once recovery always
     /// replays the log from `checkpoint` or later.
     ///

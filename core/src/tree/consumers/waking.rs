@@ -5,7 +5,7 @@ use super::handle::Consumer;
 use super::pending::{Found, Next};
 use crate::error::{Error, ErrorDetail};
 use crate::record::Mutation;
-use crate::tree::streams::write;
+use crate::tree::streams::{quoted, write};
 use crate::tree::write::batch::Batch;
 
 impl Consumer {
@@ -66,17 +66,4 @@ impl Consumer {
             Err(error) => Err(error),
         }
     }
-}
-
-/// Quotes a string for JSON.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            letter if letter.is_control() => quoted += &format!("\\u{:04x}", letter as u32),
-            letter => quoted.push(letter),
-        }
-    }
-    quoted + "\""
 }

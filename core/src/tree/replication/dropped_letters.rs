@@ -15,7 +15,7 @@ use crate::tree::store::State;
 
 impl State {
     /// Returns whether the state contains this write to `key` or a newer one.
-    fn has_since(&self, key: &[u8], version: Version) -> bool {
+    pub(in crate::tree) fn has_since(&self, key: &[u8], version: Version) -> bool {
         self.find(key).is_some_and(|entry| entry.version >= version)
             || self.range_tombstones().covering(key).is_some_and(|cut| cut.version > version)
     }

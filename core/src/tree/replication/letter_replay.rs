@@ -66,7 +66,7 @@ impl Tree {
         letters.settle(dot, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
         let (records, origin) = (letter.parsed().count() as u64, letter.origin);
         let tree = self.clone();
-        self.before_next_round(Box::new(move || tree.show_letter(&letter))).await;
+        self.before_next_round(Box::new(move || tree.show_letters(&[letter]))).await;
         tracing::info!(
             tree = %self.0.identity.tree,
             %origin,
@@ -92,7 +92,7 @@ impl Tree {
 
     /// Has the committer run `change` at the start of a round of conditional writes. At that moment all earlier rounds
     /// are applied, so the change cannot come between a condition and the records that it allowed.
-    async fn before_next_round(&self, change: Box<dyn FnOnce() + Send>) {
+    pub(super) async fn before_next_round(&self, change: Box<dyn FnOnce() + Send>) {
         *self.0.applied.before_round.lock() = Some(change);
         let starts_a_round = Conditional {
             keys: Arc::new([]),
@@ -106,21 +106,24 @@ impl Tree {
         self.0.applied.run_before_round();
     }
 
-    /// Makes a replayed dead letter visible, and notifies observers, streams, consumers and readers of the log.
-    fn show_letter(&self, letter: &Letter) {
+    /// Makes replayed dead letters visible, and notifies observers, streams, consumers and readers of the log.
+    pub(super) fn show_letters(&self, letters: &[Letter]) {
         let (won, stream_bytes) = {
             let mut state = self.0.applied.decide();
             state.set_parked(self.0.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
             // Advance the epoch under the lock that publishes the new progress, so that both change together.
             self.0.seeds.has_joined();
             self.0.seeds.next_epoch();
-            (state.apply_letter(letter), state.stream_bytes())
+            let won: Vec<_> = letters.iter().map(|letter| (letter, state.apply_letter(letter))).collect();
+            (won, state.stream_bytes())
         };
-        if !won.is_empty() {
+        for (letter, won) in won.iter().filter(|(_, won)| !won.is_empty()) {
             let identity = &self.0.identity;
             let group = Group::new(won.iter().map(|record| self.framed(letter, record)).collect());
             self.0.applied.observers.show(&identity.tree, identity.origin(), &group, &Superseded::default());
             self.0.streams.show(&group, stream_bytes);
+        }
+        if won.iter().any(|(_, won)| !won.is_empty()) {
             self.0.consumers.wake_all();
         }
         self.0.applied.moved.modify(|(_, count)| *count += 1);

@@ -10,6 +10,7 @@ pub(super) mod members;
 mod replica;
 pub(super) mod seed;
 pub(super) mod stable;
+mod stream_letters;
 pub(super) mod verify;
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use tokio::sync::MutexGuard;
 
 use super::decision::{Decision, Place, RECORDS, Verdict};
 use super::expiring::can_expire;
-use super::handle::{Stream, StreamOptions};
+use super::failover::Copies;
+use super::handle::{Stream, StreamInfo, StreamOptions};
 use super::json::check_items;
 use super::keys::{self, MAX_PRODUCER_BYTES};
 use super::position::{StreamEpoch, StreamPosition};
@@ -192,7 +193,7 @@ impl Stream {
         self.run(append, Creates::Only(options)).await
     }
 
-    async fn run(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
+    pub(super) async fn run(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
         let done = self.send(append, creates).await;
         self.count_if_refused(done.as_ref());
         done
@@ -206,7 +207,10 @@ impl Stream {
 
     async fn send(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
         let wanted = Arc::new(Wanted { append: self.checked(append, &creates)?, creates });
-        if let Some(done) = self.attempt(&wanted, false).await? {
+        // Copies of rolled-back items are appended under the lock, so that each append sees all earlier copies.
+        if Copies::originals_in(&wanted.append).is_none()
+            && let Some(done) = self.attempt(&wanted, false).await?
+        {
             return Ok(done);
         }
         let stream = self.clone();
@@ -226,6 +230,10 @@ impl Stream {
                 Prepared::Said(said) => return Ok(Some(said)),
                 Prepared::Begins => return Ok(None),
                 Prepared::Elsewhere(home) => return self.send_home(&home, &wanted.append).await.map(Some),
+                Prepared::Decides(_) if self.has_any_of(&wanted.append)? => {
+                    let StreamInfo { last, is_closed, .. } = self.existing()?;
+                    return Ok(Some(Appended::Repeated { last, sequence: 0, is_closed }));
+                }
                 Prepared::Decides(decision) => decision,
             };
             match self.tree.append_if(&decision.conditional()).await {
@@ -247,7 +255,7 @@ impl Stream {
     /// Inspects the current state of the stream and determines the next step of an append.
     pub(super) async fn prepare(&self, wanted: &Arc<Wanted>, may_begin: bool) -> Result<Prepared, Error> {
         self.check_room(&wanted.append).await?;
-        let (tree, streams) = (&self.tree.0, &self.tree.0.streams);
+        let streams = &self.tree.0.streams;
         loop {
             let seen = self.slot.moved.get().epochs;
             let chain = self.chain()?;
@@ -282,9 +290,7 @@ impl Stream {
                     if last.is_none() {
                         self.tree.check_first_stream()?;
                     }
-                    tree.clock.ready_to_write().await?;
-                    let epoch = StreamEpoch::new(tree.clock.tick()?, tree.identity.origin());
-                    Place::Begins(epoch, last.map(|now| now.epoch))
+                    Place::Begins(self.tree.new_epoch().await?, last.map(|now| now.epoch))
                 }
             };
             if matches!(&wanted.creates, Creates::Only(options) if can_expire(options)) {

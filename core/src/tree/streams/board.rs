@@ -1,7 +1,7 @@
 //! [`Streams`]: the in-memory state of the streams that are in use, and of the last few thousand unused ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use foldhash::fast::RandomState;
@@ -39,8 +39,24 @@ pub(super) struct Moved {
     pub(super) epochs: u64,
 }
 
-/// The epoch counter and seed number for which a cached chain is valid.
-pub(super) type Seen = (u64, SeedNumber);
+/// The counters at the time when a chain was read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seen {
+    pub(super) epochs: u64,
+    pub(super) seed: SeedNumber,
+    pub(super) removals: u64,
+}
+
+impl Seen {
+    /// Returns whether `chain`, which was read at these counters, is still valid.
+    pub(super) fn is_current(self, now: Self, chain: &Chain) -> bool {
+        // Inherited items can belong to other streams, so a removal in any stream counts.
+        let inheritance = chain.inheritance.as_ref();
+        let is_intact =
+            inheritance.is_none_or(|inheritance| inheritance.has_arrived && self.removals == now.removals);
+        self.epochs == now.epochs && self.seed == now.seed && is_intact
+    }
+}
 
 /// A stream in use.
 #[derive(Debug)]
@@ -79,6 +95,8 @@ pub(in crate::tree) struct Streams {
     is_used: AtomicBool,
     /// Whether the task that handles [`expiring`](Self::expiring) has been started.
     is_watched: AtomicBool,
+    /// The number of range deletes that were applied to streams.
+    removals: AtomicU64,
     /// Streams that can expire.
     pub(super) expiring: Mutex<BTreeSet<Arc<str>>>,
     rules: Vec<StreamRule>,
@@ -109,6 +127,7 @@ impl Streams {
             kept: Mutex::default(),
             is_used: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
+            removals: AtomicU64::new(0),
             expiring: Mutex::default(),
             rules: config.limits.stream_rules.clone(),
             touched: Mutex::default(),
@@ -170,6 +189,11 @@ impl Streams {
         !self.is_watched.load(Ordering::Acquire) && !self.is_watched.swap(true, Ordering::AcqRel)
     }
 
+    /// Returns a counter that rises whenever items or epochs of any stream are removed.
+    pub(super) fn removals(&self) -> u64 {
+        self.removals.load(Ordering::Acquire)
+    }
+
     /// Records the total size of all streams.
     pub(in crate::tree) fn set_bytes(&self, bytes: u64) {
         self.gauges.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
@@ -191,6 +215,10 @@ impl Streams {
             else {
                 continue;
             };
+            if record.kind == Kind::DeleteRange {
+                self.removals.fetch_add(1, Ordering::AcqRel);
+                continue;
+            }
             // A fork key changes the chain too, because it determines whether a deleted stream is kept.
             let begins = match rest.split_first() {
                 Some((part, [])) if *part == Part::State as u8 => false,

@@ -1,7 +1,10 @@
 //! [`Chain`]: the epochs that make up a stream. All sites with the same records compute the same chain.
 //!
+//! - The failover of the highest rank wins, together with the epochs that lead to it, even if those were deleted. The
+//!   remaining rules decide among epochs of equal rank.
 //! - A site creates a stream only if it knows of none at the path, so only its newest first epoch is valid.
-//! - If two sites created a stream independently, the older stream keeps the path, unless it was deleted.
+//! - If two sites created a stream independently, the older stream keeps the path, unless it was deleted or the
+//!   other site had sealed its home.
 //! - If two epochs continue the same epoch, the newer one wins, because the other was started before a restore.
 //! - The first epoch of a fork alone determines which items the fork shares.
 
@@ -10,10 +13,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::failover::{Failover, Inheritance, Lineages, oldest_unsealed};
 use super::handle::StreamOptions;
 use super::keys;
 use super::position::{StreamEpoch, StreamPosition};
-use super::records::ForkRecord;
+use super::records::{EpochRecord, ForkRecord, StreamState};
+use crate::id::{Hlc, OriginTag, Version};
 
 /// An epoch as its keys describe it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +28,34 @@ pub(super) struct Epoch {
     pub(super) options: StreamOptions,
     pub(super) continues: Option<StreamPosition>,
     pub(super) fork: Option<ForkRecord>,
+    pub(super) failover: Option<Failover>,
+    /// The newest write of each origin among the earlier items, if a former home may still remove those items.
+    pub(super) inherited: Vec<Version>,
+    /// The sites that the creator of the stream had sealed.
+    pub(super) sealed: Vec<u32>,
+    /// The number of the first item that its state retains.
+    pub(super) first: u64,
     pub(super) deleted: bool,
+}
+
+impl Epoch {
+    pub(super) fn new(id: StreamEpoch, record: EpochRecord, state: &StreamState) -> Self {
+        let inherited = record.inherited.iter();
+        let inherited =
+            inherited.map(|write| Version { hlc: Hlc::new(write.hlc), origin: OriginTag::new(write.origin) });
+        Self {
+            id,
+            options: record.options(),
+            continues: record.continues(),
+            failover: record.failover.as_ref().and_then(Failover::of),
+            inherited: inherited.collect(),
+            home: record.home,
+            fork: record.fork,
+            sealed: record.sealed,
+            first: state.first,
+            deleted: state.deleted,
+        }
+    }
 }
 
 /// The part of a stream in one epoch: the numbers greater than `after`, up to `last` if the epoch has ended.
@@ -36,6 +68,8 @@ pub(super) struct Stretch {
     pub(super) options: StreamOptions,
     pub(super) after: u64,
     pub(super) last: Option<u64>,
+    /// In the last stretch, a lower bound for the first retained item that includes the removals of a former home.
+    pub(super) first: u64,
 }
 
 impl Stretch {
@@ -63,14 +97,19 @@ pub(super) struct Chain {
     pub(super) fork: Option<ForkRecord>,
     /// Whether the stream was deleted but is kept because forks still need it.
     pub(super) is_kept: bool,
+    /// The last failover of the stream.
+    pub(super) failover: Option<Failover>,
+    /// The items that a former home can still remove.
+    pub(super) inheritance: Option<Inheritance>,
 }
 
 impl Chain {
     pub(super) fn of(epochs: &[Epoch]) -> Self {
         let mut epochs: Vec<&Epoch> = epochs.iter().collect();
         epochs.sort_unstable_by_key(|epoch| epoch.id);
+        let Lineages { winners, mut begun_by } = Lineages::of(&epochs);
         // The newest wins: it comes last.
-        let (mut roots, mut next, mut begun_by) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (mut roots, mut next) = (BTreeMap::new(), BTreeMap::new());
         for epoch in &epochs {
             match epoch.continues {
                 None => {
@@ -85,29 +124,43 @@ impl Chain {
                 }
             }
         }
+        for (_, lineage) in winners.values() {
+            next.extend(lineage.windows(2).map(|pair| (pair[0].id, pair[1])));
+        }
         let newest: BTreeMap<u32, StreamEpoch> = roots.iter().map(|(site, root)| (*site, root.id)).collect();
-        let mut roots: Vec<&Epoch> = roots.into_values().collect();
-        roots.sort_unstable_by_key(|root| root.id);
-        let (mut chain, mut deleted) = (Self::default(), BTreeMap::new());
-        // A newer stream can hide a deleted one, if a crash interrupted the removal of its items.
-        for root in epochs.iter().filter(|epoch| epoch.continues.is_none()) {
-            if let Err(home) = follow(root, &next) {
-                deleted.insert(root.id, home);
+        let (mut chain, mut deleted, mut live) = (Self::default(), BTreeMap::new(), Vec::new());
+        for root in
+            epochs.iter().filter(|epoch| epoch.continues.is_none() && !winners.contains_key(&epoch.id))
+        {
+            match follow(root, &next) {
+                // A newer stream can hide a deleted one, if a crash interrupted the removal of its items.
+                Err(home) => drop(deleted.insert(root.id, home)),
+                Ok(stretches) if newest.get(&root.id.site) == Some(&root.id) => live.push((*root, stretches)),
+                Ok(_) => {}
             }
         }
-        for root in roots {
-            match follow(root, &next) {
-                Ok(stretches) if chain.stretches.is_empty() => {
-                    (chain.stretches, chain.fork) = (stretches, root.fork.clone());
+        if !live.is_empty() {
+            let (root, stretches) = live.swap_remove(oldest_unsealed(&live));
+            (chain.stretches, chain.fork, chain.inheritance) =
+                (stretches, root.fork.clone(), Inheritance::of(root));
+        }
+        for (stream, (failover, lineage)) in &winners {
+            let Some((oldest, heir)) = lineage.first().zip(lineage.last()) else { continue };
+            match follow(oldest, &next) {
+                Err(home) => drop(deleted.insert(*stream, home)),
+                Ok(stretches) if chain.failover.is_none_or(|best| best.rank < failover.rank) => {
+                    (chain.stretches, chain.fork) = (stretches, oldest.fork.clone());
+                    (chain.failover, chain.inheritance) = (Some(*failover), Inheritance::of(heir));
                 }
-                _ => {}
+                Ok(_) => {}
             }
         }
         chain.known = epochs.iter().map(|epoch| epoch.id).collect();
         let remover = |id: &StreamEpoch| {
             let root = begun_by.get(id)?;
-            // Epochs hidden by a site's newest first epoch are removed together with it.
-            let home = deleted.get(root).or_else(|| deleted.get(newest.get(&root.site)?))?;
+            // Epochs hidden by a site's newest first epoch are removed together with it. A failover is never hidden.
+            let hidden_by = newest.get(&root.site).filter(|_| !winners.contains_key(root));
+            let home = deleted.get(root).or_else(|| deleted.get(hidden_by?))?;
             Some((*id, home.clone()))
         };
         chain.removers = chain.known.iter().filter_map(remover).collect();
@@ -118,6 +171,18 @@ impl Chain {
     /// Returns the stretch that contains, or will contain, the item with this number.
     pub(super) fn stretch_of(&self, number: u64) -> Option<&Stretch> {
         self.stretches.iter().find(|stretch| stretch.holds(number))
+    }
+
+    /// Returns the position before the first item that was appended to the stream itself. Its epoch identifies the stream.
+    pub(super) fn beginning(&self) -> Option<StreamPosition> {
+        let own = self.stretches.iter().find(|stretch| stretch.path.is_none())?;
+        let own = StreamPosition { epoch: own.epoch, number: own.after };
+        Some(self.failover.map_or(own, |failover| failover.beginning))
+    }
+
+    /// Returns whether a position is that of an item of the stream.
+    pub(super) fn has_item(&self, position: StreamPosition) -> bool {
+        self.stretch_of(position.number).is_some_and(|stretch| stretch.epoch == position.epoch)
     }
 
     /// Returns whether a position is in the stream, either as an item or as the start of an epoch.
@@ -131,12 +196,14 @@ impl Chain {
 /// Collects the stretches that start at `root`. If the stream was deleted, returns its last home as the error.
 fn follow(root: &Epoch, next: &BTreeMap<StreamEpoch, &Epoch>) -> Result<Vec<Stretch>, String> {
     let (mut stretches, mut now) = (shared(root), root);
-    let mut after = root.fork.as_ref().map_or(0, |fork| fork.last);
+    // The epochs before a failover may be missing, in which case `root` continues one of them.
+    let mut after =
+        root.continues.map(|from| from.number).or(root.fork.as_ref().map(|fork| fork.last)).unwrap_or(0);
     loop {
         let next = next.get(&now.id).filter(|next| next.id > now.id);
         let last = next.and_then(|next| next.continues).map(|from| from.number);
         let (home, options) = (now.home.clone(), now.options.clone());
-        stretches.push(Stretch { path: None, epoch: now.id, home, options, after, last });
+        stretches.push(Stretch { path: None, epoch: now.id, home, options, after, last, first: 0 });
         match next.zip(last) {
             Some((next, last)) => (now, after) = (next, last),
             None if now.deleted => return Err(now.home.clone()),
@@ -151,7 +218,7 @@ fn shared(root: &Epoch) -> Vec<Stretch> {
     let parts = parts.filter_map(|part| {
         let (home, options) = (root.home.clone(), root.options.clone());
         let (path, last) = (Some(part.path.as_str().into()), Some(part.last));
-        Some(Stretch { path, epoch: part.epoch()?, home, options, after: part.after, last })
+        Some(Stretch { path, epoch: part.epoch()?, home, options, after: part.after, last, first: 0 })
     });
     parts.collect()
 }
@@ -160,7 +227,6 @@ fn shared(root: &Epoch) -> Vec<Stretch> {
 mod tests {
     use super::super::records::SharedRecord;
     use super::*;
-    use crate::id::Hlc;
 
     fn id(begun: u64, site: u32) -> StreamEpoch {
         StreamEpoch { begun: Hlc::new(begun), site }
@@ -168,8 +234,8 @@ mod tests {
 
     fn epoch(id: StreamEpoch, continues: Option<(StreamEpoch, u64)>) -> Epoch {
         let continues = continues.map(|(epoch, number)| StreamPosition { epoch, number });
-        let (home, options) = (id.site.to_string(), StreamOptions::default());
-        Epoch { id, home, options, continues, fork: None, deleted: false }
+        let record = EpochRecord::new(&id.site.to_string(), continues, StreamOptions::default());
+        Epoch::new(id, record, &StreamState::default())
     }
 
     fn shape(epochs: &[Epoch]) -> Vec<(StreamEpoch, u64, Option<u64>)> {

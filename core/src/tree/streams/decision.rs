@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use super::append::{Append, Appended, Creates, MAX_SEQUENCE_BYTES, Wanted};
 use super::chain::Chain;
+use super::failover::Copies;
 use super::handle::{Stream, StreamOptions};
 use super::keys::{self, Part};
 use super::position::{StreamEpoch, StreamPosition};
@@ -66,6 +67,10 @@ pub(in crate::tree) struct Decision {
     /// The keys that may hold the producer's state, newest epoch first, each with the last valid item number of its
     /// epoch.
     producer: Vec<(Bytes, u64)>,
+    /// Whether the items are copies of rolled-back items.
+    is_copy: bool,
+    /// The sites that are sealed, if the append creates the stream.
+    sealed: Vec<u32>,
     seen: u64,
     wall: u64,
     said: Mutex<Option<Verdict>>,
@@ -95,6 +100,11 @@ impl Decision {
             state: state_of(epoch),
             old_state: old.map(state_of),
             producer,
+            is_copy: Copies::originals_in(&wanted.append).is_some(),
+            sealed: match place {
+                Place::Begins(_, None) => stream.tree.sealed_for_new_stream(),
+                _ => Vec::new(),
+            },
             seen,
             wall: stream.tree.0.clock.wall_millis(),
             said: Mutex::default(),
@@ -124,7 +134,7 @@ impl Decision {
         let texts = producer.as_ref().map_or(0, |by| by.id.len()) + sequence.as_ref().map_or(0, String::len);
         let bytes = items.iter().map(Bytes::len).sum::<usize>()
             + records * (self.state.len() + AROUND_A_RECORD)
-            + if begins { MAX_OPTIONS_BYTES } else { 0 }
+            + if begins { MAX_OPTIONS_BYTES + size_of_val(&self.sealed[..]) } else { 0 }
             // The state may keep the sequence of another writer.
             + MAX_SEQUENCE_BYTES
             + texts;
@@ -161,6 +171,11 @@ impl Decision {
         let Append { items, producer, sequence, closes, .. } = &self.wanted.append;
         if let Some(by) = producer {
             let known = match self.last_sent(look)? {
+                // Copies that were rolled back themselves are made again.
+                Some((_, false)) if self.is_copy => None,
+                Some((_, true)) if self.is_copy => {
+                    return self.say(Appended::Repeated { last, sequence: 0, is_closed: now.closed });
+                }
                 // The producer's last append was rolled back, and it is unknown which earlier ones were too.
                 Some((known, false)) if by.epoch <= known.epoch => {
                     return self.say(Appended::Fenced(known.epoch));
@@ -196,8 +211,9 @@ impl Decision {
         let mut mutations = Vec::with_capacity(items.len() + RECORDS);
         if let Place::Begins(..) = self.place {
             let home = self.stream.tree.identity().cluster.as_str();
-            let record =
+            let mut record =
                 EpochRecord::new(home, old.map(|_| last), self.options().cloned().unwrap_or_default());
+            record.sealed.clone_from(&self.sealed);
             mutations.push(Mutation::set(keys::of_part(path, epoch, Part::Record), write(&record)));
         }
         if let Some(old_state) = &self.old_state {
@@ -214,7 +230,7 @@ impl Decision {
         mutations.push(Mutation::set(self.state.clone(), write(&now)));
         if let Some((by, (key, _))) = producer.as_ref().zip(self.producer.first()) {
             let sent = ProducerState { epoch: by.epoch, sequence: by.sequence, last: now.last };
-            let deadline_ms = Some(self.wall + PRODUCER_MILLIS);
+            let deadline_ms = (!self.is_copy).then_some(self.wall + PRODUCER_MILLIS);
             mutations.push(Mutation { deadline_ms, ..Mutation::set(key.clone(), write(&sent)) });
         }
         *self.said.lock() = Some(Verdict::Said(Appended::Done(StreamPosition { epoch, number: now.last })));

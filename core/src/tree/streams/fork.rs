@@ -18,7 +18,8 @@ use super::keys::{self, Part};
 use super::position::{StreamEpoch, StreamPosition};
 use super::reader::StreamStart;
 use super::records::{
-    EpochRecord, ForkRecord, HoldRecord, SharedRecord, StreamState, read, read_item, write, write_item,
+    EpochRecord, ForkRecord, HoldRecord, SharedRecord, StreamState, WriteRecord, read, read_item, write,
+    write_item,
 };
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
@@ -150,10 +151,12 @@ impl Stream {
         let leaving = self.leaving(&chain, &state, fork)?;
         let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
-        tree.clock.ready_to_write().await?;
-        let epoch = StreamEpoch::new(tree.clock.tick()?, tree.identity.origin());
+        let epoch = self.tree.new_epoch().await?;
+        // A former home of this stream does not know of the fork, so it may remove the shared items.
+        let inherited =
+            chain.inheritance.as_ref().map_or_else(Vec::new, |_| self.writes_up_to(&chain, leaving.last));
         let can_end = can_expire(&options);
-        let begun = Begun { epoch, options, first, leaving, shared };
+        let begun = Begun { epoch, options, first, leaving, shared, inherited };
         let (mutations, last) = self.fork_mutations(target, fork, begun)?;
         self.tree.check_mutations(&mutations)?;
         let source_state = keys::of_part(self.path(), now.epoch, Part::State).into();
@@ -258,7 +261,7 @@ impl Stream {
         fork: &Fork,
         begun: Begun,
     ) -> Result<(Vec<Mutation>, u64), Error> {
-        let Begun { epoch, options, first, leaving, shared } = begun;
+        let Begun { epoch, options, first, leaving, shared, inherited } = begun;
         let items: Vec<&[u8]> = leaving.rest.iter().chain(&fork.items).map(|item| &item[..]).collect();
         if items.len() + shared.len() + 2 > MAX_BATCH_OPERATIONS {
             let said =
@@ -279,6 +282,7 @@ impl Stream {
         let state = StreamState { last, first, closed: fork.closes, touched_ms, ..StreamState::default() };
         mutations.push(Mutation::set(keys::of_part(path, epoch, Part::State), write(&state)));
         let mut record = EpochRecord::new(self.tree.identity().cluster.as_str(), None, options);
+        (record.inherited, record.sealed) = (inherited, self.tree.sealed_for_new_stream());
         let Leaving { behind, part, last: shared_last, .. } = leaving;
         record.fork =
             Some(ForkRecord { source: self.path().to_owned(), behind, part, last: shared_last, shared });
@@ -358,4 +362,5 @@ struct Begun {
     first: u64,
     leaving: Leaving,
     shared: Vec<SharedRecord>,
+    inherited: Vec<WriteRecord>,
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::board::Slot;
+use super::board::{Seen, Slot};
 use super::chain::{Chain, Epoch, Stretch};
 use super::expiring::can_expire;
 use super::fork::ForkedFrom;
@@ -121,6 +121,7 @@ impl Tree {
     /// Reads the current epochs of a path.
     fn chain_of(&self, path: &str) -> Result<Chain, Error> {
         let (prefix, mut after, mut epochs) = (keys::of_path(path), None, Vec::new());
+        let has_all_keys = self.0.seeds.whole().is_some_and(|whole| whole.is_all());
         self.0.applied.settle();
         let state = self.0.applied.read();
         while let Some(row) = state.scan(&prefix, after.as_deref(), (1, usize::MAX), 0).0.pop() {
@@ -128,22 +129,13 @@ impl Tree {
             if rest == [Part::Record as u8] {
                 let record: EpochRecord = read(path, &row.value)?;
                 let found = state.get(&keys::of_part(path, id, Part::State), || 0);
-                let deleted = found
-                    .map(|found| read::<StreamState>(path, &found.value))
-                    .transpose()?
-                    .is_some_and(|now| now.deleted);
-                epochs.push(Epoch {
-                    id,
-                    continues: record.continues(),
-                    options: record.options(),
-                    home: record.home,
-                    fork: record.fork,
-                    deleted,
-                });
+                let now = found.map(|found| read::<StreamState>(path, &found.value)).transpose()?;
+                epochs.push(Epoch::new(id, record, &now.unwrap_or_default()));
             }
             after = Some([&prefix[..], &id.to_bytes(), &[u8::MAX]].concat());
         }
         let mut chain = Chain::of(&epochs);
+        chain.skip_removed(path, &epochs, &state, has_all_keys);
         chain.is_kept = chain.stretches.is_empty()
             && chain.gone.iter().any(|epoch| {
                 let forks = keys::of_part(path, *epoch, Part::Fork);
@@ -234,9 +226,13 @@ impl Stream {
 
     /// Returns the epochs that make up the stream.
     pub(super) fn chain(&self) -> Result<Arc<Chain>, Error> {
-        let seen = (self.slot.moved.get().epochs, self.tree.0.seeds.joined());
+        let seen = Seen {
+            epochs: self.slot.moved.get().epochs,
+            seed: self.tree.0.seeds.joined(),
+            removals: self.tree.0.streams.removals(),
+        };
         if let Some((known, chain)) = &*self.slot.chain.lock()
-            && *known == seen
+            && known.is_current(seen, chain)
         {
             return Ok(chain.clone());
         }
@@ -248,10 +244,17 @@ impl Stream {
         Ok(chain)
     }
 
-    /// Reads the state of the stream's current epoch.
+    /// Reads the state of the stream's current epoch. Its first number also reflects the removals of a former home.
     pub(super) fn state(&self, now: &Stretch) -> Result<StreamState, Error> {
         let found = self.tree.get(keys::of_part(&self.path, now.epoch, Part::State));
-        found.map_or_else(|| Ok(StreamState::default()), |found| read(&self.path, &found.value))
+        let state =
+            found.map_or_else(|| Ok(StreamState::default()), |found| read(&self.path, &found.value))?;
+        Ok(StreamState { first: state.first.max(now.first), ..state })
+    }
+
+    /// Returns the error for a stream that does not exist.
+    pub(super) fn is_missing(&self) -> Error {
+        Error::new(ErrorKind::NotFound, format!("there is no stream {:?}", self.path()))
     }
 
     /// Returns the error for accessing a deleted stream that still has forks.

@@ -4,6 +4,8 @@
 //! The syntax is checked without `serde_json`. Linking that crate adds `PartialEq` implementations to the integer types,
 //! which breaks type inference in programs that use this crate without it.
 
+use bytes::Bytes;
+
 use super::handle::StreamOptions;
 use crate::error::{Error, ErrorKind};
 
@@ -13,8 +15,7 @@ pub(super) fn check_items<'i>(
     options: &StreamOptions,
     items: impl IntoIterator<Item = &'i [u8]>,
 ) -> Result<(), Error> {
-    let media_type = options.content_type.split(';').next().unwrap_or_default();
-    if !media_type.trim().eq_ignore_ascii_case("application/json") {
+    if !has_json_type(options) {
         return Ok(());
     }
     for item in items {
@@ -27,6 +28,32 @@ pub(super) fn check_items<'i>(
         }
     }
     Ok(())
+}
+
+fn has_json_type(options: &StreamOptions) -> bool {
+    let media_type = options.content_type.split(';').next().unwrap_or_default();
+    media_type.trim().eq_ignore_ascii_case("application/json")
+}
+
+/// Converts an item of another stream for a stream with these options. In a JSON stream, other text becomes a string.
+pub(super) fn fit_item(options: &StreamOptions, item: Bytes) -> Bytes {
+    match std::str::from_utf8(&item) {
+        Ok(text) if has_json_type(options) && !is_json(&item) => quoted(text).into(),
+        _ => item,
+    }
+}
+
+/// Quotes a string for JSON.
+pub(in crate::tree) fn quoted(text: &str) -> String {
+    let mut quoted = String::from("\"");
+    for letter in text.chars() {
+        match letter {
+            '"' | '\\' => quoted.extend(['\\', letter]),
+            letter if letter.is_control() => quoted += &format!("\\u{:04x}", letter as u32),
+            letter => quoted.push(letter),
+        }
+    }
+    quoted + "\""
 }
 
 /// Returns whether `bytes` is one JSON value as defined by RFC 8259. Nesting is not limited, so nothing recurses.

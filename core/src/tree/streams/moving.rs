@@ -1,15 +1,13 @@
-//! Changes the home of a stream. The old home can hand it over in a conditional write, which loses no items. If the old
-//! home is permanently lost, another site can take over without it.
+//! Moves a stream to another home. The old home hands it over in a conditional write, which loses no items.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::chain::Stretch;
 use super::handle::Stream;
 use super::keys::{self, Part};
-use super::position::{StreamEpoch, StreamPosition};
+use super::position::StreamPosition;
 use super::records::{EpochRecord, StreamState, read, write};
-use crate::error::{Error, ErrorDetail, ErrorKind};
+use crate::error::{Error, ErrorDetail};
 use crate::id::ClusterId;
 use crate::record::Mutation;
 use crate::wal::Conditional;
@@ -27,64 +25,21 @@ impl Stream {
         let (stream, cluster) = (self.clone(), cluster.clone());
         self.apart("moving", async move {
             let _one = stream.begins().await;
-            stream.give(cluster.as_str(), None).await
+            stream.give(cluster.as_str()).await
         })
         .await
     }
 
-    /// Makes this site the home of a stream whose home is permanently lost.
-    ///
-    /// The stream continues after the last item that this site has received without a gap. If the old home ever
-    /// returns, the items that only it had are [rolled back](Self::left_out). The caller must ensure that the old home
-    /// accepts no more appends, so seal it first.
-    ///
-    /// # Errors
-    /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
-    pub async fn take_over(&self) -> Result<(), Error> {
-        let stream = self.clone();
-        self.apart("taking over", async move {
-            let _one = stream.begins().await;
-            let chain = stream.chain()?;
-            let Some(now) = chain.stretches.last() else { return Err(stream.is_missing()) };
-            if stream.check_home(now).is_ok() {
-                return Ok(());
-            }
-            let last = stream.last_without_a_gap(now)?;
-            let own = stream.tree.identity().cluster.clone();
-            stream.give(own.as_str(), Some(last)).await
-        })
-        .await
-    }
-
-    fn is_missing(&self) -> Error {
-        Error::new(ErrorKind::NotFound, format!("there is no stream {:?}", self.path()))
-    }
-
-    /// Returns the number of the last item of a stretch that this site has received without a gap.
-    fn last_without_a_gap(&self, now: &Stretch) -> Result<u64, Error> {
-        let state = self.state(now)?;
-        let mut last = now.after.max(state.first.saturating_sub(1));
-        while last < state.last && self.tree.get(now.item(self.path(), last + 1)).is_some() {
-            last += 1;
-        }
-        Ok(last)
-    }
-
-    /// Starts a new epoch with the given home. If `last` is set, this is a takeover: the epoch starts after that item,
-    /// without involving the old home.
-    async fn give(&self, home: &str, last: Option<u64>) -> Result<(), Error> {
+    /// Ends the current epoch, and starts a new one with the given home.
+    async fn give(&self, home: &str) -> Result<(), Error> {
         loop {
             let chain = self.chain()?;
             let Some(now) = chain.stretches.last() else { return Err(self.is_missing()) };
             if now.home == home {
                 return Ok(());
             }
-            if last.is_none() {
-                self.check_home(now)?;
-            }
-            let clock = &self.tree.0.clock;
-            clock.ready_to_write().await?;
-            let epoch = StreamEpoch::new(clock.tick()?, self.tree.0.identity.origin());
+            self.check_home(now)?;
+            let epoch = self.tree.new_epoch().await?;
             let state_of = |epoch| keys::of_part(self.path(), epoch, Part::State);
             let (old, new) = (state_of(now.epoch), state_of(epoch));
             let record_key = keys::of_part(self.path(), epoch, Part::Record);
@@ -104,23 +59,13 @@ impl Stream {
                     if state.ended || state.deleted {
                         return Err(Error::condition_failed("the stream was changed concurrently"));
                     }
-                    let number = last.unwrap_or(state.last);
-                    let record = EpochRecord::new(
-                        &home,
-                        Some(StreamPosition { epoch: from, number }),
-                        options.clone(),
-                    );
-                    let next = StreamState { last: number, ..state.clone() };
-                    let mut mutations = vec![
+                    let last = StreamPosition { epoch: from, number: state.last };
+                    let record = EpochRecord::new(&home, Some(last), options.clone());
+                    Ok(vec![
                         Mutation::set(record_key.clone(), write(&record)),
-                        Mutation::set(new.clone(), write(&next)),
-                    ];
-                    // Each epoch has one writer: only the old home ends its own.
-                    if last.is_none() {
-                        let ended = StreamState { ended: true, ..state };
-                        mutations.push(Mutation::set(old.clone(), write(&ended)));
-                    }
-                    Ok(mutations)
+                        Mutation::set(new.clone(), write(&state)),
+                        Mutation::set(old.clone(), write(&StreamState { ended: true, ..state })),
+                    ])
                 }),
             };
             match self.tree.append_if(&write).await {

@@ -151,9 +151,10 @@ impl StreamReader {
                 // Its epoch has not arrived here.
                 StreamStart::Behind(_) => return Ok(None),
             };
-            let Some(stretch) = chain.stretch_of(number) else { return Ok(None) };
             let path = self.stream.path();
-            if let Some(found) = self.stream.tree.get(stretch.item(path, number)) {
+            if let Some(stretch) = chain.stretch_of(number)
+                && let Some(found) = self.stream.tree.get(stretch.item(path, number))
+            {
                 let value = read_item(path, &found.value)?;
                 let position = StreamPosition { epoch: stretch.epoch, number };
                 (self.from, self.was_here) = (StreamStart::Behind(position), true);
@@ -200,8 +201,7 @@ impl Stream {
         let Some(now) = chain.stretches.last() else { return Ok(None) };
         let state = self.state(now)?;
         let exists = !state.deleted && !self.has_expired(now, &state);
-        let own = chain.stretches.iter().find(|stretch| stretch.path.is_none()).filter(|_| exists);
-        Ok(own.map(|own| StreamPosition { epoch: own.epoch, number: own.after }))
+        Ok(chain.beginning().filter(|_| exists))
     }
 
     /// Returns whether the value of a state key marks its stream as deleted.

@@ -31,6 +31,38 @@ pub(super) struct EpochRecord {
     /// Set if this is the first epoch of a fork.
     #[prost(message, optional, tag = "7")]
     pub(super) fork: Option<ForkRecord>,
+    /// Set if a failover began this epoch.
+    #[prost(message, optional, tag = "8")]
+    pub(super) failover: Option<FailoverRecord>,
+    /// The newest write of each origin among the earlier items, if a former home may still remove those items.
+    #[prost(message, repeated, tag = "9")]
+    pub(super) inherited: Vec<WriteRecord>,
+    /// In the first epoch of a stream, the sites that its creator had sealed.
+    #[prost(fixed32, repeated, tag = "10")]
+    pub(super) sealed: Vec<u32>,
+}
+
+/// The stored form of a [`Failover`](super::failover::Failover).
+#[derive(Clone, PartialEq, Eq, Hash, Message)]
+pub(super) struct FailoverRecord {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) rank: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) first_epoch: Vec<u8>,
+    /// The number after which the first epoch starts. It is zero unless the stream is a fork.
+    #[prost(uint64, tag = "3")]
+    pub(super) first_after: u64,
+    #[prost(bytes = "vec", tag = "4")]
+    pub(super) last_item_epoch: Vec<u8>,
+}
+
+/// The version of a write.
+#[derive(Clone, PartialEq, Eq, Hash, Message)]
+pub(super) struct WriteRecord {
+    #[prost(fixed64, tag = "1")]
+    pub(super) origin: u64,
+    #[prost(uint64, tag = "2")]
+    pub(super) hlc: u64,
 }
 
 /// The source of a fork.
@@ -93,7 +125,7 @@ impl EpochRecord {
             content_type,
             ttl_seconds,
             expires_at_ms,
-            fork: None,
+            ..Self::default()
         }
     }
 

@@ -9,10 +9,9 @@ use bytes::Bytes;
 use super::chain::{Chain, Stretch};
 use super::handle::Stream;
 use super::keys::{self, Part};
-use super::position::{StreamEpoch, StreamPosition};
-use super::reader::StreamItem;
-use super::records::{EpochRecord, StreamState, read, read_item, write};
-use crate::error::{Error, ErrorKind};
+use super::position::StreamEpoch;
+use super::records::{EpochRecord, StreamState, read, write};
+use crate::error::Error;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::wal::Conditional;
@@ -127,12 +126,7 @@ impl Stream {
                 (Some(now), None) => now,
                 (Some(now), Some(only)) if now.epoch == only => now,
                 (_, Some(_)) => return Ok(false),
-                (None, None) => {
-                    return Err(Error::new(
-                        ErrorKind::NotFound,
-                        format!("there is no stream {:?}", self.path()),
-                    ));
-                }
+                (None, None) => return Err(self.is_missing()),
             };
             self.check_home(now)?;
             let key: Bytes = keys::of_part(self.path(), now.epoch, Part::State).into();
@@ -207,7 +201,8 @@ impl Stream {
         let Some(now) = chain.stretches.last().filter(|now| self.check_home(now).is_ok()) else {
             return Ok(Vec::new());
         };
-        let first = self.state(now)?.first;
+        // Only the home's own trims remove items. A gap that a former home left does not.
+        let first = self.state(&Stretch { first: 0, ..now.clone() })?.first;
         // Items after the end of a stretch were rolled back, and must not be trimmed.
         let end = |stretch: &Stretch| stretch.last.map_or(first, |last| first.min(last.saturating_add(1)));
         Ok(chain.stretches.iter().map(|stretch| (stretch, end(stretch))).collect())
@@ -304,32 +299,5 @@ impl Stream {
         let after = from.checked_sub(1).map(|before| keys::of_item(self.path(), epoch, before));
         let row = self.tree.scan(&items, after.as_deref(), 1).pop()?;
         row.key[items.len()..].try_into().ok().map(u64::from_be_bytes)
-    }
-
-    /// Returns up to `limit` rolled-back items, which are stored on this site but are not part of the stream. You can
-    /// append them again.
-    ///
-    /// If two sites created the stream independently, these are the items of the newer stream. If the home was restored
-    /// from an older copy, they are the items that were appended after the copy was made.
-    ///
-    /// # Errors
-    /// Returns `Conflict` if the items were written by a newer version of Tidewire.
-    pub fn left_out(&self, limit: usize) -> Result<Vec<StreamItem>, Error> {
-        let (chain, mut left_out) = (self.chain()?, Vec::new());
-        for epoch in chain.known.iter().filter(|epoch| !chain.gone.contains(epoch)) {
-            let counts = chain.stretches.iter().find(|stretch| stretch.epoch == *epoch);
-            let Some(after) = counts.map_or(Some(0), |stretch| stretch.last) else { continue };
-            let items = keys::of_part(self.path(), *epoch, Part::Item);
-            let after = keys::of_item(self.path(), *epoch, after);
-            for row in self.tree.scan(&items, Some(&after), limit - left_out.len()) {
-                let number = row.key[items.len()..].try_into().map_or(0, u64::from_be_bytes);
-                left_out.push(StreamItem {
-                    position: StreamPosition { epoch: *epoch, number },
-                    value: read_item(self.path(), &row.value)?,
-                    version: row.version,
-                });
-            }
-        }
-        Ok(left_out)
     }
 }

@@ -49,6 +49,14 @@ impl StreamDump {
     pub(in crate::tree) fn new(stream: &Stream, rows: Vec<StoredRow>) -> Result<Option<Self>, Error> {
         let path = stream.path().to_owned();
         let mut image = StreamImage::of_rows(&path, rows)?;
+        // A former home can still write the state of an epoch that was deleted.
+        image.states.retain(|epoch, _| image.records.contains_key(epoch));
+        if let Some(now) = stream.chain()?.stretches.last()
+            && let Some(state) = image.states.get_mut(&now.epoch)
+        {
+            // The copy starts after the items that a former home has removed.
+            state.first = state.first.max(now.first.min(state.last + 1));
+        }
         if let Some(now) = image.chain().stretches.last()
             && let Some(state) = image.states.get_mut(&now.epoch)
             && stream.has_expired(now, state)
@@ -74,10 +82,9 @@ impl StreamDump {
         let mut head = vec![ExportedRecord::Stream { path: path.clone(), state }];
         head.extend(parts.map(|rows| ExportedRecord::StreamPart { path: path.clone(), state: encode(rows) }));
 
-        let own = chain.stretches.iter().find(|stretch| stretch.path.is_none());
         Ok(Some(Self {
             path,
-            first_epoch: own.map(|stretch| stretch.epoch).or_else(|| chain.known.first().copied()),
+            first_epoch: chain.beginning().map(|own| own.epoch).or_else(|| chain.known.first().copied()),
             head,
             unread,
             after: None,

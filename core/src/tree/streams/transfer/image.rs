@@ -72,13 +72,8 @@ impl StreamImage {
 
     /// Returns the epochs that make up the stream.
     pub(super) fn chain(&self) -> Chain {
-        let epochs = self.records.iter().map(|(id, record)| Epoch {
-            id: *id,
-            home: record.home.clone(),
-            options: record.options(),
-            continues: record.continues(),
-            fork: record.fork.clone(),
-            deleted: self.states.get(id).is_some_and(|state| state.deleted),
+        let epochs = self.records.iter().map(|(id, record)| {
+            Epoch::new(*id, record.clone(), &self.states.get(id).cloned().unwrap_or_default())
         });
         Chain::of(&epochs.collect::<Vec<_>>())
     }

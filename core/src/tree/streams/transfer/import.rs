@@ -178,7 +178,16 @@ impl Stream {
     async fn create_from(&self, mut image: StreamImage) -> Result<(), Error> {
         self.tree.check_first_stream()?;
         let (tree, home) = (&self.tree.0, self.tree.identity().cluster.as_str());
-        image.records.values_mut().for_each(|record| home.clone_into(&mut record.home));
+        let winner = image.chain().beginning().map(|beginning| beginning.epoch);
+        for (epoch, record) in &mut image.records {
+            home.clone_into(&mut record.home);
+            if winner != Some(*epoch) {
+                // With all homes the same, a stream that lost the path might otherwise displace the winner.
+                record.sealed.clear();
+            }
+            // No former home removes items from the copy. Its missing items are still to be imported.
+            record.inherited.clear();
+        }
         let mut can_end = false;
         if let Some(last) = image.last() {
             tree.clock.ready_to_write().await?;

@@ -1,0 +1,154 @@
+//! [`Inheritance`]: the items from before a failover, which the former home can still trim or delete.
+//!
+//! Those removals are ordinary range deletes, and every site applies them. The heir's state does not mention them, so
+//! each site works out for itself where the stream now starts. An inherited item that is missing was removed, provided
+//! that this site has received all writes that the heir inherited. Otherwise the item may still be on its way.
+
+use std::collections::BTreeMap;
+
+use crate::id::{Hlc, OriginTag, Version};
+use crate::tree::store::State;
+use crate::tree::streams::chain::{Chain, Epoch, Stretch};
+use crate::tree::streams::handle::Stream;
+use crate::tree::streams::keys::{self, Part};
+use crate::tree::streams::position::StreamPosition;
+use crate::tree::streams::records::{HoldRecord, WriteRecord, read};
+use crate::tree::streams::removing::FEW_FORKS;
+
+/// The part of a stream that a former home can remove. A fork of such a stream inherits too.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::tree::streams) struct Inheritance {
+    /// The number of the last inherited item.
+    last: u64,
+    /// The newest inherited write of each origin.
+    writes: Vec<Version>,
+    /// Whether this site has received those writes.
+    pub(in crate::tree::streams) has_arrived: bool,
+}
+
+impl Inheritance {
+    /// Returns the inheritance of an epoch that a failover or a fork began.
+    pub(in crate::tree::streams) fn of(heir: &Epoch) -> Option<Self> {
+        let last = heir.continues.map(|from| from.number).or(heir.fork.as_ref().map(|fork| fork.last))?;
+        (!heir.inherited.is_empty()).then(|| Self {
+            last,
+            writes: heir.inherited.clone(),
+            has_arrived: false,
+        })
+    }
+}
+
+impl Chain {
+    /// Makes the stream start after the inherited items that were removed. `has_all_keys` is false while this site
+    /// lacks keys whose writes it has passed over.
+    pub(in crate::tree::streams) fn skip_removed(
+        &mut self,
+        path: &str,
+        epochs: &[Epoch],
+        state: &State,
+        has_all_keys: bool,
+    ) {
+        if self.failover.is_none() && self.inheritance.is_none() {
+            return;
+        }
+        let find = |stretch: Option<&Stretch>| {
+            epochs.iter().find(|epoch| Some(epoch.id) == stretch.map(|it| it.epoch))
+        };
+        let mut first = find(self.stretches.last()).map_or(0, |now| now.first);
+        // Once the home has trimmed all inherited items, nothing can change any more.
+        self.inheritance.take_if(|inheritance| first > inheritance.last);
+        if let Some(inheritance) = &mut self.inheritance {
+            let frontier = state.parked().claimed(&state.progress().frontier);
+            let has = |write: &Version| frontier.get(write.origin) >= write.hlc;
+            inheritance.has_arrived = has_all_keys && inheritance.writes.iter().all(has);
+            if inheritance.has_arrived {
+                let search = GapSearch { path, state, epochs, first: first.max(1), last: inheritance.last };
+                let after_gap = self.stretches.iter().rev().find_map(|stretch| search.after_gap(stretch));
+                let oldest_known = self.stretches.first().map_or(0, |oldest| oldest.after.saturating_add(1));
+                first = first.max(after_gap.unwrap_or(oldest_known));
+                if let Some(now) = self.stretches.last_mut() {
+                    now.first = first;
+                }
+            }
+        }
+        if let Some(oldest) = find(self.stretches.first()) {
+            self.keep_last_positions(oldest, first);
+        }
+    }
+
+    /// If the epochs before `oldest` were deleted, adds empty stretches for the positions at their end. A reader that
+    /// had reached such a position has missed nothing.
+    fn keep_last_positions(&mut self, oldest: &Epoch, first: u64) {
+        let Some(StreamPosition { epoch, number }) = oldest.continues.filter(|from| from.number < first)
+        else {
+            return;
+        };
+        let last_item = oldest.failover.and_then(|failover| failover.last_item).filter(|last| *last != epoch);
+        let empty = last_item.into_iter().chain([epoch]).map(|epoch| Stretch {
+            path: None,
+            epoch,
+            home: oldest.home.clone(),
+            options: oldest.options.clone(),
+            after: number,
+            last: Some(number),
+            first: 0,
+        });
+        self.stretches = empty.chain(std::mem::take(&mut self.stretches)).collect();
+    }
+}
+
+/// A search for the last missing item with a number from `first` to `last`.
+struct GapSearch<'a> {
+    path: &'a str,
+    state: &'a State,
+    epochs: &'a [Epoch],
+    first: u64,
+    last: u64,
+}
+
+impl GapSearch<'_> {
+    /// Returns the number after the last missing item of a stretch, if any is missing.
+    ///
+    /// A trim removes a prefix of the epoch, except for the items that forks retain. With a fork that retains 1 to 3, a
+    /// trim before 8 leaves `1 2 3 _ _ _ _ 8 9`. A gap therefore starts at the first item or after a fork's last one,
+    /// and it ends at the last item or at a trim point. Only those numbers are probed. A binary search then finds the
+    /// end of the highest gap.
+    fn after_gap(&self, stretch: &Stretch) -> Option<u64> {
+        let (from, to) = (self.first.max(stretch.after.saturating_add(1)), self.last.min(stretch.last?));
+        if from > to {
+            return None;
+        }
+        let is_missing = |number: u64| self.state.get(&stretch.item(self.path, number), || 0).is_none();
+        let owner = stretch.path.as_deref().unwrap_or(self.path);
+        let forks = keys::of_part(owner, stretch.epoch, Part::Fork);
+        let (holds, _) = self.state.scan(&forks, None, (FEW_FORKS, usize::MAX), 0);
+        let after_forks =
+            holds.iter().filter_map(|row| read::<HoldRecord>(owner, &row.value).ok()?.last.checked_add(1));
+        let trimmed = self.epochs.iter().map(|epoch| epoch.first.saturating_sub(1));
+        let probes =
+            after_forks.chain(trimmed).chain([from, to]).filter(|number| (from..=to).contains(number));
+        let (mut missing, mut present) =
+            (probes.filter(|number| is_missing(*number)).max()?, to.saturating_add(1));
+        while present - missing > 1 {
+            let middle = missing + (present - missing) / 2;
+            if is_missing(middle) { missing = middle } else { present = middle }
+        }
+        Some(present)
+    }
+}
+
+impl Stream {
+    /// Returns the newest write of each origin among the epochs of `chain` and their items up to `last`.
+    pub(in crate::tree::streams) fn writes_up_to(&self, chain: &Chain, last: u64) -> Vec<WriteRecord> {
+        let mut newest = BTreeMap::<OriginTag, Hlc>::new();
+        for stretch in &chain.stretches {
+            let owner = stretch.path.as_deref().unwrap_or(self.path());
+            let record = self.tree.get(keys::of_part(owner, stretch.epoch, Part::Record));
+            let item = self.tree.get(stretch.item(self.path(), last.min(stretch.last.unwrap_or(last))));
+            for Version { hlc, origin } in record.into_iter().chain(item).map(|found| found.version) {
+                newest.entry(origin).and_modify(|known| *known = hlc.max(*known)).or_insert(hlc);
+            }
+        }
+        newest.into_iter().map(|(origin, hlc)| WriteRecord { origin: origin.get(), hlc: hlc.get() }).collect()
+    }
+}

@@ -1,0 +1,207 @@
+//! Lists the rolled-back items of a stream, and appends each of them again exactly once.
+//!
+//! An item is identified by the position at which it was first appended. That also holds for its copies, which a later
+//! failover can roll back in turn. The items themselves stay where they are: a failover that this site has not heard of
+//! yet may make them part of the stream again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::{Instant, sleep};
+
+use super::copies::{Copies, positions};
+use super::late::LateRecords;
+use crate::error::{Error, ErrorKind};
+use crate::tree::streams::append::{Appended, Creates};
+use crate::tree::streams::chain::Chain;
+use crate::tree::streams::handle::Stream;
+use crate::tree::streams::json::fit_item;
+use crate::tree::streams::keys::{self, Part};
+use crate::tree::streams::position::StreamPosition;
+use crate::tree::streams::reader::StreamItem;
+use crate::tree::streams::records::read_item;
+
+/// The maximum number of items in one append.
+const BATCH_ITEMS: usize = 1_000;
+/// The maximum size of one append, unless it has only one item. A home of version 0.2 accepts 1 MiB.
+const BATCH_BYTES: usize = 512 * 1024;
+/// The size of an item's record without its value and its path.
+const ITEM_OVERHEAD: usize = 160;
+/// How long to wait for the copies that the home already has, and how often to look for them.
+const PATIENCE: Duration = Duration::from_secs(10);
+const LOOK_AGAIN: Duration = Duration::from_millis(100);
+
+/// The rolled-back items that are not in the stream: for each original position, where the item is stored.
+type PendingItems = BTreeMap<StreamPosition, StreamPosition>;
+
+impl Stream {
+    /// Returns up to `limit` rolled-back items, which are stored on this site but are not part of the stream. This
+    /// includes items that arrived as dead letters, and excludes those that were
+    /// [appended again](Self::append_left_out).
+    ///
+    /// After a failover, these are the items that only the former home had. If two sites created the stream
+    /// independently, they are the items of the stream that lost the path. If the home was restored from an older copy,
+    /// they are the items that were appended after the copy was made.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if the items were written by a newer version of Tidewire.
+    pub fn left_out(&self, limit: usize) -> Result<Vec<StreamItem>, Error> {
+        self.left_out_with_total(limit).map(|(items, _)| items)
+    }
+
+    /// Like [`left_out`](Self::left_out), and also returns the number of all rolled-back items.
+    ///
+    /// # Errors
+    /// Fails like [`left_out`](Self::left_out).
+    #[doc(hidden)]
+    pub fn left_out_with_total(&self, limit: usize) -> Result<(Vec<StreamItem>, usize), Error> {
+        let late = LateRecords::of(self);
+        let pending = self.pending_items(&late)?;
+        let items =
+            pending.values().take(limit).filter_map(|stored| self.stored_item(&late, *stored).transpose());
+        Ok((items.collect::<Result<_, _>>()?, pending.len()))
+    }
+
+    /// Appends the [rolled-back items](Self::left_out) again, in their original order, and returns their new positions.
+    ///
+    /// Each item is appended exactly once, even if the call is interrupted, repeated, or made on several sites at the
+    /// same time. The stream's dead letters on this site are settled first. Text that is not JSON is appended to a JSON
+    /// stream as a string.
+    ///
+    /// # Errors
+    /// Fails like [`append`](Self::append). Call it again to append the remaining items.
+    pub async fn append_left_out(&self) -> Result<Vec<StreamPosition>, Error> {
+        let needs_space = self.settle_dead_letters().await?;
+        let late = LateRecords::of(self);
+        let (mut pending, mut appended) = (self.pending_items(&late)?, Vec::new());
+        while !pending.is_empty() {
+            let copied = self.copy_some(&late, &mut pending).await.map_err(|error| {
+                let (done, left) = (appended.len(), pending.len());
+                error.reworded(format!("{done} rolled-back items were appended, and {left} remain: {error}"))
+            })?;
+            appended.extend(copied);
+        }
+        if needs_space {
+            // Settled dead letters are removed once both snapshots contain their outcome.
+            self.tree.snapshot().await?;
+            self.tree.snapshot().await?;
+        }
+        Ok(appended)
+    }
+
+    fn pending_items(&self, late: &LateRecords) -> Result<PendingItems, Error> {
+        let (path, chain) = (self.path(), late.chain(self)?);
+        let mut originals = BTreeMap::new();
+        for epoch in chain.known.iter().copied().filter(|epoch| !chain.gone.contains(epoch)) {
+            let stretch = chain.stretches.iter().find(|stretch| stretch.epoch == epoch);
+            let Some(after) = stretch.map_or(Some(0), |stretch| stretch.last) else { continue };
+            let items = keys::of_part(path, epoch, Part::Item);
+            for row in late.rows(self, &items, Some(keys::of_item(path, epoch, after))) {
+                let number = row.key[items.len()..].try_into().map_or(0, u64::from_be_bytes);
+                originals.insert(StreamPosition { epoch, number }, StreamPosition { epoch, number });
+            }
+        }
+        let copies = self.copies(&chain, late)?;
+        for copies in &copies {
+            for (stored, original) in originals.range_mut(positions(copies.first, copies.count)) {
+                let number = copies.original.number.saturating_add(stored.number - copies.first.number);
+                *original = StreamPosition { number, ..copies.original };
+            }
+        }
+        let mut pending = PendingItems::new();
+        for (stored, original) in originals.into_iter().filter(|(_, original)| !chain.has_item(*original)) {
+            pending.entry(original).or_insert(stored);
+        }
+        remove_copied(&mut pending, &copies, &chain);
+        Ok(pending)
+    }
+
+    fn stored_item(&self, late: &LateRecords, position: StreamPosition) -> Result<Option<StreamItem>, Error> {
+        let key = keys::of_item(self.path(), position.epoch, position.number);
+        let Some(row) = late.get(self, key) else { return Ok(None) };
+        Ok(Some(StreamItem { position, value: read_item(self.path(), &row.value)?, version: row.version }))
+    }
+
+    /// Appends the first pending items and returns their new positions. Removes at least one item from `pending`.
+    async fn copy_some(
+        &self,
+        late: &LateRecords,
+        pending: &mut PendingItems,
+    ) -> Result<Vec<StreamPosition>, Error> {
+        let Some(original) = pending.keys().next().copied() else { return Ok(Vec::new()) };
+        let items = self.next_batch(late, pending, original)?;
+        let count = items.len() as u64;
+        if count == 0 {
+            // It was deleted in the meantime.
+            pending.pop_first();
+            return Ok(Vec::new());
+        }
+        match self.run(Copies::append(original, items), Creates::IfMissing).await? {
+            Appended::Done(last) => {
+                *pending = pending.split_off(&positions(original, count).end);
+                let numbers = last.number.saturating_sub(count - 1)..=last.number;
+                Ok(numbers.map(|number| StreamPosition { number, ..last }).collect())
+            }
+            Appended::Repeated { .. } | Appended::Fenced(_) => {
+                self.await_copies(pending).await.map(|()| Vec::new())
+            }
+            refused => Err(refused.refusal(self.path())),
+        }
+    }
+
+    /// Returns the values of the pending items that directly follow each other from `original` on.
+    fn next_batch(
+        &self,
+        late: &LateRecords,
+        pending: &PendingItems,
+        original: StreamPosition,
+    ) -> Result<Vec<Bytes>, Error> {
+        let (limits, chain) = (&self.tree.0.limits, self.chain()?);
+        let options = chain.stretches.last().map(|now| now.options.clone()).unwrap_or_default();
+        let (mut items, mut bytes) = (Vec::new(), 0);
+        for (next, stored) in pending.iter().take(BATCH_ITEMS.min(limits.pending_records / 2).max(1)) {
+            let follows = *next == positions(original, items.len() as u64).end;
+            let Some(item) = self.stored_item(late, *stored)?.filter(|_| follows) else { break };
+            let value = fit_item(&options, item.value);
+            bytes += value.len() + self.path().len() + ITEM_OVERHEAD;
+            if bytes > BATCH_BYTES.min(limits.pending_bytes / 2) && !items.is_empty() {
+                break;
+            }
+            items.push(value);
+        }
+        Ok(items)
+    }
+
+    /// Waits until this site has the copies that made the home reject an append, and removes their items from `pending`.
+    async fn await_copies(&self, pending: &mut PendingItems) -> Result<(), Error> {
+        let (before, deadline) = (pending.len(), Instant::now() + PATIENCE);
+        loop {
+            let chain = self.chain()?;
+            remove_copied(pending, &self.copies(&chain, &LateRecords::default())?, &chain);
+            if pending.len() < before {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                let message = format!(
+                    "the home of stream {:?} already has some of them, but its writes have not reached this site; \
+                     check `tidewire status`, then run the command again",
+                    self.path()
+                );
+                return Err(Error::new(ErrorKind::Unavailable, message));
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+}
+
+/// Removes the items that have a copy in the stream.
+fn remove_copied(pending: &mut PendingItems, copies: &[Copies], chain: &Chain) {
+    for copies in copies {
+        let copied: Vec<StreamPosition> =
+            pending.range(copies.originals_kept(chain)).map(|(at, _)| *at).collect();
+        for original in copied {
+            pending.remove(&original);
+        }
+    }
+}
