@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire::{Appended, Bytes, ErrorDetail, Fork, Stream, StreamPosition, StreamStart};
-use tidewire_tests::{Items, World, after_faults, stream_items};
+use tidewire_tests::{Items, World, after_faults, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 
 use super::appending::produced;
@@ -27,7 +27,7 @@ async fn append(stream: &Stream, item: &'static str) -> (StreamPosition, Bytes) 
 }
 
 /// Ends the cuts; at times so late that sites hear of each other by seeds, at times after a kill.
-async fn reunite(world: &mut World) {
+pub(super) async fn reunite(world: &mut World) {
     let at = usize::try_from(world.random.below(3)).expect("small");
     match world.random.below(3) {
         0 => world.outlast_the_logs(at).await,
@@ -133,6 +133,24 @@ fn a_failover_keeps_the_items_it_has() {
         replay(world).await;
         reunite(world).await;
         demand_everywhere(world, "s", &items, &left_out);
+    });
+}
+
+#[test]
+fn an_inherited_item_that_has_not_arrived_is_not_taken_for_trimmed() {
+    virtual_time(async {
+        let mut world = World::of_three(0).await;
+        limit_records_of_c(&mut world, LARGE - 1).await;
+        let [a, b, c] = streams(&world, "s");
+        let (before, _) = append(&a, "before the gap").await;
+        a.append(vec![7; LARGE]).await.expect("appended");
+        sleep(5 * SECOND).await;
+        b.take_over().await.expect("taken over");
+        append(&b, "of the heir").await;
+        sleep(5 * SECOND).await;
+        let info = c.existing().expect("there");
+        assert_eq!((info.home.as_str(), info.first, info.last.number), ("b", 1, 3));
+        assert_eq!(behind(&c, before), Ok(None), "the reader waits for the dead letter");
     });
 }
 

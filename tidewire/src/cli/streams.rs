@@ -101,7 +101,7 @@ pub(crate) enum StreamsCommand {
     },
     /// Move the home of streams from this site to another, which then accepts their appends
     Move {
-        /// The path prefix of the streams
+        /// The path prefix of the streams, or "" for all
         prefix: String,
         /// The cluster.id of the new home
         #[arg(long, value_name = "CLUSTER")]
@@ -114,7 +114,7 @@ pub(crate) enum StreamsCommand {
     },
     /// Make this site the home of streams whose home is permanently gone and sealed
     Failover {
-        /// The path prefix of the streams
+        /// The path prefix of the streams, or "" for all
         prefix: String,
         /// The tree that contains the streams
         #[arg(long)]
@@ -126,7 +126,7 @@ pub(crate) enum StreamsCommand {
     RolledBack {
         /// The stream
         path: String,
-        /// Append the items to the stream again
+        /// Append each item to the stream again, once, and settle the stream's dead letters
         #[arg(long)]
         append: bool,
         /// The tree that contains the stream

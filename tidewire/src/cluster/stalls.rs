@@ -154,9 +154,15 @@ impl Cluster {
     pub(super) fn tree_letters_reason(&self, tree: &Tree) -> Option<String> {
         let (name, letters) = (&tree.identity().tree, tree.dead_letters());
         let oldest = letters.iter().min_by_key(|letter| letter.first_seen_ms)?;
+        let of_stream = letters.iter().find_map(Tree::stream_of_letter).map_or_else(String::new, |path| {
+            format!(
+                "; some belong to the stream {path:?}, so first run `tidewire streams rolled-back {path} --tree \
+                 {name} --append` on this site"
+            )
+        });
         Some(format!(
             "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
-             dead-letters list {name}`, then replay or drop them",
+             dead-letters list {name}`, then replay or drop them{of_stream}",
             records(letters.len() as u64),
             self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000,
             oldest.reason

@@ -140,6 +140,8 @@ fn streams_take_items_everywhere_and_get_another_home() {
     assert!(code == Some(0) && said.ends_with("_0000000000000002"), "{said}");
     assert_eq!(run(&servers[1], &["streams", "read", "mail/eu"]).1, "1\n2", "it is answered when it is here");
     let move_to = |to| ["streams", "move", "mail/", "--to", to, "--tree", TREE];
+    let (code, said) = run(&servers[0], &["streams", "move", "/", "--to", "b", "--tree", TREE]);
+    assert!(code != Some(0) && said.contains("use the empty prefix"), "{said}");
     assert_eq!(run(&servers[0], &move_to("b")), (Some(0), "mail/eu".to_owned()));
     assert_eq!(run(&servers[0], &move_to("c")).0, Some(1), "there is none");
     let (code, said) = eventually("b knows", 30, || {
@@ -219,6 +221,10 @@ fn a_long_list_of_rolled_back_items_says_that_it_is_cut_short() {
     eventually("a has the items", 60, || {
         servers[0].tidewire(&list).1.contains("first 1000 of 1001").then_some(())
     });
-    assert_eq!(servers[0].tidewire(&[&list[..], &["--append"]].concat()).0, Some(0));
+    for server in [&servers[1], &servers[0]] {
+        let (code, said) = server.tidewire(&[&list[..], &["--append"]].concat());
+        assert_eq!(code, Some(0), "{said}");
+    }
+    assert_eq!(servers[0].tidewire(&list), (Some(0), String::new()));
     assert_eq!(servers[0].tidewire(&["streams", "read", "twice"]).1.lines().count(), 1_001);
 }

@@ -70,6 +70,7 @@ fn letter_json(tree: &Tree, letter: &Letter) -> Value {
         "op": op,
         "key": key,
         "key_base64": key_base64,
+        "stream": Tree::stream_of_letter(letter),
         "reason": letter.reason,
         "first_seen_ms": letter.first_seen_ms,
     })

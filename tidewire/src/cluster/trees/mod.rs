@@ -5,6 +5,7 @@ mod api;
 mod dead_letters;
 pub(super) mod gauges;
 pub(super) mod gc;
+mod home_checks;
 mod interest;
 pub(super) mod log_maintenance;
 pub(super) mod log_providers;

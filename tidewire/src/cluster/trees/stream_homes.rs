@@ -1,14 +1,15 @@
 //! Moves streams to another home site, and shows the items that were left out when a former home came back.
 
+use futures::future::try_join_all;
 #[cfg(feature = "server")]
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{StreamInfo, Tree};
 
 use crate::cluster::handle::Cluster;
 
-/// The number of streams to list at a time.
+/// The number of streams to list, or to take over, at a time.
 const STEP: usize = 100;
 /// The maximum number of rolled-back items to return.
 #[cfg(feature = "server")]
@@ -21,33 +22,41 @@ impl Cluster {
     /// If this fails partway, the streams that were already moved stay moved. Call it again to move the rest.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such tree or site, and `Refused` if this site does not send the tree to `to`.
-    /// See also [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
+    /// Returns `NotFound` if there is no such tree. Nothing is moved if `to` cannot be a home: the error is `Refused` if
+    /// it holds only some keys or does not exchange the tree with this site in both directions, and `Unavailable` if it
+    /// has not been heard from. See also [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
     pub async fn move_streams(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
-        let (tree, to) = (self.tree_of_streams(tree)?, ClusterId::new(to)?);
-        if to != *self.id() && !self.0.links.sends(&to, &tree.identity().tree) {
-            let said = format!(
-                "cannot move streams to {to}: this site does not send tree {} there",
-                tree.identity().tree
-            );
-            return Err(Error::new(ErrorKind::Refused, said));
+        self.move_matching(&self.tree_of_streams(tree)?, &[prefix], to).await
+    }
+
+    async fn move_matching(&self, tree: &Tree, prefixes: &[&str], to: &str) -> Result<Vec<String>, Error> {
+        let to = ClusterId::new(to)?;
+        if to == *self.id() {
+            return Ok(Vec::new());
         }
-        let own = self.id().as_str();
-        let streams = streams_of(&tree, prefix, |home| Ok(home == own && home != to.as_str()))?;
-        for path in &streams {
-            tree.stream(path.as_str()).move_to(&to).await?;
+        self.check_can_be_home(tree, &to)?;
+        let streams = streams_of(tree, prefixes, |home| Ok(home == self.id().as_str()))?;
+        for stream in &streams {
+            tree.stream(stream.path.as_str()).move_to(&to).await?;
         }
-        Ok(streams)
+        Ok(streams.into_iter().map(|stream| stream.path).collect())
     }
 
     /// Makes this site the home of the streams whose path starts with `prefix` and whose home is
     /// [sealed](Self::seal_peer). Returns their paths.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such tree, and `Conflict` if a stream's home may still accept appends. See
-    /// also [`Stream::take_over`](tidewire_core::tree::Stream::take_over).
+    /// Returns `NotFound` if there is no such tree. Nothing is taken over if a stream's home may still accept appends
+    /// (`Conflict`), or if this site holds only some keys or its writes do not reach its peers (`Refused`). See also
+    /// [`Stream::take_over`](tidewire_core::tree::Stream::take_over).
     pub async fn take_streams_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
-        let (tree, own) = (self.tree_of_streams(tree)?, self.id().as_str());
+        self.take_matching_over(&self.tree_of_streams(tree)?, &[prefix]).await
+    }
+
+    async fn take_matching_over(&self, tree: &Tree, prefixes: &[&str]) -> Result<Vec<String>, Error> {
+        // Check this first. A site with an interest has no streams, and would otherwise report success.
+        self.check_can_be_home(tree, self.id())?;
+        let own = self.id().as_str();
         let is_wanted = |home: &str| {
             if home == own || self.0.links.is_sealed(home) {
                 return Ok(home != own);
@@ -58,11 +67,28 @@ impl Cluster {
             );
             Err(Error::new(ErrorKind::Conflict, said))
         };
-        let streams = streams_of(&tree, prefix, is_wanted)?;
-        for path in &streams {
-            tree.stream(path.as_str()).take_over().await?;
+        let streams = streams_of(tree, prefixes, is_wanted)?;
+        take_over(tree, streams).await
+    }
+
+    /// Returns the paths of the streams whose home is `home`.
+    pub(crate) fn streams_homed_at(&self, tree: &Tree, home: &ClusterId) -> Result<Vec<String>, Error> {
+        let streams = streams_of(tree, &[""], |found| Ok(found == home.as_str()))?;
+        Ok(streams.into_iter().map(|stream| stream.path).collect())
+    }
+
+    /// Makes this site the home of every stream whose home is `former`, which the caller must have sealed. Returns the
+    /// paths of the streams that this call took over. After an error, call it again.
+    pub(crate) async fn inherit_streams(
+        &self,
+        tree: &Tree,
+        former: &ClusterId,
+    ) -> Result<Vec<String>, Error> {
+        let streams = streams_of(tree, &[""], |home| Ok(home == former.as_str()))?;
+        if !streams.is_empty() {
+            self.check_can_be_home(tree, self.id())?;
         }
-        Ok(streams)
+        take_over(tree, streams).await
     }
 
     /// Moves streams to the site `to`, or takes them over if it is `None`. `prefix` is as a client wrote it.
@@ -73,18 +99,16 @@ impl Cluster {
         prefix: &str,
         to: Option<&str>,
     ) -> Result<Vec<String>, Error> {
-        let mut changed = Vec::new();
-        for prefix in Tree::stream_prefixes(prefix) {
-            changed.extend(match to {
-                Some(to) => self.move_streams(tree, prefix, to).await?,
-                None => self.take_streams_over(tree, prefix).await?,
-            });
+        let tree = self.tree_of_streams(tree)?;
+        let prefixes = prefixes_to_change(&tree, prefix)?;
+        match to {
+            Some(to) => self.move_matching(&tree, &prefixes, to).await,
+            None => self.take_matching_over(&tree, &prefixes).await,
         }
-        Ok(changed)
     }
 
-    /// Returns the first items that were rolled back because another home took over without them, and their total
-    /// number. If `append` is set, appends all of them again.
+    /// Returns the first rolled-back items of a stream, and their total number. If `append` is set, appends all of them
+    /// again.
     #[cfg(feature = "server")]
     pub(in crate::cluster) async fn left_out_items(
         &self,
@@ -94,21 +118,14 @@ impl Cluster {
     ) -> Result<Value, Error> {
         let tree = self.tree_of_streams(tree)?;
         let stream = tree.stream(tree.stream_path(path));
-        let (items, mut appended) = (stream.left_out(usize::MAX)?, Vec::new());
-        for item in items.iter().filter(|_| append) {
-            let position = stream.append(item.value.clone()).await.map_err(|error| {
-                let (done, total) = (appended.len(), items.len());
-                error.reworded(format!(
-                    "{done} of {total} items were appended, and the next one failed: {error}"
-                ))
-            })?;
-            appended.push(position.to_string());
-        }
-        let shown = items.iter().take(SHOWN).map(|item| {
+        let (items, total) = stream.left_out_with_total(SHOWN)?;
+        let appended = if append { stream.append_left_out().await? } else { Vec::new() };
+        let appended: Vec<String> = appended.iter().map(ToString::to_string).collect();
+        let shown = items.iter().map(|item| {
             let (text, base64) = tidewire_connectors::json::text_or_base64(&item.value);
             json!({"offset": item.position.to_string(), "value": text, "value_base64": base64})
         });
-        Ok(json!({"items": shown.collect::<Vec<_>>(), "total": items.len(), "appended": appended}))
+        Ok(json!({"items": shown.collect::<Vec<_>>(), "total": total, "appended": appended}))
     }
 
     fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
@@ -117,21 +134,59 @@ impl Cluster {
     }
 }
 
-/// The streams with a prefix whose home is wanted.
+/// Returns the stored prefixes that a client means by `written`, for a change of homes.
+///
+/// Ignoring the slashes of `/` would select every stream. It is taken literally instead, as version 0.2 did.
+#[cfg(feature = "server")]
+pub(in crate::cluster) fn prefixes_to_change<'p>(
+    tree: &Tree,
+    written: &'p str,
+) -> Result<Vec<&'p str>, Error> {
+    if written.is_empty() || written.contains(|letter| letter != '/') {
+        return Ok(Tree::stream_prefixes(written).collect());
+    }
+    if tree.streams(written, None, 1)?.is_empty() {
+        let message = format!(
+            "no stream path starts with {written:?}; to select all streams, use the empty prefix \"\""
+        );
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
+    Ok(vec![written])
+}
+
+/// Takes over those of `streams` that still have the listed home, and returns their paths.
+async fn take_over(tree: &Tree, streams: Vec<StreamInfo>) -> Result<Vec<String>, Error> {
+    let mut taken = Vec::new();
+    for some in streams.chunks(STEP) {
+        let takeovers: Vec<_> = some.iter().map(|stream| take_one_over(tree, stream)).collect();
+        taken.extend(try_join_all(takeovers).await?.into_iter().flatten());
+    }
+    Ok(taken)
+}
+
+async fn take_one_over(tree: &Tree, stream: &StreamInfo) -> Result<Option<String>, Error> {
+    let former = ClusterId::new(&stream.home)?;
+    let is_taken = tree.stream(stream.path.as_str()).take_over_from(&former).await?;
+    Ok(is_taken.then(|| stream.path.clone()))
+}
+
+/// Returns the streams with one of the prefixes whose home is wanted.
 fn streams_of(
     tree: &Tree,
-    prefix: &str,
+    prefixes: &[&str],
     is_wanted: impl Fn(&str) -> Result<bool, Error>,
-) -> Result<Vec<String>, Error> {
-    let (mut after, mut wanted) = (None, Vec::new());
-    loop {
-        let streams = tree.streams(prefix, after.as_deref(), STEP)?;
-        let Some(last) = streams.last().map(|last| last.path.clone()) else { return Ok(wanted) };
-        for stream in streams {
-            if is_wanted(&stream.home)? {
-                wanted.push(stream.path);
+) -> Result<Vec<StreamInfo>, Error> {
+    let mut wanted = Vec::new();
+    for prefix in prefixes {
+        let mut streams = tree.streams(prefix, None, STEP)?;
+        while let Some(last) = streams.last().map(|last| last.path.clone()) {
+            for stream in streams {
+                if is_wanted(&stream.home)? {
+                    wanted.push(stream);
+                }
             }
+            streams = tree.streams(prefix, Some(&last), STEP)?;
         }
-        after = Some(last);
     }
+    Ok(wanted)
 }
