@@ -15,6 +15,7 @@ mod pressure;
 mod report;
 mod retention;
 mod schedule;
+mod unstable;
 
 #[cfg(test)]
 mod tests;

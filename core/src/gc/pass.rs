@@ -51,7 +51,8 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
             .aged(aged, &before, checkpoint)
             .blocked(parked_from, &before)
     };
-    let wanted = decide(&consumers, before.next);
+    let mut wanted = decide(&consumers, before.next);
+    wanted.keep_unstable(tree, aged);
     let (snapshots, failed) =
         if may_snapshot { take_snapshots(tree, wanted.keep, dry_run).await } else { (0, None) };
     // Snapshots take time, so include the consumers that registered in the meantime. No more can register until the log
@@ -61,9 +62,9 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
     let least = registry.least_filled();
     let checkpoint = tree.checkpoint();
     // A dry run that would take snapshots reports the state after those snapshots.
-    let retention = if dry_run && snapshots > 0 { wanted } else { decide(&consumers, checkpoint) };
-    let after =
-        if dry_run { tree.bounds_after_trim(retention.keep) } else { tree.trim(retention.keep).await? };
+    let mut retention = if dry_run && snapshots > 0 { wanted } else { decide(&consumers, checkpoint) };
+    let trim_at = retention.keep_unstable(tree, aged);
+    let after = if dry_run { tree.bounds_after_trim(trim_at) } else { tree.trim(trim_at).await? };
     let asked = Retention::of_consumers(consumers, incarnation, &after);
     let terms = ReapTerms {
         dry_run,
@@ -96,6 +97,7 @@ async fn pass(tree: &Tree, registry: &Registry, options: PassOptions) -> Result<
         snapshots,
         consumers: GcReport::consumers_of(&retention, &after, bytes_after),
         holder: retention.holder,
+        stable: tree.stability(),
         reaping,
         before,
         after,

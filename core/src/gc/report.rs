@@ -2,7 +2,7 @@
 
 use super::retention::{Claim, Holder, Retention};
 use crate::id::{Lsn, TreeName};
-use crate::tree::ReapReport;
+use crate::tree::{OriginStability, ReapReport};
 use crate::wal::Bounds;
 
 /// The state of one consumer at the end of a pass.
@@ -43,6 +43,8 @@ pub struct GcReport {
     pub snapshots: u32,
     /// All consumers, sorted by name.
     pub consumers: Vec<ConsumerReport>,
+    /// The stable frontier of each origin, sorted by name. Writes of other origins are kept until they are stable.
+    pub stable: Vec<OriginStability>,
     /// The tombstones that were removed from the state.
     pub reaping: ReapReport,
 }

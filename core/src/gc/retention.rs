@@ -36,7 +36,8 @@ pub enum Holder {
     Age,
     /// The log contains dead letters, which are kept until an operator replays or drops them.
     DeadLetters,
-    /// The named consumer has not acknowledged the rest of the log.
+    /// The named consumer has not acknowledged the rest of the log. A name of the form `site NAME` means that this site
+    /// lacks writes of other origins.
     Consumer(String),
 }
 

@@ -77,6 +77,8 @@ pub(super) struct TreeInner {
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reports: Arc<ReportBoard>,
+    /// For each origin, the last time at which all its writes were found to be stable.
+    pub(super) stable_at: Mutex<VersionVector>,
     pub(super) reaper: Reaper,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,

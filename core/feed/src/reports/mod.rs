@@ -15,6 +15,9 @@ mod report;
 mod site_entry;
 mod table;
 
+#[cfg(test)]
+mod tests;
+
 pub use board::ReportBoard;
 pub use own_report::LocalProgress;
 pub use policy::{PeerRole, ReportPolicy};

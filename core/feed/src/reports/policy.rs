@@ -39,10 +39,12 @@ impl ReportPolicy {
         self.peers.get(site).is_some_and(|role| role.may_read && (role.writes || role.is_sent_to))
     }
 
-    /// Returns whether the log keeps the writes that a site lacks. That would be useless if this site sends to nobody,
-    /// or is set not to send to that site. Writes in such one-way layouts may never become stable.
-    pub(super) fn keeps_log_for(&self, site: &ClusterId) -> bool {
-        let sends_at_all = || self.peers.values().any(|role| role.is_sent_to);
-        self.starting || self.peers.get(site).map_or_else(sends_at_all, |role| role.is_sent_to)
+    /// Returns whether the log keeps the writes that a site lacks. `is_direct` says whether there has been a link with it.
+    ///
+    /// Keeping them would be useless if this site sends to nobody, or only receives from that site. Writes in such
+    /// one-way layouts may never become stable.
+    pub(super) fn keeps_log_for(&self, site: &ClusterId, is_direct: bool) -> bool {
+        let only_receives = is_direct && self.peers.get(site).is_some_and(|role| !role.is_sent_to);
+        self.starting || (!only_receives && self.peers.values().any(|role| role.is_sent_to))
     }
 }

@@ -161,7 +161,9 @@ impl ReportTable {
     /// Like [`stable`](Self::stable), but only for the sites that this site's log may have to supply.
     pub(super) fn supplied(&self, own: &VersionVector) -> BTreeMap<OriginTag, StableOrigin> {
         let mut sites = self.counted();
-        sites.retain(|site| self.policy.as_ref().is_none_or(|policy| policy.keeps_log_for(site.name)));
+        if let Some(policy) = &self.policy {
+            sites.retain(|site| policy.keeps_log_for(site.name, self.capable.contains_key(site.name)));
+        }
         minimum(&sites, own)
     }
 

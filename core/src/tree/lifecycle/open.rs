@@ -228,6 +228,7 @@ impl Tree {
             snapshots: recovered.snapshots,
             seeds: recovered.seeds,
             members: Mutex::default(),
+            stable_at: Mutex::default(),
             reaper: Reaper::default(),
             streams,
             consumers,

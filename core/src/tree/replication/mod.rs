@@ -9,6 +9,7 @@ pub(super) mod mem_target;
 pub(super) mod members;
 mod replica;
 pub(super) mod seed;
+pub(super) mod stability;
 pub(super) mod stable;
 mod stream_letters;
 pub(super) mod verify;

@@ -163,12 +163,19 @@ impl Tree {
         if self.awaits_keys() { seen.iter().filter(|(origin, _)| *origin == own).collect() } else { seen }
     }
 
+    /// Returns the version of this site's last write. Its timestamp is zero if there is none.
+    #[doc(hidden)]
+    pub fn last_local_version(&self) -> Version {
+        let hlc = self.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default();
+        Version { hlc, origin: self.0.identity.origin() }
+    }
+
     fn local_progress(&self) -> LocalProgress {
-        let own = self.0.identity.origin();
         // Read the interest first. If it widens in between, the report is then marked as incomplete.
         let (interest, frontier) = (self.interest(), self.seen_now());
         let mut newest = self.0.writer.observed();
-        newest.raise(own, self.own_marks().iter().map(|(_, mark)| mark.hlc).max().unwrap_or_default());
+        let Version { origin, hlc } = self.last_local_version();
+        newest.raise(origin, hlc);
         LocalProgress { frontier, newest, interest, incomplete: self.awaits_keys() }
     }
 
@@ -185,6 +192,7 @@ impl Tree {
             } else if board.publish(self.local_progress(), reading(&self.0.clock)) {
                 sleep(REPORT_PAUSE).await;
             } else {
+                self.note_stability();
                 tokio::select! { biased;
                     () = reports.changed() => {}
                     () = moved.changed() => {}

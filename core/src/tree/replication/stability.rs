@@ -1,0 +1,97 @@
+//! Finds the writes that are not stable yet: which site lacks them, for how long, and where they are in the log.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::causal::VersionVector;
+use crate::id::{ClusterId, Hlc, Lsn, Offset, OriginTag};
+use crate::reports::StableOrigin;
+use crate::tree::handle::Tree;
+
+/// How far the writes of one origin have reached every site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OriginStability {
+    /// The name of the origin.
+    pub origin: String,
+    /// The timestamp up to which every site has the origin's writes.
+    pub stable: Hlc,
+    /// The site that is furthest behind, or `None` if every write that this site has is stable.
+    pub held_by: Option<ClusterId>,
+    /// How long the oldest write that is not stable has been waiting, in whole seconds. Zero if there is none.
+    pub age: Duration,
+}
+
+impl Tree {
+    /// Returns the stable frontier of each origin, with the site that holds it back. Sealed origins are left out once
+    /// all their writes are stable.
+    #[doc(hidden)]
+    pub fn stability(&self) -> Vec<OriginStability> {
+        let (stable, behind) = (self.stable(), self.note_stability());
+        let (now, settled) = (self.0.clock.wall_millis(), self.0.stable_at.lock().clone());
+        let sealed = self.0.members.lock().as_ref().map(|members| members.sealed.clone()).unwrap_or_default();
+        let mut origins = self.seen_now();
+        origins.raise(self.0.identity.origin(), Hlc::MAX);
+        let of_origin = |(origin, _): (OriginTag, Hlc)| {
+            let held_by = behind.get(&origin).cloned();
+            if held_by.is_none() && sealed.iter().any(|site| site.tag() == origin) {
+                return None;
+            }
+            // Idle sites behind a relay do not report, so an old frontier alone does not prove a long wait.
+            let since = stable.get(origin).max(settled.get(origin)).max(self.0.reports.run());
+            let seconds = if held_by.is_some() { now.saturating_sub(since.millis()) / 1_000 } else { 0 };
+            let (name, age) = (self.origin_name(origin), Duration::from_secs(seconds));
+            Some(OriginStability { origin: name, stable: stable.get(origin), held_by, age })
+        };
+        let mut all: Vec<OriginStability> = origins.iter().filter_map(of_origin).collect();
+        all.sort_by(|one, other| one.origin.cmp(&other.origin));
+        all
+    }
+
+    /// Records the current time for each origin whose writes are all stable. For the others, returns the site that is
+    /// furthest behind.
+    pub(super) fn note_stability(&self) -> BTreeMap<OriginTag, ClusterId> {
+        let (last, held) = (self.last_writes(), self.held_frontier());
+        let slowest = |(origin, stable): (OriginTag, StableOrigin)| {
+            // This site is the slowest if it has a dead letter, or waits for a seed.
+            let is_here = held.get(origin) < stable.hlc;
+            Some((origin, if is_here { self.0.identity.cluster.clone() } else { stable.slowest? }))
+        };
+        let behind: BTreeMap<_, _> = self.0.reports.stable(&last).into_iter().filter_map(slowest).collect();
+        let (now, mut stable_at) = (Hlc::from_millis(self.0.clock.wall_millis()), self.0.stable_at.lock());
+        let origins = held.iter().map(|(origin, _)| origin).chain([self.0.identity.origin()]);
+        for origin in origins.filter(|origin| !behind.contains_key(origin)) {
+            stable_at.raise(origin, now);
+        }
+        behind
+    }
+
+    /// Returns the timestamp of each origin's last write that has arrived here.
+    fn last_writes(&self) -> VersionVector {
+        let shown = self.0.applied.shown();
+        let mut last = VersionVector::default();
+        for (origin, marks) in shown.claimed.watermarks.iter() {
+            for (_, mark) in marks.iter().filter(|(_, mark)| mark.next > Offset::ZERO) {
+                // The timestamp is unknown if the record was filtered out or is unreadable.
+                let hlc = if mark.hlc == Hlc::ZERO { self.0.writer.observed().get(origin) } else { mark.hlc };
+                last.raise(origin, hlc);
+            }
+        }
+        last
+    }
+
+    /// Returns a log position at or before the first write of another origin that some site lacks, and that site.
+    ///
+    /// The positions that peers acknowledge do not protect these writes, because a link that does not forward skips
+    /// them. If their origin is lost, this log may have the only copy that can be forwarded.
+    pub(crate) fn first_unstable(&self) -> Option<(Lsn, ClusterId)> {
+        let (own, storage) = (self.0.identity.origin(), &self.0.storage);
+        let others =
+            self.0.reports.supplied(&self.last_writes()).into_iter().filter(|(origin, _)| *origin != own);
+        let holds = others.filter_map(|(origin, StableOrigin { hlc, slowest })| {
+            let site = slowest?;
+            Some((storage.first_uncovered(origin, None).max(storage.first_at_or_above(hlc.next())), site))
+        });
+        holds.min()
+    }
+}
