@@ -5,6 +5,7 @@
 mod live;
 mod mesh;
 mod recover;
+mod replicas;
 mod replicate;
 mod shipping;
 #[cfg(feature = "kafka")]
@@ -45,6 +46,10 @@ pub(crate) struct BenchArgs {
     /// For `replicate`: only compare the throughput of a backlog with and without TLS, in alternating runs
     #[arg(long)]
     pub(crate) tls: bool,
+    /// For `replicate`: only compare plain puts with puts that wait for a second replica, at round-trip times of 0 and
+    /// 80 ms
+    #[arg(long, conflicts_with = "tls")]
+    pub(crate) replicas: bool,
     /// For `wal`: the numbers of concurrent writers, each of which gets one row
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_value = "1,8,64,256")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=4_096))]
@@ -89,6 +94,10 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
             let warm_up = Duration::from_secs(args.warm_up);
             let rows = runtime.block_on(wal::measure(dir.path(), &args.writers, args.quick, warm_up))?;
             print(args.json, "wal", json!({"rows": rows}), wal::table(&rows))
+        }
+        Measurement::Replicate if args.replicas => {
+            let rows = runtime.block_on(replicas::measure(dir.path(), args.quick))?;
+            print(args.json, "replicate", json!({"replicas": rows}), replicas::table(&rows))
         }
         Measurement::Replicate => {
             if args.tls {

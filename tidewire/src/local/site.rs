@@ -126,6 +126,12 @@ impl LocalSite {
         Ok(())
     }
 
+    /// Delays every frame that arrives from another site.
+    pub(crate) fn delay(&self, other: &str, delay: Duration) -> Result<(), Error> {
+        self.transport.set_delay(&ClusterId::new(other)?, delay);
+        Ok(())
+    }
+
     /// Stops the site immediately, as a crash would.
     pub(crate) async fn kill(&mut self) {
         self.tree = None;
