@@ -1,11 +1,13 @@
 //! [`Collected`], the garbage collection report that the HTTP API returns and the command line prints.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use tidewire_core::gc::{Claim, GcReport, Holder};
 use tidewire_core::tree::{Graves, ReapReport};
 use tidewire_core::wal::Bounds;
 
-use crate::status::DeadStatus;
+use crate::status::{DeadStatus, StableStatus};
 
 /// The size of a log.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -86,6 +88,9 @@ pub(crate) struct Collected {
     /// The number of snapshots that the pass took first, so that it could trim more.
     pub(crate) snapshots: u32,
     pub(crate) consumers: Vec<CollectedConsumer>,
+    /// The stable frontier of each origin. Older servers do not report it.
+    #[serde(default)]
+    pub(crate) stable: BTreeMap<String, StableStatus>,
     pub(crate) reaped: Reaped,
 }
 
@@ -112,6 +117,7 @@ impl From<&GcReport> for Collected {
             }),
             checkpoint: report.checkpoint.to_string(),
             snapshots: report.snapshots,
+            stable: StableStatus::by_origin(&report.stable),
             reaped: Reaped::from(&report.reaping),
             consumers: report
                 .consumers

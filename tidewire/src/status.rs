@@ -4,6 +4,7 @@
 //! bytes and seconds are numbers.
 
 mod site_link;
+mod stable;
 mod tombstones;
 
 use std::collections::BTreeMap;
@@ -13,9 +14,10 @@ use serde::{Deserialize, Serialize};
 use crate::config::{Peer, TreeConfig};
 
 pub use site_link::SiteLink;
+pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
 pub use tidewire_core::metrics::Metrics;
-pub use tidewire_core::tree::{Graves, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
+pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::Bounds;
 pub use tombstones::DeadStatus;
 
@@ -183,6 +185,12 @@ pub struct TreeStatus {
     pub entries: u64,
     /// For each origin, the HLC timestamp up to which its writes are applied here.
     pub frontier: BTreeMap<String, String>,
+    /// For each origin, how far its writes have reached every site.
+    #[serde(default)]
+    pub stable: BTreeMap<String, StableStatus>,
+    /// The sites that have not reported since this site started. They hold the stable frontier at zero.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sites_without_report: Vec<String>,
     /// The status of the tree's log.
     pub log: LogStatus,
     /// The newest snapshot, if there is one.
@@ -306,7 +314,7 @@ pub struct LogStatus {
 /// The peer, sink or reader that prevents a log from being trimmed.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct PinnedBy {
-    /// The name under which it holds the log, such as `peer us-east`.
+    /// The name under which it holds the log, such as `peer us-east`, or `site us-east` for writes of other origins.
     pub consumer: String,
     /// The number of bytes retained for it.
     pub bytes: u64,

@@ -13,6 +13,7 @@ use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
+use super::replicas::ReplicaArgs;
 use super::{CommandFailure, connector};
 
 /// The bytes to percent-encode. Dots are included, so that a key is never treated as a `.` or `..` path segment.
@@ -60,6 +61,8 @@ pub(crate) struct Connection {
 pub(crate) struct Written {
     pub(crate) version: String,
     pub(crate) token: String,
+    /// The number of sites that have the write, if the request asked for replicas.
+    pub(crate) replicas: Option<u16>,
 }
 
 /// A client for the HTTP API of one server. It sends one request at a time.
@@ -70,11 +73,17 @@ pub(crate) struct Client {
     /// A description of the proxy, for messages.
     proxy: Option<String>,
     authorization: Option<String>,
+    replicas: ReplicaArgs,
 }
 
 impl Client {
     /// Checks the address and reads the token.
     pub(crate) fn new(connection: &Connection) -> Result<Self, CommandFailure> {
+        Self::writer(connection, ReplicaArgs::default())
+    }
+
+    /// Like [`new`](Self::new), for a command that only writes. Each request fails unless it gets enough replicas.
+    pub(crate) fn writer(connection: &Connection, replicas: ReplicaArgs) -> Result<Self, CommandFailure> {
         let base = connection.url.trim_end_matches('/');
         let has_scheme = base.starts_with("http://") || base.starts_with("https://");
         let Some(uri) = base.parse::<Uri>().ok().filter(|uri| has_scheme && is_address(uri)) else {
@@ -88,11 +97,11 @@ impl Client {
             .http_status_as_error(false)
             .max_redirects(0)
             .timeout_connect(Some(CONNECT))
-            .timeout_per_read(Some(SILENCE))
+            .timeout_per_read(Some(SILENCE + replicas.extra_time()?))
             .timeout_per_write(Some(SILENCE))
             .user_agent(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
         let (agent, proxy) = connector::agent(config, &uri, connection.ca.as_deref())?;
-        Ok(Self { agent, base: base.to_owned(), proxy, authorization })
+        Ok(Self { agent, base: base.to_owned(), proxy, authorization, replicas })
     }
 
     /// Sets a key, with an optional time to live. `condition` is the name and value of a precondition header.
@@ -211,7 +220,8 @@ impl Client {
     /// Returns a client for the same server that uses another access token.
     pub(crate) fn showing(&self, token: &str) -> Self {
         let (agent, base) = (self.agent.clone(), self.base.clone());
-        Self { agent, base, proxy: self.proxy.clone(), authorization: Some(format!("Bearer {token}")) }
+        let authorization = Some(format!("Bearer {token}"));
+        Self { agent, base, proxy: self.proxy.clone(), authorization, replicas: self.replicas }
     }
 
     /// Sends a GET request and returns a reader for the streaming response.
@@ -262,6 +272,8 @@ impl Client {
     }
 
     fn authorized<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
+        let request =
+            self.replicas.headers().fold(request, |request, (name, value)| request.header(name, value));
         match &self.authorization {
             Some(authorization) => request.header("Authorization", authorization),
             None => request,
@@ -294,7 +306,7 @@ impl Client {
         })?;
         let status = response.status().as_u16();
         if response.status().is_success() {
-            return Ok(response);
+            return self.replicas.check(response.headers()).map(|()| response);
         }
         let body = self.body(&mut response)?;
         let refused = serde_json::from_slice::<Refused>(&body);
@@ -355,7 +367,8 @@ fn written(response: &Response<Body>) -> Written {
         let value = response.headers().get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default().to_owned()
     };
-    Written { version: header("Tidewire-Version"), token: header("Tidewire-Token") }
+    let replicas = header("Tidewire-Replicas").parse().ok();
+    Written { version: header("Tidewire-Version"), token: header("Tidewire-Token"), replicas }
 }
 
 #[derive(Deserialize)]

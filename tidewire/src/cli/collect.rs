@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::CommandFailure;
 use super::client::{Client, Connection, encode};
 use super::printable::on_one_line;
-use super::table::{Table, bytes_for_people};
+use super::table::{Table, bytes_for_people, seconds_for_people};
 use crate::collected::{Collected, Reaped};
 
 /// The arguments of `gc`.
@@ -73,6 +73,15 @@ fn text(report: &Collected) -> String {
             bytes_for_people(holder.bytes)
         ),
     });
+    lines.extend(report.stable.iter().map(|(origin, stable)| match &stable.held_by {
+        None => format!("writes of {origin} are on every site"),
+        Some(site) => {
+            format!(
+                "writes of {origin} have waited {} for site {site}",
+                seconds_for_people(stable.age_seconds)
+            )
+        }
+    }));
     lines.push(dead(&report.reaped));
     let mut text: String = lines.iter().map(|line| on_one_line(line) + "\n").collect();
     if !report.consumers.is_empty() {
@@ -113,7 +122,7 @@ fn dead(reaped: &Reaped) -> String {
 mod tests {
     use super::*;
     use crate::collected::{CollectedConsumer, Held, HeldBy};
-    use crate::status::DeadStatus;
+    use crate::status::{DeadStatus, StableStatus};
 
     #[test]
     fn the_report_names_who_holds_the_log_and_who_fell_off() {
@@ -149,6 +158,8 @@ mod tests {
                 consumer("peer b", "holds", Some("510"), 1 << 20),
                 consumer("peer c", "fell_off", None, 0),
             ],
+            stable: [("e".into(), StableStatus { held_by: Some("c".into()), ..StableStatus::default() })]
+                .into(),
             reaped: Reaped { tombstones: 7, expired: 1, left, ..Reaped::default() },
         };
         let said = text(&report);
@@ -157,6 +168,7 @@ mod tests {
             "after   500..900",
             "held by peer b from position 510, 1.0 MiB",
             "peer c    position was trimmed: needs a seed",
+            "writes of e have waited 0",
             "removed 7 tombstones, 1 expired keys",
             "remaining: 3 tombstones, 0 expired keys, 0 deleted ranges, kept by writes from d",
         ] {

@@ -15,6 +15,7 @@ use super::CommandFailure;
 use super::client::{Client, Connection, Written};
 use super::hyphens::any_bytes;
 use super::printable::Printable;
+use super::replicas::ReplicaArgs;
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
@@ -37,6 +38,8 @@ pub(crate) struct PutArgs {
     #[arg(long, value_name = "VERSION")]
     if_match: Option<String>,
     #[command(flatten)]
+    replicas: ReplicaArgs,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -50,6 +53,8 @@ pub(crate) struct RangeArgs {
     /// The end of the range (exclusive)
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
     to: OsString,
+    #[command(flatten)]
+    replicas: ReplicaArgs,
     #[command(flatten)]
     connection: Connection,
 }
@@ -72,10 +77,12 @@ pub(crate) struct DeleteArgs {
     /// Delete only if the key has this version; otherwise exit with code 1
     #[arg(long, value_name = "VERSION")]
     if_match: Option<String>,
+    #[command(flatten)]
+    replicas: ReplicaArgs,
 }
 
 pub(crate) fn put(args: PutArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let client = Client::new(&args.connection)?;
+    let client = Client::writer(&args.connection, args.replicas)?;
     let mut value = args.value.into_vec();
     if value == b"-" {
         value.clear();
@@ -99,12 +106,13 @@ fn tag_of(version: &str) -> String {
 
 pub(crate) fn delete(args: DeleteArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let (KeyArgs { tree, key, connection }, tag) = (args.key, args.if_match.as_deref().map(tag_of));
-    let written = Client::new(&connection)?.delete(&tree, &key.into_vec(), tag.as_deref())?;
+    let written =
+        Client::writer(&connection, args.replicas)?.delete(&tree, &key.into_vec(), tag.as_deref())?;
     print_written(&connection, &written, out)
 }
 
 pub(crate) fn delete_range(args: RangeArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let client = Client::new(&args.connection)?;
+    let client = Client::writer(&args.connection, args.replicas)?;
     let written = client.delete_range(&args.tree, &args.from.into_vec(), &args.to.into_vec())?;
     print_written(&args.connection, &written, out)
 }
@@ -125,7 +133,11 @@ fn print_written(
     out: &mut dyn Write,
 ) -> Result<(), CommandFailure> {
     if connection.json {
-        writeln!(out, "{}", json!({"version": written.version, "token": written.token}))?;
+        let mut result = json!({"version": written.version, "token": written.token});
+        if let Some(replicas) = written.replicas {
+            result["replicas"] = replicas.into();
+        }
+        writeln!(out, "{result}")?;
     } else {
         writeln!(out, "{}", written.version)?;
     }

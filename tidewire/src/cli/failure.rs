@@ -33,6 +33,11 @@ impl CommandFailure {
         }
     }
 
+    /// The command ran, but its result is negative.
+    pub(crate) fn negative(message: impl Into<String>) -> Self {
+        Self::new(1, &message.into())
+    }
+
     /// The command or its configuration is wrong.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self::new(2, &message.into())

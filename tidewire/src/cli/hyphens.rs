@@ -8,7 +8,8 @@ use std::ffi::OsString;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 /// The options of the commands that take keys and values.
-const OPTIONS: [&str; 8] = ["url", "ca", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
+const OPTIONS: [&str; 10] =
+    ["url", "ca", "json", "token-file", "ttl", "if-absent", "if-match", "replicas", "wait", "help"];
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {

@@ -24,6 +24,7 @@ use super::client::{Client, Connection};
 use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
 use super::printable::on_one_line;
+use super::replicas::ReplicaArgs;
 
 /// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
 const LINE_BYTES: usize = 100 * 1024 * 1024;
@@ -46,6 +47,8 @@ pub(crate) struct LoadArgs {
     /// Skip the streams and consumers of a dump
     #[arg(long)]
     keys_only: bool,
+    #[command(flatten)]
+    replicas: ReplicaArgs,
     #[command(flatten)]
     connection: Connection,
 }
@@ -91,7 +94,7 @@ impl Progress {
 }
 
 pub(crate) fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    let client = Client::new(&args.connection)?;
+    let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = Progress::new(length);
     let mut loading = Loading::new(client, &args.tree, args.keys_only);

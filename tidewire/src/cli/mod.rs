@@ -31,6 +31,7 @@ mod output;
 mod peers;
 mod printable;
 mod readers;
+mod replicas;
 mod scan;
 mod sink_settings;
 mod sinks;

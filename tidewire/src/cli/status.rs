@@ -50,6 +50,10 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         writeln!(out)?;
         write!(out, "{}", peers_table(&status.peers))?;
     }
+    if status.trees.iter().any(is_shared) {
+        writeln!(out)?;
+        write!(out, "{}", stable_table(&status.trees))?;
+    }
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
@@ -104,6 +108,29 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
             ),
             tree.dead_letters.values().sum::<u64>().to_string(),
         ]);
+    }
+    table
+}
+
+/// Returns whether a tree has writes from other sites, or writes that other sites lack.
+fn is_shared(tree: &TreeStatus) -> bool {
+    tree.stable.len() > 1 || tree.stable.values().any(|stable| stable.held_by.is_some())
+}
+
+/// Builds the table of stable frontiers.
+fn stable_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new(["WRITES OF", "TREE", "STABLE", "HELD BACK BY"]);
+    for tree in trees.iter().filter(|tree| is_shared(tree)) {
+        for (origin, stable) in &tree.stable {
+            let (state, site) = match &stable.held_by {
+                None => ("all".to_owned(), "-".to_owned()),
+                Some(site) => {
+                    let note = if tree.sites_without_report.contains(site) { " (no report yet)" } else { "" };
+                    (format!("{} behind", seconds_for_people(stable.age_seconds)), format!("{site}{note}"))
+                }
+            };
+            table.row([origin.clone(), tree.name.clone(), state, site]);
+        }
     }
     table
 }

@@ -266,6 +266,7 @@ impl Cluster {
             tree.size();
             tree.show_consumers();
             self.show_dead_letters(&tree);
+            self.show_stability(&tree);
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, self.0.clock.wall_millis());
         }

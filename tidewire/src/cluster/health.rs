@@ -6,6 +6,7 @@ use tidewire_core::wal::LogState;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::trees::gauges::dead_letters_by_origin;
+use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
     DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SinkStatus,
     SnapshotStatus, Status, TreeStatus,
@@ -173,6 +174,8 @@ impl Cluster {
                 .iter()
                 .map(|(origin, hlc)| (tree.origin_name(origin), hlc.to_string()))
                 .collect(),
+            stable: stable_status(tree),
+            sites_without_report: sites_without_report(tree),
             log: LogStatus {
                 first: size.log.first.to_string(),
                 next: size.log.next.to_string(),

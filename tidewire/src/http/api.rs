@@ -63,7 +63,7 @@ pub(super) struct Api {
     pub(super) streams: Arc<Semaphore>,
     /// Limits the streams of conflicts.
     pub(super) conflict_readers: Arc<Semaphore>,
-    /// Limits waiting reads to a quarter of the connections.
+    /// Limits the reads and writes that wait for other sites to a quarter of the connections.
     pub(super) waits: Semaphore,
     /// Limits the scan pages that are built concurrently.
     pub(super) paging: Semaphore,
@@ -230,7 +230,9 @@ impl Api {
                 self.delete(&self.tree(&tree)?, key, special).await?
             }
             (Resource::Key(tree, key), _) => self.get(&self.tree(&tree)?, &key, special).await?,
-            (Resource::Keys(tree), &Method::DELETE) => self.delete_range(&self.tree(&tree)?, query).await?,
+            (Resource::Keys(tree), &Method::DELETE) => {
+                self.delete_range(&self.tree(&tree)?, special, query).await?
+            }
             (Resource::Keys(tree), _) => self.scan(self.tree(&tree)?, headers, query).await?,
             (Resource::Batch(tree), _) => self.batch(&self.tree(&tree)?, headers, body).await?,
             (Resource::Changes(tree), &Method::HEAD) => self.tree(&tree).and_then(|_| changes_head(query))?,
@@ -244,7 +246,9 @@ impl Api {
             (Resource::Backup, _) => self.backup(query).await?,
             (Resource::Verify(tree), _) => self.verify(&tree, query).await?,
             (Resource::Export(tree), _) => self.export(self.tree(&tree)?, query).await?,
-            (Resource::Import(tree), _) => self.import(&self.tree(&tree)?, query, body).await?,
+            (Resource::Import(tree), _) => {
+                self.import_replicated(&self.tree(&tree)?, (special, query), body).await?
+            }
             (Resource::Gc(tree), _) => self.gc(&tree, query).await?,
             (Resource::Snapshot(tree), _) => snapshot(&self.tree(&tree)?).await?,
         })

@@ -16,7 +16,7 @@ use axum::http::{HeaderMap, Method, StatusCode, Version};
 use tidewire_core::error::Error;
 
 use super::failure::{RequestFailure, invalid};
-use super::keys::{DEADLINE, TOKEN, TTL, WAIT};
+use super::keys::{DEADLINE, REPLICAS, TOKEN, TTL, WAIT};
 use super::path::Resource;
 
 /// The date conditions, which are unsupported because a second is too coarse to identify a version.
@@ -113,16 +113,29 @@ pub(super) fn check_guarantees(
     method: &Method,
 ) -> Result<(), Error> {
     let sets_key = matches!(resource, Resource::Key(..)) && method == Method::PUT;
+    let may_wait =
+        matches!(resource, Resource::Key(..) | Resource::Keys(_) | Resource::Batch(_) | Resource::Import(_));
     for name in headers.keys() {
         let reason = if name == TTL || name == DEADLINE {
             if sets_key {
                 continue;
             }
             "applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the operation"
-        } else if name == TOKEN || name == WAIT {
+        } else if name == REPLICAS {
+            if may_wait {
+                continue;
+            }
+            "applies only to writes of keys and to batches; to wait for the replicas of an item, append it in a batch"
+        } else if name == WAIT {
+            if headers.contains_key(REPLICAS) {
+                continue;
+            }
+            "applies to a write only together with Tidewire-Replicas"
+        } else if name == TOKEN {
             "applies only to reads; to write after another write has arrived, read with its token first"
         } else if name.as_str().starts_with("tidewire-") {
-            "is unknown; correct or remove it (the PUT of a key accepts Tidewire-TTL and Tidewire-Deadline-Ms)"
+            "is unknown; correct or remove it (the PUT of a key accepts Tidewire-TTL, Tidewire-Deadline-Ms, \
+             Tidewire-Replicas and Tidewire-Wait)"
         } else if STREAM_GUARANTEES.contains(&name.as_str()) && !matches!(resource, Resource::Stream(..)) {
             "applies only to requests to the URL of a stream; remove it"
         } else {

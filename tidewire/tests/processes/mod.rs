@@ -40,6 +40,7 @@ mod peers;
 mod proxies;
 mod readers;
 mod released;
+mod replicas;
 mod replication;
 mod requests;
 mod ring;

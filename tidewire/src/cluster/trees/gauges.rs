@@ -52,10 +52,13 @@ impl Cluster {
 
     /// Removes the gauges that a deleted tree has for each site, which would otherwise keep their last values.
     pub(super) fn forget_site_gauges(&self, tree: &Tree) {
+        // This registers the family with its help text, if no metrics have been requested yet.
+        self.show_stability(tree);
         let peers = self.peers().into_iter().map(|peer| peer.id);
         for site in all_origins(tree).into_keys().chain(peers).chain([self.id().to_string()]) {
             let (origin, mut link) = (labels(tree, "origin", &site), labels(tree, "peer", &site));
             self.remove_series(&BY_ORIGIN, &origin);
+            self.remove_series(&["tidewire_stable_age_seconds"], &origin);
             self.remove_series(&BY_PEER, &link);
             link.push(("direction", "receive".to_owned()));
             self.remove_series(&["tidewire_link_paused"], &link);

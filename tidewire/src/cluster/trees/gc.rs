@@ -3,6 +3,7 @@
 use tidewire_core::cursors::{Consumer, Registry, Window, consumer_of_reader};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::{self, Claim, GcReport, Holder, PassOptions, Retention};
+use tidewire_core::id::Lsn;
 use tidewire_core::tree::{LogView, Tree};
 
 use crate::cluster::handle::Cluster;
@@ -80,7 +81,8 @@ impl Cluster {
     /// Returns the consumer that retains the most of a tree's log.
     pub(in crate::cluster) fn pinned_by(&self, tree: &Tree) -> Option<PinnedBy> {
         let consumers = self.0.links.consumers_of(tree.identity().tree.as_str())?;
-        let retention = of_consumers(tree, consumers.registry.consumers());
+        let mut retention = of_consumers(tree, consumers.registry.consumers());
+        retention.keep_unstable(tree, Lsn::ZERO);
         let Holder::Consumer(consumer) = retention.holder else { return None };
         let bytes = tree.bytes_after(retention.keep);
         (bytes > 0).then(|| PinnedBy { consumer, bytes, since: retention.keep.to_string() })

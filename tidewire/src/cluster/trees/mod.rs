@@ -15,6 +15,7 @@ mod readers;
 pub(super) mod registry;
 mod removal;
 mod reseed;
+pub(super) mod stability;
 mod stream_homes;
 mod trace;
 mod verification;

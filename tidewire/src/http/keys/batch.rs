@@ -110,6 +110,7 @@ impl Api {
         let bytes = received.bytes.clone();
         let BatchRequest { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
         let count = steps.len();
+        let wanted = self.replica_wait(tree, headers)?;
         let Committed { version, appended, .. } = if atomic {
             let mut batch = joined(tree, steps)?;
             for (key, condition) in conditions {
@@ -135,7 +136,9 @@ impl Api {
         if !appended.is_empty() {
             answer["appended"] = appended.iter().map(ToString::to_string).collect();
         }
-        Ok(json_answer(&answer))
+        // Release the budget for bodies before waiting. A site that has the last operation has all earlier ones.
+        drop(received);
+        Ok(self.confirm(wanted, (tree, version), json_answer(&answer)).await)
     }
 }
 

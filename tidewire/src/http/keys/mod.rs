@@ -2,6 +2,7 @@
 //! batches.
 
 pub(super) mod batch;
+mod replicas;
 mod scan;
 mod trace;
 
@@ -24,11 +25,12 @@ use super::query::Query;
 const VERSION: HeaderName = HeaderName::from_static("tidewire-version");
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("tidewire-token");
 pub(super) const WAIT: HeaderName = HeaderName::from_static("tidewire-wait");
+pub(super) const REPLICAS: HeaderName = HeaderName::from_static("tidewire-replicas");
 pub(super) const TTL: HeaderName = HeaderName::from_static("tidewire-ttl");
 pub(super) const DEADLINE: HeaderName = HeaderName::from_static("tidewire-deadline-ms");
-/// How long a read waits for its token by default.
+/// How long a read waits for its token, and a write for its replicas, by default.
 const DEFAULT_WAIT: Duration = Duration::from_secs(5);
-/// How long a read may wait.
+/// How long a request may wait.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 
 impl Api {
@@ -45,10 +47,13 @@ impl Api {
             .map_err(|_| invalid("Tidewire-Deadline-Ms must be a number of milliseconds since 1970"))?;
         let value = self.receive(body, self.config.max_record_bytes, "max_record_bytes").await?;
         let set = Operation::SetWith(key.clone(), value.bytes.clone(), PutOptions { ttl });
+        let wanted = self.replica_wait(tree, headers)?;
         let version = write_one(tree, key, headers, (set, deadline)).await?;
+        // Release the budget for bodies before waiting.
+        drop(value);
         let (mut response, tag) = written(tree, version);
         response.headers_mut().insert(ETAG, tag);
-        Ok(response)
+        Ok(self.confirm(wanted, (tree, version), response).await)
     }
 
     pub(super) async fn delete(
@@ -58,11 +63,17 @@ impl Api {
         headers: &HeaderMap,
     ) -> Result<Response, RequestFailure> {
         let delete = (Operation::Delete(key.clone()), None);
+        let wanted = self.replica_wait(tree, headers)?;
         let version = write_one(tree, key, headers, delete).await?;
-        Ok(written(tree, version).0)
+        Ok(self.confirm(wanted, (tree, version), written(tree, version).0).await)
     }
 
-    pub(super) async fn delete_range(&self, tree: &Tree, raw: Option<&str>) -> Result<Response, Error> {
+    pub(super) async fn delete_range(
+        &self,
+        tree: &Tree,
+        headers: &HeaderMap,
+        raw: Option<&str>,
+    ) -> Result<Response, Error> {
         let mut query = Query::parse(raw, &["from", "from_base64", "to", "to_base64"])?;
         let from = query.take_bytes("from", "from_base64")?;
         let to = query.take_bytes("to", "to_base64")?;
@@ -71,8 +82,9 @@ impl Api {
             let said = format!("deleting a range of {name} requires both from and to; nothing was deleted");
             return Err(invalid(said));
         };
+        let wanted = self.replica_wait(tree, headers)?;
         let version = tree.delete_range(from, to).await?;
-        Ok(written(tree, version).0)
+        Ok(self.confirm(wanted, (tree, version), written(tree, version).0).await)
     }
 
     pub(super) async fn get(&self, tree: &Tree, key: &[u8], headers: &HeaderMap) -> Result<Response, Error> {
@@ -95,14 +107,7 @@ impl Api {
 
     /// Waits until this site has caught up with the request's token, if it has one.
     pub(super) async fn await_token(&self, tree: &Tree, headers: &HeaderMap) -> Result<(), Error> {
-        let wait = match text_of(headers, &WAIT)?.map(|text| text.trim().parse().map(Duration::from_millis)) {
-            None => DEFAULT_WAIT,
-            Some(Ok(wait)) if wait <= MAX_WAIT => wait,
-            Some(_) => {
-                let most = MAX_WAIT.as_millis();
-                return Err(invalid(format!("Tidewire-Wait must be a number of milliseconds up to {most}")));
-            }
-        };
+        let wait = wait_of(headers)?;
         let Some(token) = text_of(headers, &TOKEN)?.map(str::parse::<Token>).transpose()? else {
             return Ok(());
         };
@@ -116,6 +121,18 @@ impl Api {
             biased;
             waited = tree.wait_for(&token, wait) => waited,
             () = stop.cancelled() => Err(Error::shutting_down()),
+        }
+    }
+}
+
+/// Returns how long the request may wait for other sites.
+fn wait_of(headers: &HeaderMap) -> Result<Duration, Error> {
+    match text_of(headers, &WAIT)?.map(|text| text.trim().parse().map(Duration::from_millis)) {
+        None => Ok(DEFAULT_WAIT),
+        Some(Ok(wait)) if wait <= MAX_WAIT => Ok(wait),
+        Some(_) => {
+            let most = MAX_WAIT.as_millis();
+            Err(invalid(format!("Tidewire-Wait must be a number of milliseconds up to {most}")))
         }
     }
 }

@@ -12,6 +12,7 @@ mod meaning;
 mod openapi;
 mod pages;
 mod readers;
+mod replicas;
 mod snapshots;
 mod stream;
 mod stream_items;

@@ -6,7 +6,7 @@ import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
 import { command } from './orders.js';
 import { askJson, ofTree } from './server.js';
-import { bytes, count, exactMoment, many, millisOf, moment, visible, withTimes } from './words.js';
+import { bytes, count, exactMoment, many, millisOf, moment, span, visible, withTimes } from './words.js';
 
 export const title = 'Trees';
 
@@ -71,7 +71,17 @@ function details(status, history, tree, redraw) {
       tree.interest?.length ? fact('Stores only keys starting with', tree.interest.join(', ')) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
+    stability(status, tree),
     comparison(status, tree, redraw));
+}
+
+function stability(status, tree) {
+  const origins = Object.entries(tree.stable ?? {});
+  if (origins.length < 2 && !status.peers.some((link) => link.tree === tree.name)) return undefined;
+  const site = (name) => (tree.sites_without_report?.includes(name) ? `${name} (no report yet)` : name);
+  const rows = origins.map(([origin, { held_by: slowest, age_seconds: age }]) =>
+    [origin, slowest ? `${span(age)} behind` : 'all writes', slowest ? site(slowest) : '\u2014']);
+  return table('Stable writes, which every site has on disk', ['Writes of', 'Stable', 'Held back by'], rows, origins.map(([origin]) => origin));
 }
 
 const fact = (name, value) => el('div', null, el('dt', null, name), el('dd', null, String(value)));
