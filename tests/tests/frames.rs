@@ -249,11 +249,13 @@ fn a_released_version_gets_no_more_than_it_can_read() {
             link.sender.send(welcome.clone()).await.expect(&name);
             let Some(Body::Welcome(welcome)) = welcome.body else { unreachable!("it was looked for") };
             let packs = welcome.capabilities.iter().any(|capability| capability == "zstd");
+            let reports = welcome.capabilities.iter().any(|capability| capability == "reports");
             let page = loop {
                 let frame = link.receiver.receive().await.expect(&name).expect("the link goes on");
                 match frame.body {
                     Some(Body::Page(page)) => break page,
                     Some(Body::Heartbeat(_)) => {}
+                    Some(Body::Reports(_)) if reports => {}
                     other => panic!("{name} does not know {other:?} here"),
                 }
             };

@@ -1,0 +1,213 @@
+//! Reports reach every site and then fall silent, and the collector and waiting writes act on them.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire::status::TreeStatus;
+use tidewire::{Cluster, ErrorKind, Tree};
+use tidewire_core::gc::Holder;
+use tidewire_core::limits::Limits;
+use tidewire_tests::{Edge, Topology, World, virtual_time};
+use tokio::time::{Instant, sleep};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn tree(world: &World, at: usize) -> Tree {
+    world.sites[at].tree().expect("it runs")
+}
+
+fn cluster(world: &World, at: usize) -> Cluster {
+    world.sites[at].cluster().expect("it runs").clone()
+}
+
+fn status(world: &World, at: usize) -> TreeStatus {
+    cluster(world, at).status().trees.remove(0)
+}
+
+/// The chain a, b, c, d, in which `a` does not list `d`.
+fn chain(seed: u64) -> World {
+    let mut world = World::of_topology(seed, Topology::Chain);
+    let d = world.sites[3].id().clone();
+    world.sites[0].forget(&d);
+    world
+}
+
+/// Writes several segments of log on a site, and waits until the positions of its peers are stored.
+async fn fill(world: &World, at: usize) {
+    for key in 0..200 {
+        tree(world, at).put(format!("key {key}"), vec![7; 300]).await.expect("written");
+    }
+    sleep(10 * SECOND).await;
+}
+
+/// A mesh without forwarding, in which `c` is cut off from `b` and lacks its writes.
+async fn with_writes_that_c_lacks(prepare: impl FnOnce(&mut World)) -> World {
+    let all = (0..3).flat_map(|from| (0..3).map(move |to| Edge { from, to, forward: false }));
+    let edges: Vec<Edge> = all.filter(|edge| edge.from != edge.to).collect();
+    let mut world = World::of_edges(1, 3, &edges, &Limits::tiny());
+    prepare(&mut world);
+    world.start_all().await;
+    sleep(2 * SECOND).await;
+    world.network.cut(world.sites[1].id(), world.sites[2].id());
+    fill(&world, 1).await;
+    world
+}
+
+#[test]
+fn idle_sites_make_no_reports_until_an_attachment_changes() {
+    virtual_time(async {
+        let mut world = chain(1);
+        world.start_all().await;
+        let (a, d) = (tree(&world, 0), tree(&world, 3));
+        sleep(10 * SECOND).await;
+        let version = a.put("key", "1").await.expect("written");
+        a.wait_stable(&a.token(version), 5 * SECOND).await.expect("each link adds a second at most");
+        assert!(d.get("key").is_some());
+        sleep(10 * SECOND).await;
+        let reports = || (0..4).map(|at| tree(&world, at).reports().own_report()).collect::<Vec<_>>();
+        let before = reports();
+        sleep(60 * SECOND).await;
+        assert_eq!(reports(), before);
+        assert_eq!(world.sites[0].sum("tidewire_stable_age_seconds", ""), 0.0);
+
+        d.reports().attach_bytes("note", Bytes::from_static(b"hello")).expect("small");
+        sleep(SECOND).await;
+        let of_d = a.reports().received().pop().expect("d has reported");
+        assert_eq!(of_d.report.attachments["note"], "hello");
+        assert_eq!(of_d.via, [world.sites[1].id().clone()].into());
+    });
+}
+
+#[test]
+fn a_site_behind_a_relay_counts_after_a_restart_until_it_is_sealed() {
+    virtual_time(async {
+        let mut world = chain(2);
+        world.start_all().await;
+        sleep(10 * SECOND).await;
+        for at in 0..4 {
+            world.sites[at].crash().await;
+        }
+        for at in 0..3 {
+            world.start(at).await;
+        }
+        let a = tree(&world, 0);
+        let token = a.token(a.put("key", "1").await.expect("written"));
+        let error = a.wait_stable(&token, 20 * SECOND).await.expect_err("d is down");
+        assert!(error.kind() == ErrorKind::Conflict && error.to_string().contains("d has not"), "{error}");
+        let status = status(&world, 0);
+        assert_eq!(status.sites_without_report, ["d"]);
+        assert_eq!(
+            (status.stable["a"].hlc.as_str(), status.stable["a"].held_by.as_deref()),
+            ("0", Some("d"))
+        );
+        let age = world.sites[0].sum("tidewire_stable_age_seconds", "origin=\"a\"");
+        assert!((15.0..25.0).contains(&age), "{age}");
+        cluster(&world, 0).seal_peer("d").await.expect("sealed");
+        a.wait_stable(&token, Duration::ZERO).await.expect("the others have it");
+    });
+}
+
+#[test]
+fn reports_about_third_sites_need_accept_forwarded() {
+    virtual_time(async {
+        let mut world = chain(3);
+        let b = world.sites[1].id().clone();
+        world.sites[0].exchange(&b, |peer| peer.accept_forwarded = false);
+        world.start_all().await;
+        sleep(10 * SECOND).await;
+        let heard = |at| tree(&world, at).reports().received().len();
+        assert_eq!((heard(0), heard(3)), (1, 3));
+    });
+}
+
+#[test]
+fn the_log_keeps_the_writes_of_other_origins_until_every_site_has_them() {
+    virtual_time(async {
+        let mut world = with_writes_that_c_lacks(|_| {}).await;
+        let held = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert_eq!((held.trimmed_records, &held.holder), (0, &Holder::Consumer("site c".into())), "{held:?}");
+        let of_b = held.stable.iter().find(|origin| origin.origin == "b").expect("b has written");
+        assert_eq!(of_b.held_by.as_ref(), Some(world.sites[2].id()));
+        let pinned = status(&world, 0).log.pinned_by.expect("the log is held");
+        assert_eq!((pinned.consumer.as_str(), pinned.bytes), ("site c", held.held_bytes));
+
+        world.sites[0].crash().await;
+        world.isolate(0);
+        world.start(0).await;
+        assert_eq!(cluster(&world, 0).gc("t", false).await.expect("a pass").trimmed_records, 0);
+        world.network.heal_all();
+        sleep(20 * SECOND).await;
+        let freed = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(freed.trimmed_records > 150, "{freed:?}");
+    });
+}
+
+#[test]
+fn the_age_limit_and_a_seal_release_writes_that_are_not_stable() {
+    virtual_time(async {
+        let limit = |world: &mut World| world.sites[0].limit(|limits| limits.wal_retention = 60 * SECOND);
+        let world = with_writes_that_c_lacks(limit).await;
+        assert_eq!(cluster(&world, 0).gc("t", false).await.expect("a pass").trimmed_records, 0);
+        sleep(60 * SECOND).await;
+        let aged = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(aged.trimmed_records > 150, "{aged:?}");
+
+        let mut world = with_writes_that_c_lacks(|_| {}).await;
+        world.sites[2].stop().await;
+        sleep(SECOND).await;
+        cluster(&world, 0).seal_peer("c").await.expect("sealed");
+        let sealed = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(sealed.trimmed_records > 150, "{sealed:?}");
+    });
+}
+
+#[test]
+fn a_site_keeps_no_log_for_a_peer_that_it_only_receives_from() {
+    virtual_time(async {
+        let edges = [(1, 0), (2, 0), (0, 1)].map(|(from, to)| Edge { from, to, forward: false });
+        let mut world = World::of_edges(4, 3, &edges, &Limits::tiny());
+        world.start_all().await;
+        fill(&world, 1).await;
+        let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(pass.trimmed_records > 150, "{pass:?}");
+        assert_eq!(status(&world, 0).stable["b"].held_by.as_deref(), Some("c"));
+    });
+}
+
+#[test]
+fn a_second_replica_costs_one_round_trip() {
+    virtual_time(async {
+        let (mut world, one_way) = (World::new(5, 3), Duration::from_millis(40));
+        world.hold(2, &["eu/"]);
+        world.network.set_default(one_way, one_way, 0.0);
+        world.start_all().await;
+        sleep(5 * SECOND).await;
+        let a = tree(&world, 0);
+        for key in 0..20 {
+            let version = a.put(format!("eu/{key}"), "1").await.expect("written");
+            let began = Instant::now();
+            assert_eq!(a.wait_for_replicas(version, 2, SECOND).await.ok(), Some(2));
+            assert!((80..95).contains(&began.elapsed().as_millis()), "{:?}", began.elapsed());
+            let error = a.wait_for_replicas(version, 3, SECOND).await.expect_err("c holds fewer keys");
+            assert_eq!(error.kind(), ErrorKind::Invalid);
+        }
+        let c = tree(&world, 2);
+        let version = c.put("eu/c", "1").await.expect("written");
+        assert_eq!(c.wait_for_replicas(version, 3, SECOND).await.ok(), Some(3), "the others hold its keys");
+    });
+}
+
+#[test]
+fn a_dead_letter_is_no_replica_until_it_is_dropped() {
+    virtual_time(async {
+        let mut world = World::new(6, 2);
+        world.sites[1].limit(|limits| limits.max_record_bytes = 1024);
+        world.start_all().await;
+        let (a, b) = (tree(&world, 0), tree(&world, 1));
+        let version = a.put("large", vec![1; 2048]).await.expect("written");
+        assert_eq!(a.wait_for_replicas(version, 2, 60 * SECOND).await.ok(), Some(1));
+        assert_eq!(status(&world, 1).stable["a"].held_by.as_deref(), Some("b"));
+        b.drop_letter(b.dead_letters()[0].dot()).await.expect("dropped");
+        assert_eq!(a.wait_for_replicas(version, 2, 5 * SECOND).await.ok(), Some(2));
+    });
+}
