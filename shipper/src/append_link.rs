@@ -1,10 +1,11 @@
-//! Forwards stream appends to the peer that is the stream's home. All appends to a peer share one link, which
-//! stays open only while it is in use.
+//! Forwards stream appends and consumer requests to the peer that is their home. All of them share one link to that
+//! peer, which stays open only while it is in use.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::tasks::Tasks;
@@ -24,7 +25,7 @@ const IDLE: Duration = Duration::from_secs(10);
 /// The maximum number of appends queued for sending.
 const WAITING: usize = 64;
 
-type Answer = oneshot::Sender<Result<Appended, Error>>;
+type Answer = oneshot::Sender<Result<wire::AppendAnswer, Error>>;
 
 /// An append on its way to the link.
 struct AppendJob {
@@ -62,6 +63,20 @@ impl PeerClient {
             content_type,
             ..Default::default()
         };
+        understood(self.forward(request).await?)
+    }
+
+    pub(crate) async fn forward_consumer_call(&self, consumer_call: Bytes) -> Result<Bytes, Error> {
+        let answer = self.forward(wire::AppendRequest { consumer_call, ..Default::default() }).await?;
+        if answer.outcome == "done" {
+            Ok(answer.consumer_reply)
+        } else {
+            Err(failure(&answer.outcome, answer.message))
+        }
+    }
+
+    /// Sends a request over the link, and waits for its answer.
+    async fn forward(&self, request: wire::AppendRequest) -> Result<wire::AppendAnswer, Error> {
         let (answer, told) = oneshot::channel();
         let mut job = AppendJob { request, answer };
         // If the link has just closed, retry on a new one.
@@ -163,7 +178,7 @@ async fn exchange(
             frame = receiver.receive() => match frame.map(|frame| frame.and_then(|frame| frame.body)) {
                 Ok(Some(Body::AppendAnswer(answer))) => {
                     if let Some(told) = waiting.remove(&answer.id) {
-                        let _gone = told.send(understood(answer));
+                        let _gone = told.send(Ok(answer));
                     }
                 }
                 Ok(Some(Body::Refusal(refusal))) => {
@@ -215,10 +230,15 @@ fn understood(answer: wire::AppendAnswer) -> Result<Appended, Error> {
         "behind" => Appended::Behind,
         "other_type" => Appended::OtherType,
         "missing" => Appended::Missing,
-        "outcome_unknown" => return Err(Error::outcome_unknown(message)),
-        other => {
-            let kind = ErrorKind::ALL.into_iter().find(|kind| kind.name() == other);
-            return Err(Error::new(kind.unwrap_or(ErrorKind::Unavailable), message));
-        }
+        other => return Err(failure(other, message)),
     })
+}
+
+/// Returns the error that an answer names as its outcome.
+fn failure(outcome: &str, message: String) -> Error {
+    if outcome == "outcome_unknown" {
+        return Error::outcome_unknown(message);
+    }
+    let kind = ErrorKind::ALL.into_iter().find(|kind| kind.name() == outcome);
+    Error::new(kind.unwrap_or(ErrorKind::Unavailable), message)
 }

@@ -87,7 +87,7 @@ impl Shipper {
         };
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
-        self.board().greeted(welcomed.compares, welcomed.joins_appends);
+        self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }
 }

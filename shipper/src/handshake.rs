@@ -47,6 +47,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) takes_holdings: bool,
     /// Whether it accepts a forwarded append in several parts.
     pub(crate) joins_appends: bool,
+    /// Whether it serves forwarded consumer requests.
+    pub(crate) serves_consumers: bool,
     /// Whether it exchanges reports.
     pub(crate) reports: bool,
     /// When it opened the tree, or zero if it is an older version.
@@ -84,6 +86,7 @@ pub(crate) fn hello(
         (true, wire::VERIFY),
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
+        (true, wire::CONSUMERS),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -183,6 +186,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         compares: welcome.capabilities.iter().any(|capability| capability == wire::VERIFY),
         takes_holdings: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
         joins_appends: welcome.capabilities.iter().any(|capability| capability == wire::APPEND_PARTS),
+        serves_consumers: welcome.capabilities.iter().any(|capability| capability == wire::CONSUMERS),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),

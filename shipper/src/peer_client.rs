@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use tidewire_core::error::{Error, ErrorKind, LinkError, LinkErrorKind};
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, Version};
 use tidewire_core::record::Interest;
@@ -196,6 +196,21 @@ impl Replica for PeerClient {
 
     async fn append(&self, path: &str, append: &Append) -> Result<Appended, Error> {
         self.have_appended(path, append).await
+    }
+
+    fn check_consumer_support(&self) -> Result<(), Error> {
+        let (peer, action) = (&self.config.peer.peer, "accept consumers or their requests from other sites");
+        self.check_peer(action)?;
+        if self.board.serves_consumers() {
+            return Ok(());
+        }
+        let message = format!("{peer} runs an older version that cannot {action}: upgrade {peer}");
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    async fn call_consumer(&self, call: Bytes) -> Result<Bytes, Error> {
+        self.check_consumer_support()?;
+        self.forward_consumer_call(call).await
     }
 
     async fn range_sums(&self, terms: &SumTerms) -> Result<RangeSums, Error> {

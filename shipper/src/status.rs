@@ -95,6 +95,8 @@ struct CurrentStatus {
     compares: Option<bool>,
     /// Whether the peer accepts a forwarded append in several parts, by its last answer.
     joins_appends: bool,
+    /// Whether the peer serves forwarded consumer requests.
+    serves_consumers: bool,
     /// The limit that pages wait for.
     limited: Option<String>,
     acked: Option<Cursor>,
@@ -132,6 +134,7 @@ impl StatusBoard {
             left_out: None,
             compares: None,
             joins_appends: false,
+            serves_consumers: false,
             limited: None,
             acked: checkpoint,
             last_ack: None,
@@ -162,9 +165,15 @@ impl StatusBoard {
     }
 
     /// Records the capabilities that the peer listed in its answer.
-    pub(crate) fn greeted(&self, compares: bool, joins_appends: bool) {
+    pub(crate) fn greeted(&self, compares: bool, joins_appends: bool, serves_consumers: bool) {
         let mut now = self.now.lock();
         (now.compares, now.joins_appends) = (Some(compares), joins_appends);
+        now.serves_consumers = serves_consumers;
+    }
+
+    /// Returns whether the peer serves forwarded consumer requests.
+    pub(crate) fn serves_consumers(&self) -> bool {
+        self.now.lock().serves_consumers
     }
 
     /// Returns whether the peer accepts a forwarded append in several parts.

@@ -1,4 +1,4 @@
-//! Serves the stream appends that a peer forwards to this site over a dedicated link.
+//! Serves the stream appends and consumer requests that a peer forwards to this site over a dedicated link.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub(super) async fn serve(mut link: Link, request: wire::AppendRequest, server: 
                 let Ok(Some(Frame { body: Some(Body::AppendRequest(message)), .. })) = frame else { break };
                 let id = message.id;
                 let Some(accepted) = inbox.accept(message) else { continue };
-                let items = accepted.iter().flat_map(|(_, request)| &request.items);
+                let items = accepted.iter().flat_map(|(_, request)| request.items.iter().chain([&request.consumer_call]));
                 let bytes: usize = items.map(bytes::Bytes::len).sum();
                 bytes_in_progress += bytes;
                 work.push(async move { (bytes, one(id, accepted).await) });
@@ -138,6 +138,10 @@ fn authenticate(request: &wire::AppendRequest, link: &Link, server: &ServerInner
 }
 
 async fn append(tree: &Tree, request: wire::AppendRequest) -> Result<wire::AppendAnswer, Error> {
+    if !request.consumer_call.is_empty() {
+        let consumer_reply = Box::pin(tree.serve_consumer_call(request.consumer_call)).await;
+        return Ok(wire::AppendAnswer { outcome: "done".to_owned(), consumer_reply, ..Default::default() });
+    }
     let (epoch, sequence) = (request.producer_epoch, request.producer_sequence);
     let producer = StreamProducer { id: request.producer, epoch, sequence };
     let append = Append {

@@ -40,6 +40,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "verify".into(),
             "holdings".into(),
             "append_parts".into(),
+            "consumers".into(),
         ],
         forwarded: vec![],
         interest: Vec::new(),

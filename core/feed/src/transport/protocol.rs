@@ -14,6 +14,7 @@ const CAPABILITIES: &[&str] = &[
     wire::VERIFY,
     wire::HOLDINGS,
     wire::APPEND_PARTS,
+    wire::CONSUMERS,
     wire::REPORTS,
 ];
 

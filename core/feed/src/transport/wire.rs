@@ -35,6 +35,9 @@ pub const HOLDINGS: &str = "holdings";
 /// The capability of a site that accepts a forwarded append in several parts.
 pub const APPEND_PARTS: &str = "append_parts";
 
+/// The capability of a site that serves forwarded consumer requests, and accepts consumers that move to it.
+pub const CONSUMERS: &str = "consumers";
+
 /// The capability of a site that sends and accepts reports about the copies of a tree.
 pub const REPORTS: &str = "reports";
 

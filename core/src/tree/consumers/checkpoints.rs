@@ -23,7 +23,7 @@ use crate::tree::transfer::in_chunks;
 const KEYS_AT_ONCE: usize = 1_000;
 
 /// A mutation, and the value that its key must still have.
-type GuardedMutation = (Mutation, Option<Bytes>);
+pub(super) type GuardedMutation = (Mutation, Option<Bytes>);
 
 impl Consumer {
     /// Returns the consumer's progress in the stream that is at `path` now, and the stored bytes. The progress in an
@@ -38,7 +38,7 @@ impl Consumer {
 
     /// Returns the checkpoint that is stored for a path, both decoded and as bytes.
     pub(super) fn stored_checkpoint(&self, path: &str) -> Result<(Checkpoint, Option<Bytes>), Error> {
-        let found = self.tree.get(keys::of_checkpoint(&self.name, path)).map(|found| found.value);
+        let found = self.tree.get(self.keys.checkpoint(path)).map(|found| found.value);
         let checkpoint = found.as_ref().map(|found| read(&self.name, found)).transpose()?;
         Ok((checkpoint.unwrap_or_default(), found))
     }
@@ -100,7 +100,7 @@ impl Consumer {
         let Some(info) = stream.info()?.filter(|_| checkpoint.position().is_none()) else { return Ok(None) };
         let position = last_before_creation(record, &stream, &info)?.unwrap_or(info.start);
         checkpoint.set_position(position);
-        let mutation = Mutation::set(keys::of_checkpoint(&self.name, path), write(&checkpoint));
+        let mutation = Mutation::set(self.keys.checkpoint(path), write(&checkpoint));
         Ok((position.number > 0).then_some((mutation, seen)))
     }
 
@@ -125,7 +125,11 @@ impl Consumer {
                         continue;
                     }
                     // A worker that still has an item needs the checkpoint to settle that item exactly once.
-                    let is_leased = !record.holder.is_empty() && self.is_alive(&record);
+                    let is_leased = if record.is_shared {
+                        self.stream_lease(&record, path)?.is_some()
+                    } else {
+                        !record.holder.is_empty() && self.is_alive(&record)
+                    };
                     if is_leased && self.stored_checkpoint(path)?.0.attempts > 0 {
                         in_use.push(path.clone());
                     } else {
@@ -145,11 +149,11 @@ impl Consumer {
 
     /// Returns deletes for the consumer's keys for `path` that no longer refer to a stream that it reads.
     fn obsolete_keys(&self, record: &ConsumerRecord, path: &str) -> Result<Vec<GuardedMutation>, Error> {
-        let (stream, key) = (self.tree.stream(path), keys::of_checkpoint(&self.name, path));
+        let (stream, key) = (self.tree.stream(path), self.keys.checkpoint(path));
         let is_gone = !record.options().source.has(path) || stream.beginning()?.is_none();
         let mut deletes = Vec::new();
         for row in self.rows([&key[..], &[0]].concat()) {
-            if let Some((_, Part::Skipped(_, position))) = keys::parse(&row.key)
+            if let Some((.., Part::Skipped(_, position))) = keys::parse(&row.key)
                 && (is_gone || is_obsolete(&stream, position)?)
             {
                 deletes.push((Mutation::delete(row.key), Some(row.value)));
@@ -166,7 +170,11 @@ impl Consumer {
 
     /// Applies mutations in order, in as many commits as their size requires. Stops and returns false if one of their
     /// keys has changed, or if the consumer's record is no longer `record`.
-    async fn write_in_batches(&self, record: &Bytes, all: Vec<GuardedMutation>) -> Result<bool, Error> {
+    pub(super) async fn write_in_batches(
+        &self,
+        record: &Bytes,
+        all: Vec<GuardedMutation>,
+    ) -> Result<bool, Error> {
         let most_bytes = self.tree.0.limits.max_record_bytes;
         for chunk in in_chunks(all, most_bytes, |(mutation, _)| mutation.record_bytes()) {
             let (mut seen, mut mutations) = (vec![(self.key(), Some(record.clone()))], Vec::new());
@@ -183,14 +191,14 @@ impl Consumer {
 
     /// Returns the paths for which the consumer stores a checkpoint or a skipped item, in order.
     pub(super) fn checkpointed(&self) -> impl Iterator<Item = String> {
-        let prefix = keys::of_checkpoint(&self.name, "");
+        let prefix = self.keys.checkpoint("");
         let next = move |after: Option<&str>| {
             // Skip all keys of the path `after`.
             let after = after.map(|after| [&prefix[..], after.as_bytes(), &[1]].concat());
             let row = self.tree.scan(&prefix, after.as_deref(), 1).pop()?;
             match keys::parse(&row.key)? {
-                (_, Part::Checkpoint(path) | Part::Skipped(path, _)) => Some(path.to_owned()),
-                (_, Part::Consumer) => None,
+                (.., Part::Checkpoint(path) | Part::Skipped(path, _)) => Some(path.to_owned()),
+                (.., Part::Consumer | Part::Failover) => None,
             }
         };
         std::iter::successors(next(None), move |path| next(Some(path)))

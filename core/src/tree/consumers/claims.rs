@@ -8,7 +8,6 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::handle::Consumer;
-use super::keys;
 use super::pending::{Found, Next};
 use super::records::ConsumerRecord;
 use super::registry::Life;
@@ -24,6 +23,8 @@ pub(super) const MAX_FAILURES: u32 = 5;
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// The polling interval of an idle worker.
 pub(super) const IDLE_POLL: Duration = Duration::from_secs(10);
+/// The polling interval while this site has an item that has not reached the consumer's home yet.
+const IN_TRANSIT_POLL: Duration = Duration::from_millis(250);
 /// The longest name of a worker.
 const MAX_WORKER_BYTES: usize = 256;
 /// The number of workers that may disappear with one item before the consumer pauses. It is high because a crash is
@@ -61,7 +62,7 @@ pub struct Lease {
 pub enum Claimed {
     /// The caller acquired the lease.
     Leased(Lease),
-    /// Another worker holds the lease.
+    /// Another worker holds the lease. In a shared consumer, other workers hold all streams that have an item ready.
     Held {
         /// The name of that worker.
         holder: String,
@@ -77,7 +78,8 @@ pub enum Claimed {
 }
 
 impl Consumer {
-    /// Acquires the lease, which covers the next item and all later ones.
+    /// Acquires the lease, which covers the next item and all later ones. The lease of a
+    /// [shared](super::Source::shared) consumer covers only the stream of that item.
     ///
     /// `holder` is a human-readable name for the worker, of 1 to 256 bytes. It must not start with `"task "`, which is
     /// reserved for handlers in this process. The lease ends when [`settle`](Self::settle) releases it, or when the
@@ -85,19 +87,24 @@ impl Consumer {
     ///
     /// # Errors
     /// Returns `Invalid` if `holder` is not allowed, `NotFound` if the consumer does not exist or its tree was deleted,
-    /// and `Unavailable` if this site is not its home. Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
+    /// and `Unavailable` if its home is another site that cannot be reached. If the home's response was lost, the error
+    /// has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown). Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn claim(&self, holder: &str) -> Result<Claimed, Error> {
-        if holder.is_empty() || holder.len() > MAX_WORKER_BYTES || holder.starts_with(TASK) {
-            let message = format!(
-                "a worker's name must have 1 to {MAX_WORKER_BYTES} bytes and must not begin with {TASK:?}"
-            );
-            return Err(Error::new(ErrorKind::Invalid, message));
-        }
+        check_worker(holder)?;
         self.claim_as(holder).await
     }
 
     /// Like [`claim`](Self::claim), but also accepts the name of a handler in this process.
     pub(super) async fn claim_as(&self, holder: &str) -> Result<Claimed, Error> {
+        let this = self.current();
+        match this.remote_home() {
+            Some(home) => Box::pin(home.claim(holder)).await,
+            None => this.claim_here(holder).await,
+        }
+    }
+
+    /// Like [`claim_as`](Self::claim_as), but fails if this site is not the home.
+    pub(super) async fn claim_here(&self, holder: &str) -> Result<Claimed, Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
             if !record.paused.is_empty() {
@@ -111,6 +118,13 @@ impl Consumer {
                 continue;
             }
             self.look_through(&record).await?;
+            if record.is_shared {
+                match self.claim_stream(record, bytes, holder).await? {
+                    Some(claimed) => return Ok(claimed),
+                    None => continue,
+                }
+            }
+            self.add_departures(&mut record);
             let Found { path, item, mut checkpoint } = match self.next(&record, None)? {
                 Next::Item(found) => found,
                 Next::Nothing if record.is_woken => {
@@ -130,16 +144,14 @@ impl Consumer {
                 return Ok(Claimed::Later(checkpoint.retry_ms));
             }
             if checkpoint.attempts >= MAX_ATTEMPTS {
-                let said =
-                    format!("{MAX_ATTEMPTS} holders vanished with item {} of {path}", item.position.number);
-                self.pause_if(&record, &bytes, &said, &path).await?;
+                self.pause_if(&record, &bytes, &vanished_reason(&path, &item), &path).await?;
                 continue;
             }
             let has_vanished = !record.holder.is_empty();
             // Store the attempt before delivering the item, so that it counts even if the item crashes the worker.
             checkpoint.attempts += 1;
             record.lease(holder, self.least_epoch());
-            let (key, seen) = (keys::of_checkpoint(&self.name, &path), self.checkpoint(&path)?.1);
+            let (key, seen) = (self.keys.checkpoint(&path), self.checkpoint(&path)?.1);
             let conditions = vec![(self.key(), Some(bytes)), (key.clone(), seen)];
             if self
                 .write_if(conditions, vec![(self.key(), write(&record)), (key, write(&checkpoint))])
@@ -174,7 +186,7 @@ impl Consumer {
                     Duration::from_millis(left.max(1))
                 }
                 Claimed::Held { .. } => LOOK_AGAIN,
-                Claimed::Nothing => IDLE_POLL,
+                Claimed::Nothing => self.idle_pause(),
             };
             let now = Instant::now();
             if now >= end {
@@ -189,13 +201,30 @@ impl Consumer {
         }
     }
 
-    /// Renews a lease for its full duration.
+    /// Returns how long a worker that found no item waits, unless a new item wakes it.
+    pub(super) fn idle_pause(&self) -> Duration {
+        let this = self.current();
+        let has_item = || {
+            let (record, _) = this.record().ok()??;
+            this.look_through_now(&record);
+            this.next(&record, None).ok().filter(|next| matches!(next, Next::Item(_)))
+        };
+        if this.remote_home().is_some() && has_item().is_some() { IN_TRANSIT_POLL } else { IDLE_POLL }
+    }
+
+    /// Renews a lease for its full duration. Works only on the consumer's home. On any site, you can call
+    /// [`acknowledge`](Self::acknowledge) without positions instead.
     ///
     /// # Errors
-    /// Returns `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease has ended.
+    /// Returns `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease has ended, and `Unavailable` if
+    /// this site is not the home.
     pub fn renew(&self, epoch: u64) -> Result<(), Error> {
-        let (record, _) = self.held(epoch)?;
-        self.lives(&record);
+        let this = self.current();
+        if this.is_shared() {
+            return this.renew_stream(&this.own_record()?.0, epoch);
+        }
+        let (record, _) = this.held(epoch)?;
+        this.lives(&record);
         Ok(())
     }
 
@@ -203,12 +232,16 @@ impl Consumer {
     pub(super) fn held(&self, epoch: u64) -> Result<(ConsumerRecord, Bytes), Error> {
         let (record, bytes) = self.own_record()?;
         if record.holder.is_empty() || record.epoch != epoch {
-            return Err(Error::fenced(format!(
-                "lease {epoch} of consumer {:?} has ended; claim the consumer again",
-                self.name
-            )));
+            return Err(self.lease_ended(epoch));
         }
         Ok((record, bytes))
+    }
+
+    pub(super) fn lease_ended(&self, epoch: u64) -> Error {
+        Error::fenced(format!(
+            "lease {epoch} of consumer {:?} has ended; claim the consumer again",
+            self.name
+        ))
     }
 
     /// Returns the minimum epoch of the next lease, which must exceed all epochs of a removed consumer with the same
@@ -220,13 +253,12 @@ impl Consumer {
     pub(super) fn least_epoch(&self) -> u64 {
         let last = self.tree.0.clock.last();
         let counter = last.get() - Hlc::from_millis(last.millis()).get();
-        (last.millis() * 1_000 + counter).max(self.tree.0.consumers.removed.load(Ordering::Acquire) + 1)
+        (last.millis() * 1_000 + counter).max(self.tree.0.consumers.issued.load(Ordering::Acquire) + 1)
     }
 
     pub(super) fn lives(&self, record: &ConsumerRecord) {
         let is_task = record.holder.starts_with(TASK);
-        let lasts = Duration::from_millis(record.options().lease_millis);
-        let until = (!is_task).then(|| Instant::now() + lasts);
+        let until = (!is_task).then(|| Instant::now() + record.lease_duration());
         *self.slot.life.lock() = Some(Life { epoch: record.epoch, until });
         self.tree.0.consumers.activity.leased(&self.name);
     }
@@ -254,7 +286,8 @@ impl Consumer {
     ) -> Result<(), Error> {
         let mut paused = record.clone();
         at.clone_into(&mut paused.stopped_at);
-        (paused.paused, paused.holder) = (why.to_owned(), String::new());
+        why.clone_into(&mut paused.paused);
+        paused.release(self.tree.0.clock.shown_millis());
         if self.write_if(vec![(self.key(), Some(bytes.clone()))], vec![(self.key(), write(&paused))]).await? {
             tracing::warn!(
                 tree = %self.tree.identity().tree, consumer = %self.name, why,
@@ -287,6 +320,22 @@ impl Consumer {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Checks the name of a worker that is not a handler in this process.
+pub(super) fn check_worker(name: &str) -> Result<(), Error> {
+    if name.is_empty() || name.len() > MAX_WORKER_BYTES || name.starts_with(TASK) {
+        let message = format!(
+            "a worker's name must have 1 to {MAX_WORKER_BYTES} bytes and must not begin with {TASK:?}"
+        );
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
+    Ok(())
+}
+
+/// Returns the reason for pausing at an item that too many workers have disappeared with.
+pub(super) fn vanished_reason(path: &str, item: &StreamItem) -> String {
+    format!("{MAX_ATTEMPTS} holders vanished with item {} of {path}", item.position.number)
 }
 
 /// Builds a write that is applied only if the keys in `seen` are unchanged, and a flag that is set if they changed.

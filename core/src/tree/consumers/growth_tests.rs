@@ -54,7 +54,7 @@ async fn a_consumer_from_now_is_anchored_in_more_streams_than_one_commit_holds()
     let (_site, _disk, tree) = opened(3).await;
     create_streams(&tree, 2_500).await;
     let consumer = created(&tree, Source::pattern("s/*").from_now()).await;
-    assert_eq!(consumer.rows(keys::of_checkpoint("c", "").into()).count(), 2_500);
+    assert_eq!(consumer.rows(keys::ConsumerKeys::new("c", None).checkpoint("").into()).count(), 2_500);
     append(&tree, "s/999", [1]).await;
     assert_eq!(drain(&consumer).await, ["s/999:2"]);
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 
-use super::keys::{self, MAX_NAME_BYTES};
-use super::records::{ConsumerRecord, read};
+use super::keys::{self, ConsumerKeys, FAILOVERS, FIRST_EPOCH, MAX_NAME_BYTES};
+use super::records::{ConsumerRecord, Placement, read};
 use super::registry::Slot;
 use super::source::Source;
 use crate::error::{Error, ErrorKind};
@@ -21,7 +21,8 @@ const LEASE_MILLIS: std::ops::RangeInclusive<u64> = 1_000..=600_000;
 
 /// A handle to a named consumer of streams. Cheap to clone.
 ///
-/// Use this type to claim and settle items yourself. To run a handler for each item, use [`Tree::consume`].
+/// Use this type to claim and settle items yourself. To run a handler for each item, use [`Tree::consume`]. It works on
+/// every site: calls that change the consumer are forwarded to its home.
 ///
 /// # Examples
 /// ```
@@ -49,6 +50,8 @@ pub struct Consumer {
     pub(super) tree: Tree,
     pub(super) name: Arc<str>,
     pub(super) slot: Arc<Slot>,
+    /// The keys of the epoch that was [current](Self::current) when this handle was made.
+    pub(super) keys: ConsumerKeys,
 }
 
 impl std::fmt::Debug for Consumer {
@@ -87,7 +90,7 @@ pub enum ConsumerState {
     Idle,
     /// Items are pending, but no worker has claimed them.
     Waking,
-    /// The worker with this name holds the lease.
+    /// The worker with this name holds the lease. For a shared consumer, it lists up to five workers.
     Leased(String),
     /// An item failed and is waiting to be retried.
     BackingOff {
@@ -116,7 +119,7 @@ pub struct ConsumerInfo {
     pub options: ConsumerOptions,
     /// The creation time, in milliseconds since 1970.
     pub created_ms: u64,
-    /// The epoch of the latest lease.
+    /// The epoch of the latest lease. The leases of a shared consumer's streams are not included.
     pub epoch: u64,
     /// The current activity.
     pub state: ConsumerState,
@@ -126,6 +129,13 @@ pub struct ConsumerInfo {
     /// If the consumer is paused and its position in a stream was trimmed or rolled back, that stream. Use
     /// [`Consumer::restart`] to continue.
     pub fell_off_in: Option<String>,
+    /// The last worker that released a lease or let it expire.
+    pub last_worker: Option<String>,
+    /// The time when that worker left, in milliseconds since 1970.
+    pub worker_left_ms: Option<u64>,
+    /// The number of pending items if the state is [`Waking`](ConsumerState::Waking), and otherwise 0. At most 1,000
+    /// streams are counted.
+    pub items_without_worker: u64,
 }
 
 /// The progress of a consumer in one stream.
@@ -145,10 +155,15 @@ pub struct ConsumerStream {
 }
 
 impl Tree {
-    /// Returns a handle to the consumer with this name. Does not read or write anything.
+    /// Returns a handle to the consumer with this name. The consumer does not have to exist.
     pub fn consumer(&self, name: impl Into<String>) -> Consumer {
         let name: Arc<str> = name.into().into();
-        Consumer { slot: self.0.consumers.slot(&name), tree: self.clone(), name }
+        Consumer {
+            slot: self.0.consumers.slot(&name),
+            keys: self.consumer_keys(&name),
+            tree: self.clone(),
+            name,
+        }
     }
 
     /// Lists up to `limit` consumers whose names start with `prefix`, in name order. If `after` is set, the list starts
@@ -165,23 +180,26 @@ impl Tree {
         let (mut after, mut found) = (after.map(str::to_owned), Vec::new());
         while found.len() < limit {
             let Some(name) = self.next_consumer(prefix, after.as_deref()) else { break };
-            found.extend(self.consumer(&*name).info()?);
+            found.extend(self.consumer(&*name).describe()?);
             after = Some(name);
         }
         Ok(found)
     }
 
-    /// Returns the names of all consumers, in order.
+    /// Returns the names of all consumers, in order. A consumer that was removed after a failover is included.
     pub(super) fn consumer_names(&self) -> impl Iterator<Item = String> {
         std::iter::successors(self.next_consumer("", None), |name| self.next_consumer("", Some(name)))
     }
 
     /// Returns the first consumer name with `prefix` that sorts after `after`.
     pub(super) fn next_consumer(&self, prefix: &str, after: Option<&str>) -> Option<String> {
-        // Skip all keys of the consumer `after`.
-        let after = after.map(|after| [&keys::of_prefix(after)[..], &[1]].concat());
-        let row = self.scan(&keys::of_prefix(prefix), after.as_deref(), 1).pop()?;
-        keys::parse(&row.key).map(|(name, _)| name.to_owned())
+        let next_in = |range| {
+            // Skip all keys of the consumer `after`.
+            let after = after.map(|after| [&keys::of_prefix(range, after)[..], &[1]].concat());
+            let row = self.scan(&keys::of_prefix(range, prefix), after.as_deref(), 1).pop()?;
+            keys::parse(&row.key).map(|(name, ..)| name.to_owned())
+        };
+        [FIRST_EPOCH, FAILOVERS].into_iter().filter_map(next_in).min()
     }
 }
 
@@ -194,7 +212,7 @@ impl Tree {
             return paused;
         }
         for name in self.consumer_names() {
-            let Some(found) = self.get(keys::of_consumer(&name)) else { continue };
+            let Some(found) = self.get(self.consumer_keys(&name).record) else { continue };
             let record = read::<ConsumerRecord>(&name, &found.value);
             let reason = record.map_or_else(|error| error.to_string(), |record| record.paused);
             if !reason.is_empty() {
@@ -226,6 +244,10 @@ impl Consumer {
     /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
     pub async fn create(&self, options: ConsumerOptions) -> Result<bool, Error> {
         check(&self.name, &options)?;
+        self.current().create_checked(options).await
+    }
+
+    async fn create_checked(&self, options: ConsumerOptions) -> Result<bool, Error> {
         loop {
             if let Some((there, _)) = self.record()? {
                 if there.options() == options {
@@ -234,10 +256,12 @@ impl Consumer {
                     }
                     return Ok(false);
                 }
-                let said = format!(
-                    "consumer {:?} already exists with different options; remove it first",
-                    self.name
-                );
+                let difference = match (there.is_shared, options.source.is_shared) {
+                    (true, false) => "and is shared; ask for a shared consumer too, or",
+                    (false, true) => "and is not shared; use it without sharing, or",
+                    _ => "with different options;",
+                };
+                let said = format!("consumer {:?} already exists {difference} remove it first", self.name);
                 return Err(Error::new(ErrorKind::Conflict, said));
             }
             self.tree.check_first_stream()?;
@@ -257,32 +281,48 @@ impl Consumer {
     }
 
     pub(super) fn key(&self) -> Bytes {
-        keys::of_consumer(&self.name)
+        self.keys.record.clone()
     }
 
-    /// Returns the consumer's stored record, both decoded and as bytes, and keeps the slot in step with it.
+    /// Returns the consumer's stored record, both decoded and as bytes.
+    pub(super) fn stored_record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
+        let found = self.tree.get(&self.keys.record).map(|found| found.value);
+        found.map(|bytes| Ok((read::<ConsumerRecord>(&self.name, &bytes)?, bytes))).transpose()
+    }
+
+    /// Returns whether the consumer exists and leases each stream separately.
+    pub(super) fn is_shared(&self) -> bool {
+        let found = self.tree.get(&self.keys.record);
+        found.is_some_and(|found| read::<Placement>(&self.name, &found.value).is_ok_and(|it| it.is_shared))
+    }
+
+    /// Like [`stored_record`](Self::stored_record), but also keeps the slot in step with the record.
     pub(super) fn record(&self) -> Result<Option<(ConsumerRecord, Bytes)>, Error> {
         if let Some(deleted) = self.tree.gone().now_or_never() {
             return Err(deleted);
         }
-        let stored = || {
-            let found = self.tree.get(self.key()).map(|found| found.value);
-            found.map(|bytes| Ok((read::<ConsumerRecord>(&self.name, &bytes)?, bytes))).transpose()
-        };
-        let record: Result<_, Error> = stored();
-        let record = record?;
+        let record = self.stored_record()?;
+        if let Some((record, _)) = record.as_ref().filter(|(record, _)| !record.is_superseded) {
+            self.slot.follow_home(&self.keys.record, record.moves);
+        }
         if *self.slot.options.lock() != record.as_ref().map(|(record, _)| record.options()) {
-            let options = || stored().ok().flatten().map(|(record, _)| record.options());
+            let options =
+                || self.current().stored_record().ok().flatten().map(|(record, _)| record.options());
             self.tree.0.consumers.refresh(&self.name, &self.slot, options);
             self.tree.start_upkeep();
         }
         Ok(record)
     }
 
+    /// Like [`record`](Self::record), but fails unless the consumer exists.
+    pub(super) fn existing_record(&self) -> Result<(ConsumerRecord, Bytes), Error> {
+        let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {:?}", self.name));
+        self.record()?.ok_or_else(missing)
+    }
+
     /// Like [`record`](Self::record), but fails unless the consumer exists and this site is its home.
     pub(super) fn own_record(&self) -> Result<(ConsumerRecord, Bytes), Error> {
-        let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {:?}", self.name));
-        let (record, bytes) = self.record()?.ok_or_else(missing)?;
+        let (record, bytes) = self.existing_record()?;
         if !self.is_home(&record) {
             let said = format!(
                 "site {} is the home of consumer {:?}; send the request there",
@@ -294,7 +334,7 @@ impl Consumer {
     }
 
     pub(super) fn is_home(&self, record: &ConsumerRecord) -> bool {
-        record.home == self.tree.identity().cluster.as_str()
+        record.home == self.tree.identity().cluster.as_str() && !record.is_superseded
     }
 
     /// Wakes the workers that wait for this consumer, and the background task if it may have work.

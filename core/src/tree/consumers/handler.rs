@@ -1,5 +1,6 @@
 //! [`Handling`]: an in-process task that runs a handler for each item of a consumer.
 
+use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -61,7 +62,8 @@ impl Tree {
     /// Starts a task that calls `handler` for each item of `source`, one item at a time.
     ///
     /// Progress is stored under `name`, and the consumer is created if it does not exist. If several handlers have the
-    /// same name, only one runs at a time, and another takes over when it stops.
+    /// same name, only one runs at a time, and another takes over when it stops. With a [shared](Source::shared)
+    /// source they run at the same time, on different streams. Handlers can run on any site.
     ///
     /// If the handler fails or panics, the item is delivered again, and it blocks all later items in all of the
     /// consumer's streams. Writes made through [`Effects`] are committed atomically with the acknowledgement, so they
@@ -150,13 +152,18 @@ async fn run<F, W>(
                 );
                 // Give up the lease and wait for the full delay, because new items do not fix the error.
                 consumer.given_back(epoch);
+                if consumer.current().remote_home().is_some() {
+                    // If this fails too, the lease expires.
+                    _ = consumer.acknowledge(epoch, &[], true).await;
+                }
                 tokio::select! {
                     biased;
                     () = stop.cancelled() => return,
                     () = sleep(TRY_AGAIN) => continue,
                 }
             }
-            Ok(Claimed::Nothing | Claimed::Paused(_)) => IDLE_POLL,
+            Ok(Claimed::Nothing) => consumer.idle_pause(),
+            Ok(Claimed::Paused(_)) => IDLE_POLL,
             Ok(Claimed::Held { .. }) => TRY_AGAIN,
             Ok(Claimed::Later(until)) => {
                 Duration::from_millis(until.saturating_sub(consumer.tree.0.clock.shown_millis()))
@@ -198,6 +205,13 @@ where
     while let Some(item) = next.take() {
         let effects = Effects::default();
         let handled = AssertUnwindSafe(async { handler(item.clone(), effects.clone()).await }).catch_unwind();
+        let handled = async {
+            tokio::select! {
+                biased;
+                outcome = handled => outcome,
+                never = keep_lease(consumer, epoch) => match never {},
+            }
+        };
         let outcome = handled.await.unwrap_or_else(|_| Outcome::failed("the handler panicked"));
         let place = (item.stream.as_str(), item.item.position);
         let settled = consumer.settle(epoch, place, &outcome, effects.take(), !stop.is_cancelled()).await;
@@ -216,6 +230,18 @@ where
         };
     }
     Ok(())
+}
+
+/// Renews a lease whenever the consumer's home is another site, which cannot see that the handler is still running.
+async fn keep_lease(consumer: &Consumer, epoch: u64) -> Infallible {
+    loop {
+        let lease_millis = consumer.slot.options.lock().as_ref().map(|options| options.lease_millis);
+        sleep(lease_millis.map_or(TRY_AGAIN, Duration::from_millis) / 4).await;
+        if consumer.current().remote_home().is_some() {
+            // If the lease is lost, settling the item reports that.
+            _ = consumer.acknowledge(epoch, &[], false).await;
+        }
+    }
 }
 
 fn is_handlers(error: &Error) -> bool {

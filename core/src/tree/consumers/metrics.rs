@@ -19,6 +19,7 @@ pub(in crate::tree) struct ConsumerMetrics {
     pending: Family<Labels, Gauge>,
     lag: Family<Labels, Gauge>,
     paused: Family<Labels, Gauge>,
+    without_worker: Family<Labels, Gauge>,
 }
 
 /// The consumer metrics of one tree.
@@ -33,6 +34,7 @@ pub(super) struct ConsumerGauges {
     pub(super) pending: Gauge,
     pub(super) lag: Gauge,
     pub(super) paused: Gauge,
+    pub(super) without_worker: Gauge,
 }
 
 impl ConsumerMetrics {
@@ -55,11 +57,15 @@ impl ConsumerMetrics {
             ),
             paused: metrics
                 .gauges("tidewire_consumer_paused", "Consumers paused until an operator intervenes"),
+            without_worker: metrics.gauges(
+                "tidewire_consumer_items_without_worker",
+                "Pending items of consumers that have no worker",
+            ),
         }
     }
 
-    pub(in crate::tree) fn gauges(&self) -> [&Family<Labels, Gauge>; 3] {
-        [&self.pending, &self.lag, &self.paused]
+    pub(in crate::tree) fn gauges(&self) -> [&Family<Labels, Gauge>; 4] {
+        [&self.pending, &self.lag, &self.paused, &self.without_worker]
     }
 
     pub(super) fn of(&self, tree: &TreeName) -> ConsumerGauges {
@@ -71,6 +77,7 @@ impl ConsumerMetrics {
             pending: self.pending.get_or_create(&labels).clone(),
             lag: self.lag.get_or_create(&labels).clone(),
             paused: self.paused.get_or_create(&labels).clone(),
+            without_worker: self.without_worker.get_or_create(&labels).clone(),
         }
     }
 }
@@ -82,7 +89,7 @@ impl Tree {
         if !self.0.applied.read().has_streams() {
             return;
         }
-        let (mut pending, mut lag, mut paused) = (0, 0, 0);
+        let (mut pending, mut lag, mut paused, mut without_worker) = (0, 0, 0, 0);
         for name in self.consumer_names() {
             let consumer = self.consumer(name);
             if let Ok((record, _)) = consumer.own_record() {
@@ -90,12 +97,15 @@ impl Tree {
                 paused += i64::from(!record.paused.is_empty());
                 pending += consumer.pending_streams(&record);
                 lag = lag.max(consumer.lag_seconds(&record));
+                without_worker +=
+                    consumer.state(&record).map_or(0, |state| consumer.items_without_worker(&record, &state));
             }
         }
         let gauges = &self.0.consumers.gauges;
         gauges.pending.set(pending);
         gauges.lag.set(lag);
         gauges.paused.set(paused);
+        gauges.without_worker.set(i64::try_from(without_worker).unwrap_or(i64::MAX));
     }
 }
 

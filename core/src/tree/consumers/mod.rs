@@ -1,17 +1,18 @@
-//! Consumers, which deliver stream items in order to one worker at a time and store their progress.
+//! Consumers, which deliver stream items in order to workers and store their progress.
 //!
 //! Like a stream, a consumer is stored in ordinary keys of its tree. They hold the current worker and a checkpoint for
 //! each stream. A worker's writes to the same tree are committed atomically with the checkpoint, so they happen exactly
 //! once, even across crashes.
 //!
 //! One site, the consumer's home, grants the leases. Each lease has a new epoch, which is used to reject the writes of
-//! earlier workers. A consumer has no task of its own.
+//! earlier workers. Other sites forward their workers' calls to the home. A consumer has no task of its own.
 
 mod checkpoints;
 mod claims;
 mod effects;
 mod handle;
 mod handler;
+mod homes;
 mod keys;
 mod metrics;
 mod operators;
@@ -20,11 +21,13 @@ mod progress;
 mod records;
 mod registry;
 mod settling;
+mod sharing;
 mod source;
 mod stalls;
 mod transfer;
 mod upkeep;
 mod waking;
+mod workers;
 
 #[cfg(test)]
 mod growth_tests;
@@ -41,4 +44,4 @@ pub(super) use metrics::ConsumerMetrics;
 pub use operators::SkippedItem;
 pub(super) use registry::Consumers;
 pub use source::Source;
-pub(super) use transfer::consumer_of_key;
+pub(super) use transfer::current_rows;

@@ -1,4 +1,6 @@
 //! Operator commands for consumers: pause, resume, skip, restart and remove.
+//!
+//! Each command runs on the consumer's home, where it is carried out by the method with the suffix `_here`.
 
 use std::sync::atomic::Ordering;
 
@@ -8,10 +10,12 @@ use super::checkpoints::start;
 use super::claims::unless_changed;
 use super::effects::Outcome;
 use super::handle::{Consumer, check};
-use super::keys::{self, Part};
+use super::homes::{Action, Call};
+use super::keys::{self, ConsumerKeys, LATER_EPOCHS, Part};
 use super::pending::{Found, LostPosition, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
 use super::transfer::INCOMPLETE;
+use super::workers::OPERATOR;
 use crate::error::{Error, ErrorKind};
 use crate::record::Mutation;
 use crate::tree::streams::{StreamPosition, StreamStart, write};
@@ -37,9 +41,21 @@ impl Consumer {
     /// # Errors
     /// Fails like [`claim`](Self::claim).
     pub async fn pause(&self, why: &str) -> Result<(), Error> {
+        self.run_at_home(Call::new(Action::Pause, why)).await.map(drop)
+    }
+
+    pub(super) async fn pause_here(&self, why: &str) -> Result<(), Error> {
         let why = if why.is_empty() { "by an operator" } else { why };
         self.check_loaded()?;
-        self.change(|record| why.clone_into(&mut record.paused)).await
+        self.change(|record| {
+            // A running consumer is not stopped in a stream that was deleted after one of its items failed.
+            let is_deleted = |path: &str| matches!(self.tree.stream(path).beginning(), Ok(None));
+            if record.paused.is_empty() && !record.stopped_at.is_empty() && is_deleted(&record.stopped_at) {
+                record.stopped_at.clear();
+            }
+            why.clone_into(&mut record.paused);
+        })
+        .await
     }
 
     /// Resumes the consumer at the item where it stopped, and resets that item's attempt and failure counts.
@@ -48,6 +64,10 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim). Returns `Conflict` if the consumer has lost its position, because it would
     /// pause again at once. Use [`restart`](Self::restart) in that case.
     pub async fn resume(&self) -> Result<(), Error> {
+        self.run_at_home(Call::new(Action::Resume, "")).await.map(drop)
+    }
+
+    pub(super) async fn resume_here(&self) -> Result<(), Error> {
         self.check_loaded()?;
         let (record, _) = self.own_record()?;
         self.look_through(&record).await?;
@@ -55,15 +75,17 @@ impl Consumer {
         if let Next::FellOff(lost) = &next {
             return Err(self.needs_restart(lost));
         }
-        if let Next::Item(Found { path, mut checkpoint, .. }) = next {
-            let seen = self.checkpoint(&path)?.1;
+        if let Next::Item(Found { path, .. }) = next
+            && let (mut checkpoint, seen @ Some(_)) = self.checkpoint(&path)?
+        {
             (checkpoint.attempts, checkpoint.failures, checkpoint.retry_ms) = (0, 0, 0);
-            let key = keys::of_checkpoint(&self.name, &path);
+            let key = self.keys.checkpoint(&path);
             // If a worker has settled the item in the meantime, there is nothing to reset.
             self.write_if(vec![(key.clone(), seen)], vec![(key, write(&checkpoint))]).await?;
         }
         self.change(|record| {
             record.paused.clear();
+            record.stopped_at.clear();
             record.is_woken = false;
         })
         .await
@@ -73,12 +95,16 @@ impl Consumer {
     ///
     /// The item stays in its stream, and [`skipped`](Self::skipped) lists it with `reason`. A worker that is processing
     /// the item loses its lease. If the next items were trimmed, all of them are skipped, and the last one is returned
-    /// and listed.
+    /// and listed. If a shared consumer is not paused at an item, this skips the item that a worker has had the longest.
     ///
     /// # Errors
     /// Fails like [`claim`](Self::claim). Returns `NotFound` if there is no next item, and `Conflict` if the consumer's
     /// position was rolled back or the stream in which it stopped was deleted.
     pub async fn skip(&self, reason: &str) -> Result<StreamPosition, Error> {
+        self.run_at_home(Call::new(Action::Skip, reason)).await?.skipped()
+    }
+
+    pub(super) async fn skip_here(&self, reason: &str) -> Result<StreamPosition, Error> {
         self.check_loaded()?;
         let (mut record, bytes) = self.own_record()?;
         self.look_through(&record).await?;
@@ -101,15 +127,18 @@ impl Consumer {
             Next::Nothing => return Err(Error::new(ErrorKind::NotFound, "there is no item to skip")),
         };
         record.paused.clear();
-        record.lease("an operator", self.least_epoch());
-        let epoch = record.epoch;
-        if !self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await? {
-            return Err(Error::new(
-                ErrorKind::Conflict,
-                "the consumer was changed concurrently; check its state before you retry",
-            ));
-        }
-        self.settle(epoch, (&path, position), &Outcome::DeadLetter(reason), Batch::new(), false).await?;
+        let epoch = if record.is_shared {
+            self.seize_stream(&record, bytes, &path).await?
+        } else {
+            self.add_departures(&mut record);
+            record.release(self.tree.0.clock.shown_millis());
+            record.lease(OPERATOR, self.least_epoch());
+            let values = vec![(self.key(), write(&record))];
+            self.write_if(vec![(self.key(), Some(bytes))], values).await?.then_some(record.epoch)
+        };
+        let changed = "the consumer was changed concurrently; check its state before you retry";
+        let epoch = epoch.ok_or_else(|| Error::new(ErrorKind::Conflict, changed))?;
+        self.settle_here(epoch, (&path, position), &Outcome::DeadLetter(reason), Batch::new(), false).await?;
         Ok(position)
     }
 
@@ -130,7 +159,7 @@ impl Consumer {
     }
 
     /// Fails while the consumer is half imported. Changing its pause would make the next load skip its other positions.
-    fn check_loaded(&self) -> Result<(), Error> {
+    pub(super) fn check_loaded(&self) -> Result<(), Error> {
         if self.own_record()?.0.paused == INCOMPLETE {
             return Err(Error::new(ErrorKind::Conflict, format!("consumer {:?}: {INCOMPLETE}", self.name)));
         }
@@ -151,6 +180,10 @@ impl Consumer {
     /// Fails like [`claim`](Self::claim), and returns `Invalid` if the consumer does not read the stream or the stream
     /// has no such position.
     pub async fn restart(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
+        self.run_at_home(Call::new(Action::Restart, "").about(path, behind)).await.map(drop)
+    }
+
+    pub(super) async fn restart_here(&self, path: &str, behind: Option<StreamPosition>) -> Result<(), Error> {
         self.check_loaded()?;
         if !self.own_record()?.0.options().source.has(path) {
             let message = format!("consumer {:?} does not read the stream {path:?}", self.name);
@@ -169,16 +202,16 @@ impl Consumer {
         let epoch = loop {
             let (mut record, bytes) = self.own_record()?;
             record.paused.clear();
-            record.holder.clear();
+            record.passed_item_of(path);
+            self.add_departures(&mut record);
+            record.release(self.tree.0.clock.shown_millis());
             record.is_woken = false;
-            let values = vec![
-                (self.key(), write(&record)),
-                (keys::of_checkpoint(&self.name, path), checkpoint.clone()),
-            ];
+            let values = vec![(self.key(), write(&record)), (self.keys.checkpoint(path), checkpoint.clone())];
             if self.write_if(vec![(self.key(), Some(bytes))], values).await? {
                 break record.epoch;
             }
         };
+        self.slot.leases.lock().remove(path);
         if self.own_record()?.0.options().source.is_like(path) {
             self.slot.pending.lock().insert(path.into());
         }
@@ -196,6 +229,10 @@ impl Consumer {
     /// # Errors
     /// Fails like [`create`](Self::create).
     pub async fn change_streams(&self, add: &[String], remove: &[String]) -> Result<(), Error> {
+        self.run_at_home(Call::to_change_streams(add, remove)).await.map(drop)
+    }
+
+    pub(super) async fn change_streams_here(&self, add: &[String], remove: &[String]) -> Result<(), Error> {
         loop {
             let (mut record, bytes) = self.own_record()?;
             let before = record.options().source;
@@ -205,8 +242,7 @@ impl Consumer {
             let mut values: Vec<(Bytes, Bytes)> = vec![(self.key(), write(&record))];
             for path in record.options().source.paths().iter().filter(|path| !before.has(path)) {
                 if let Some(info) = self.tree.stream(path.as_str()).info()? {
-                    values
-                        .push((keys::of_checkpoint(&self.name, path), write(&Checkpoint::behind(info.last))));
+                    values.push((self.keys.checkpoint(path), write(&Checkpoint::behind(info.last))));
                 }
             }
             if self.write_if(vec![(self.key(), Some(bytes))], values).await? {
@@ -225,12 +261,20 @@ impl Consumer {
     /// # Errors
     /// Fails like [`claim`](Self::claim).
     pub async fn remove(&self) -> Result<(), Error> {
+        self.run_at_home(Call::new(Action::Remove, "")).await.map(drop)
+    }
+
+    pub(super) async fn remove_here(&self) -> Result<(), Error> {
         let (record, bytes) = self.own_record()?;
-        let from = keys::of_checkpoint(&self.name, "");
-        let behind = [&keys::of_prefix(&self.name)[..], &[1]].concat();
-        let mutations = vec![Mutation::delete(self.key()), Mutation::delete_range(from, behind)];
+        let first = ConsumerKeys::new(&self.name, None).record;
+        let mut mutations = vec![Mutation::delete(self.key()), keys::delete_below(&first)];
+        if self.keys.epoch.is_some() {
+            // Remove the keys of all epochs. The records of the failovers stay.
+            mutations.push(Mutation::delete(first));
+            mutations.push(keys::delete_below(&keys::of_prefix(LATER_EPOCHS, &self.name)));
+        }
         let (write, _) = unless_changed(vec![(self.key(), Some(bytes))], mutations);
-        self.tree.0.consumers.removed.fetch_max(record.epoch, Ordering::AcqRel);
+        self.tree.0.consumers.issued.fetch_max(record.epoch, Ordering::AcqRel);
         self.tree.append_if(&write).await?;
         self.given_back(record.epoch);
         Ok(())
@@ -241,8 +285,8 @@ impl Consumer {
     /// # Errors
     /// Returns `Conflict` if the list was written by a newer version of Tidewire.
     pub fn skipped(&self, limit: usize) -> Result<Vec<SkippedItem>, Error> {
-        let items = self.rows(keys::of_checkpoint(&self.name, "").into()).filter_map(|row| {
-            let (_, Part::Skipped(path, position)) = keys::parse(&row.key)? else { return None };
+        let items = self.rows(self.current().keys.checkpoint("").into()).filter_map(|row| {
+            let (.., Part::Skipped(path, position)) = keys::parse(&row.key)? else { return None };
             let item =
                 |Skipped { reason, at_ms }| SkippedItem { stream: path.to_owned(), position, reason, at_ms };
             Some(read(&self.name, &row.value).map(item))

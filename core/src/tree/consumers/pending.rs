@@ -14,7 +14,7 @@ use crate::id::SeedNumber;
 use crate::tree::streams::{StreamInfo, StreamItem, StreamPosition, StreamStart};
 
 /// The maximum number of consecutive items from one stream while other streams have pending items.
-const IN_A_ROW: u32 = 100;
+pub(super) const IN_A_ROW: u32 = 100;
 
 /// The next item, with the consumer's checkpoint in its stream.
 pub(super) struct Found {
@@ -136,6 +136,13 @@ impl Consumer {
 
     /// Returns the item that a worker has, even if its stream has used up its turn, and otherwise the next item.
     pub(super) fn leased_or_next(&self, record: &ConsumerRecord) -> Result<Next, Error> {
+        // Of several workers, the operator means the slowest, unless an item has failed or a position is lost.
+        if let Some((path, ..)) = self.slowest_lease(record) {
+            return match self.next(record, None)? {
+                Next::Item(found) if !found.has_failed() => self.next_in(record, path, None),
+                next => Ok(next),
+            };
+        }
         let latest = self.slot.turn.lock().0.clone();
         if !record.holder.is_empty()
             && !latest.is_empty()
@@ -177,7 +184,7 @@ impl Consumer {
     }
 
     /// Finds the next item in one stream.
-    fn next_in(
+    pub(super) fn next_in(
         &self,
         record: &ConsumerRecord,
         path: Arc<str>,

@@ -39,7 +39,7 @@ fn info(consumer: &Consumer) -> ConsumerInfo {
 /// Lets the background task run, and returns the number of keys that the consumer has in addition to its record.
 async fn progress_keys(tree: &Tree) -> usize {
     tokio::time::sleep(Duration::from_secs(1)).await;
-    tree.scan(&keys::of_checkpoint("c", ""), None, usize::MAX).len()
+    tree.scan(&keys::ConsumerKeys::new("c", None).checkpoint(""), None, usize::MAX).len()
 }
 
 #[tokio::test(start_paused = true)]
@@ -157,7 +157,7 @@ async fn a_new_stream_at_a_used_path_is_read_from_its_first_item() {
         let consumer = created(&tree, source).await;
         append(&tree, "s", 0..3).await;
         drain(&consumer).await;
-        let key = keys::of_checkpoint("c", "s");
+        let key = keys::ConsumerKeys::new("c", None).checkpoint("s");
         let old = tree.get(&key).expect("a checkpoint").value;
         tree.stream("s").delete().await.expect("deleted");
         append(&tree, "s", 0..2).await;

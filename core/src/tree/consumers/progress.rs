@@ -16,14 +16,26 @@ impl Consumer {
     /// Returns `Conflict` if the consumer was written by a newer version of Tidewire, and `NotFound` if the tree was
     /// deleted.
     pub fn info(&self) -> Result<Option<ConsumerInfo>, Error> {
-        let Some((record, _)) = self.record()? else { return Ok(None) };
+        self.current().describe()
+    }
+
+    /// Like [`info`](Self::info), for the epoch of this handle.
+    pub(super) fn describe(&self) -> Result<Option<ConsumerInfo>, Error> {
+        let Some((mut record, _)) = self.record()? else { return Ok(None) };
+        if self.is_home(&record) {
+            self.add_departures(&mut record);
+        }
+        let (state, has_left) = (self.state(&record)?, !record.last_worker.is_empty());
         let mut info = ConsumerInfo {
             name: self.name.to_string(),
             home: record.home.clone(),
             options: record.options(),
             created_ms: record.created_ms,
             epoch: record.epoch,
-            state: self.state(&record)?,
+            last_worker: has_left.then(|| record.last_worker.clone()),
+            worker_left_ms: has_left.then_some(record.left_ms),
+            items_without_worker: self.items_without_worker(&record, &state),
+            state,
             failed_in: None,
             fell_off_in: None,
         };
@@ -43,10 +55,16 @@ impl Consumer {
         if !record.paused.is_empty() {
             return Ok(ConsumerState::Paused(record.paused.clone()));
         }
-        if !record.holder.is_empty() && (!self.is_home(record) || self.is_alive(record)) {
+        let is_active = || if self.is_home(record) { self.is_alive(record) } else { !record.is_abandoned };
+        if !record.holder.is_empty() && is_active() {
             return Ok(ConsumerState::Leased(record.holder.clone()));
         }
         self.look_through_now(record);
+        if record.is_shared
+            && let Some(workers) = self.stream_workers(record)
+        {
+            return Ok(ConsumerState::Leased(workers));
+        }
         Ok(match self.next(record, None)? {
             Next::Item(Found { path, checkpoint, .. })
                 if checkpoint.retry_ms > self.tree.0.clock.shown_millis() =>
@@ -59,13 +77,13 @@ impl Consumer {
         })
     }
 
-    /// Returns the consumer's progress in up to `limit` streams. Streams with pending items come first.
+    /// Returns the consumer's progress in up to `limit` streams. Streams with pending items come first. Other
+    /// sites than the home report the progress that has been replicated to them.
     ///
     /// # Errors
-    /// Fails like [`info`](Self::info). Returns `NotFound` if the consumer does not exist, and `Unavailable` if this
-    /// site is not its home.
+    /// Fails like [`info`](Self::info). Returns `NotFound` if the consumer does not exist.
     pub async fn streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
-        self.list_streams(limit, true).await
+        self.current().list_streams(limit, true).await
     }
 
     /// Like [`streams`](Self::streams), but leaves out the streams of the pattern that never had an item for the
@@ -74,11 +92,21 @@ impl Consumer {
     /// # Errors
     /// Fails like [`streams`](Self::streams).
     pub async fn active_streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
-        self.list_streams(limit, false).await
+        self.current().list_streams(limit, false).await
+    }
+
+    /// Returns the consumer's progress in one stream.
+    ///
+    /// # Errors
+    /// Fails like [`streams`](Self::streams).
+    pub fn stream(&self, path: &str) -> Result<ConsumerStream, Error> {
+        let this = self.current();
+        let (record, _) = this.existing_record()?;
+        this.progress(&record, path, record.options().source.lists(path))
     }
 
     async fn list_streams(&self, limit: usize, with_unused: bool) -> Result<Vec<ConsumerStream>, Error> {
-        let (record, _) = self.own_record()?;
+        let (record, _) = self.existing_record()?;
         self.look_through(&record).await?;
         let (source, mut found) = (record.options().source, BTreeMap::new());
         let mut in_turn = self.in_turn(&source);

@@ -1,11 +1,13 @@
 //! The values of a consumer's keys.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use prost::Message;
 
 use super::handle::ConsumerOptions;
 use super::source::Source;
+use super::workers::OPERATOR;
 use crate::error::Error;
 use crate::tree::streams::{self, StreamEpoch, StreamPosition};
 
@@ -51,12 +53,41 @@ pub(super) struct ConsumerRecord {
     /// The reason for the pause, or empty if the consumer is not paused.
     #[prost(string, tag = "12")]
     pub(super) paused: String,
-    /// The stream in which an item failed or the position was lost most recently. It is served first.
+    /// The stream in which an item failed or the position was lost, until the consumer gets past it. It is served first.
     #[prost(string, tag = "13")]
     pub(super) stopped_at: String,
     /// The starting points are stored as checkpoints, so a stream without a checkpoint is owed from its first item.
     #[prost(bool, tag = "14")]
     pub(super) is_anchored: bool,
+    /// The number of times that the home has changed.
+    #[prost(uint64, tag = "15")]
+    pub(super) moves: u64,
+    /// A failover has begun a later epoch, so no lease may be granted in this one.
+    #[prost(bool, tag = "16")]
+    pub(super) is_superseded: bool,
+    /// Each stream has its own lease, which is stored in its checkpoint. `holder` is then always empty.
+    #[prost(bool, tag = "17")]
+    pub(super) is_shared: bool,
+    /// The last worker that released its lease or let it expire, or empty if there is none.
+    #[prost(string, tag = "18")]
+    pub(super) last_worker: String,
+    /// The time when that worker left, in milliseconds since 1970.
+    #[prost(uint64, tag = "19")]
+    pub(super) left_ms: u64,
+    /// The lease of `holder` has expired.
+    #[prost(bool, tag = "20")]
+    pub(super) is_abandoned: bool,
+}
+
+/// The fields of a [`ConsumerRecord`] that decide where and how a call runs. They are cheap to decode.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Placement {
+    #[prost(string, tag = "1")]
+    pub(super) home: String,
+    #[prost(uint64, tag = "15")]
+    pub(super) moves: u64,
+    #[prost(bool, tag = "17")]
+    pub(super) is_shared: bool,
 }
 
 impl ConsumerRecord {
@@ -64,6 +95,7 @@ impl ConsumerRecord {
         let ConsumerOptions { source, lease_millis, wake_stream, description } = options;
         Self {
             home: home.to_owned(),
+            is_shared: source.is_shared,
             streams: source.streams,
             pattern: source.pattern,
             passed,
@@ -78,8 +110,29 @@ impl ConsumerRecord {
     /// Returns the options of the consumer.
     pub(super) fn options(&self) -> ConsumerOptions {
         let Self { streams, pattern, passed, wake_stream, description, .. } = self.clone();
-        let source = Source { streams, pattern, is_from_now: !passed.is_empty() };
+        let source = Source { streams, pattern, is_from_now: !passed.is_empty(), is_shared: self.is_shared };
         ConsumerOptions { source, lease_millis: self.lease_millis, wake_stream, description }
+    }
+
+    /// Returns how long an inactive worker keeps its lease.
+    pub(super) fn lease_duration(&self) -> Duration {
+        Duration::from_millis(self.lease_millis)
+    }
+
+    /// Ends the lease, and records its holder as the last worker.
+    pub(super) fn release(&mut self, now_ms: u64) {
+        let (holder, was_abandoned) =
+            (std::mem::take(&mut self.holder), std::mem::take(&mut self.is_abandoned));
+        if !holder.is_empty() && holder != OPERATOR && !was_abandoned {
+            (self.last_worker, self.left_ms) = (holder, now_ms);
+        }
+    }
+
+    /// Notes that the consumer has got past its next item in a stream, so it is no longer stopped there.
+    pub(super) fn passed_item_of(&mut self, path: &str) {
+        if self.stopped_at == path {
+            self.stopped_at.clear();
+        }
     }
 
     /// Adds and removes streams that are listed by path.
@@ -89,13 +142,13 @@ impl ConsumerRecord {
         self.streams.retain(|path| !remove.contains(path));
     }
 
-    /// Grants the lease to `holder`, or releases it if `holder` is empty. Epochs only increase, even across the removal
-    /// of a consumer with the same name.
+    /// Grants the lease to `holder`. Epochs only increase, even across the removal of a consumer with the same name.
     pub(super) fn lease(&mut self, holder: &str, least_epoch: u64) {
         if !holder.is_empty() && !std::mem::take(&mut self.is_woken) {
             self.epoch = (self.epoch + 1).max(least_epoch);
         }
         holder.clone_into(&mut self.holder);
+        self.is_abandoned = false;
     }
 }
 
@@ -119,6 +172,12 @@ pub(super) struct Checkpoint {
     /// The reason for the latest failure.
     #[prost(string, tag = "6")]
     pub(super) error: String,
+    /// In a shared consumer, the worker that holds the lease on the stream, or empty if there is none.
+    #[prost(string, tag = "7")]
+    pub(super) holder: String,
+    /// The epoch of that lease.
+    #[prost(uint64, tag = "8")]
+    pub(super) lease: u64,
 }
 
 impl Checkpoint {
@@ -130,6 +189,11 @@ impl Checkpoint {
     /// Moves the checkpoint, and keeps its attempts and failures.
     pub(super) fn set_position(&mut self, position: StreamPosition) {
         (self.epoch, self.number) = (position.epoch.to_bytes().to_vec(), position.number);
+    }
+
+    /// Stores the lease on the stream. An empty `holder` removes it.
+    pub(super) fn set_lease(&mut self, holder: &str, epoch: u64) {
+        (self.holder, self.lease) = (holder.to_owned(), epoch);
     }
 
     /// The position before the next item, or `None` if the consumer has not started with the stream.

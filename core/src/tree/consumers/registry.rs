@@ -4,17 +4,20 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::handle::ConsumerOptions;
 use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
+use super::records::Placement;
+use super::sharing::StreamLease;
 use super::stalls::WorkerActivity;
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
 use crate::record::{Group, Kind};
-use crate::tree::streams::{Stream, path_of_state};
+use crate::tree::streams::{Stream, path_of_state, read};
 
 /// The liveness of the worker that holds a lease.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +42,14 @@ pub(super) struct Slot {
     /// Changes when an item arrives or an operator changes the consumer.
     pub(super) moved: Latest<u64>,
     pub(super) life: Mutex<Option<Life>>,
+    /// The leases of a shared consumer, by stream.
+    pub(super) leases: Mutex<BTreeMap<Arc<str>, StreamLease>>,
+    /// The last worker that left a shared consumer, and the time in milliseconds since 1970.
+    pub(super) last_worker: Mutex<Option<(String, u64)>>,
+    /// The key of the consumer's record and its number of moves, as they were last read.
+    placement: Mutex<(Bytes, u64)>,
+    /// Held while this site takes the consumer over.
+    pub(super) taking_over: tokio::sync::Mutex<()>,
     /// The stream that was served last, and how often in a row.
     pub(super) turn: Mutex<(Arc<str>, u32)>,
     /// Counts the paths that were examined, so that tests can measure the work of a call.
@@ -55,6 +66,10 @@ impl Slot {
             looked: Mutex::default(),
             moved: Latest::new(0),
             life: Mutex::default(),
+            leases: Mutex::default(),
+            last_worker: Mutex::default(),
+            placement: Mutex::default(),
+            taking_over: tokio::sync::Mutex::default(),
             turn: Mutex::new(("".into(), 0)),
             #[cfg(test)]
             examined: AtomicU64::new(0),
@@ -68,7 +83,23 @@ impl Slot {
             self.pending.lock().clear();
             *self.looked.lock() = None;
         }
+        if new.is_none() {
+            self.leases.lock().clear();
+            *self.last_worker.lock() = None;
+        }
         *options = new;
+    }
+
+    /// Notes where the consumer is stored. After a change of its home, the leases in memory are outdated, and any stream
+    /// may be pending again.
+    pub(super) fn follow_home(&self, key: &Bytes, moves: u64) {
+        let mut placement = self.placement.lock();
+        if placement.0 != *key || placement.1 != moves {
+            *placement = (key.clone(), moves);
+            *self.looked.lock() = None;
+            *self.life.lock() = None;
+            self.leases.lock().clear();
+        }
     }
 
     /// Notes that streams have changed. The flag of a path tells whether its stream was deleted.
@@ -111,8 +142,10 @@ pub(in crate::tree) struct Consumers {
     /// Changes when a consumer is added to `due`.
     pub(super) stirred: Latest<u64>,
     pub(super) has_upkeep_task: AtomicBool,
-    /// The greatest lease epoch of the consumers that were removed since the tree was opened.
-    pub(super) removed: AtomicU64,
+    /// The greatest lease epoch, since the tree was opened, of the consumers that are shared or were removed.
+    pub(super) issued: AtomicU64,
+    /// The consumers whose background work fails, with the time of the first failure and the latest error.
+    pub(super) failing: Mutex<BTreeMap<Arc<str>, (Instant, String)>>,
 }
 
 impl Consumers {
@@ -126,7 +159,8 @@ impl Consumers {
             due: Mutex::default(),
             stirred: Latest::new(0),
             has_upkeep_task: AtomicBool::new(false),
-            removed: AtomicU64::new(0),
+            issued: AtomicU64::new(0),
+            failing: Mutex::default(),
         }
     }
 
@@ -191,10 +225,12 @@ impl Consumers {
         for record in group.blocks().iter().flat_map(|framed| framed.block.records().flatten()) {
             if let Some(path) = path_of_state(record.key) {
                 *paths.entry(path).or_default() |= Stream::is_deleted_state(record.value);
-            } else if record.kind == Kind::Delete
-                && let Some((name, Part::Consumer)) = keys::parse(record.key)
-            {
-                self.release(name);
+            } else if let Some((name, _, Part::Consumer)) = keys::parse(record.key) {
+                match record.kind {
+                    Kind::Delete => self.release(name, record.key),
+                    Kind::Set => self.notice_move(name, record.key, record.value),
+                    _ => {}
+                }
             }
         }
         if paths.is_empty() {
@@ -207,10 +243,28 @@ impl Consumers {
         }
     }
 
-    /// Releases the slot of a removed consumer, and wakes its workers so that they notice.
-    fn release(&self, name: &str) {
+    /// Wakes the workers and the background task if a record shows a change of the consumer's home.
+    fn notice_move(&self, name: &str, key: &[u8], value: &[u8]) {
+        let Ok(Placement { moves: moves @ 1.., .. }) = read::<Placement>(name, value) else { return };
+        if let Some(slot) = self.existing.lock().get(name) {
+            let placement = slot.placement.lock().clone();
+            if placement.0 == key && placement.1 == moves {
+                return;
+            }
+            slot.moved.modify(|moved| *moved += 1);
+        }
+        if self.due.lock().insert(name.into()) {
+            self.stirred.modify(|stirred| *stirred += 1);
+        }
+    }
+
+    /// Releases the slot of a removed consumer, and wakes its workers so that they notice. `key` is the deleted record,
+    /// which may belong to an epoch that has ended.
+    fn release(&self, name: &str, key: &[u8]) {
         let mut existing = self.existing.lock();
-        if let Some((name, slot)) = existing.remove_entry(name) {
+        if existing.get(name).is_some_and(|slot| slot.placement.lock().0 == key)
+            && let Some((name, slot)) = existing.remove_entry(name)
+        {
             slot.set_options(None);
             slot.departed.lock().clear();
             self.stir(&name, &slot);

@@ -10,7 +10,7 @@ use super::checkpoints::start;
 use super::claims::{Delivery, MAX_FAILURES, unless_changed};
 use super::effects::Outcome;
 use super::handle::Consumer;
-use super::keys;
+use super::homes::Call;
 use super::pending::{Found, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped};
 use crate::error::{Error, ErrorDetail, ErrorKind};
@@ -25,15 +25,20 @@ const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// A pending write: the values that must be unchanged, and the mutations to apply.
 #[derive(Default)]
-struct Change {
+pub(super) struct Change {
     seen: Vec<(Bytes, Option<Bytes>)>,
-    mutations: Vec<Mutation>,
+    pub(super) mutations: Vec<Mutation>,
 }
 
 impl Change {
-    fn set(&mut self, key: Bytes, seen: Option<Bytes>, value: Bytes) {
+    pub(super) fn set(&mut self, key: Bytes, seen: Option<Bytes>, value: Bytes) {
         self.seen.push((key.clone(), seen));
         self.mutations.push(Mutation::set(key, value));
+    }
+
+    /// Like [`set`](Self::set), but only checks the key if it already has this value.
+    pub(super) fn update(&mut self, key: Bytes, seen: Bytes, value: Bytes) {
+        if seen == value { self.seen.push((key, Some(seen))) } else { self.set(key, Some(seen), value) }
     }
 }
 
@@ -48,6 +53,7 @@ impl Consumer {
     /// - `Conflict` with the detail [`Fenced`](ErrorDetail::Fenced) if the lease has ended.
     /// - `Conflict` without that detail if the item was already settled.
     /// - Any error of [`Tree::commit`](crate::tree::Tree::commit). Nothing was written, and the worker keeps the lease.
+    /// - Like [`claim`](Self::claim), if the consumer's home is another site.
     pub async fn settle(
         &self,
         epoch: u64,
@@ -56,22 +62,35 @@ impl Consumer {
         effects: Batch,
         goes_on: bool,
     ) -> Result<Option<Delivery>, Error> {
+        let this = self.current();
+        let Some(home) = this.remote_home() else {
+            return this.settle_here(epoch, (path, position), outcome, effects, goes_on).await;
+        };
+        let call = Call::to_settle(outcome, effects).about(path, Some(position));
+        Box::pin(home.settle(call.under_lease(epoch, goes_on))).await
+    }
+
+    /// Like [`settle`](Self::settle), but fails if this site is not the home.
+    pub(super) async fn settle_here(
+        &self,
+        epoch: u64,
+        (path, position): (&str, StreamPosition),
+        outcome: &Outcome,
+        effects: Batch,
+        goes_on: bool,
+    ) -> Result<Option<Delivery>, Error> {
+        if self.is_shared() {
+            return self.settle_in_stream(epoch, (path, position), outcome, effects, goes_on).await;
+        }
         loop {
             let (mut record, bytes) = self.held(epoch)?;
-            let is_current = self.check_position(&record, path, position)?;
-            let (mut checkpoint, seen) =
-                if is_current { self.checkpoint(path)? } else { self.stored_checkpoint(path)? };
-            // The checkpoint of a deleted stream is removed or replaced only after its item was settled.
-            let is_later = checkpoint.position().is_some_and(|stored| stored.epoch > position.epoch);
-            let is_forgotten = !is_current && (seen.is_none() || is_later);
-            if is_forgotten || checkpoint.position().is_some_and(|done| done.number >= position.number) {
-                let said = format!("item {} of {path} was already acknowledged or skipped", position.number);
-                return Err(Error::new(ErrorKind::Conflict, said));
-            }
+            let (mut checkpoint, seen) = self.unsettled_checkpoint(&record, path, position)?;
+            record.is_abandoned = false;
             let (mut change, mut next, now) = (Change::default(), None, self.tree.0.clock.shown_millis());
             match outcome {
                 Outcome::Ack | Outcome::DeadLetter(_) => {
                     checkpoint = Checkpoint::behind(position);
+                    record.passed_item_of(path);
                     if goes_on && record.paused.is_empty() {
                         next = self.hand_out(&record, (path, position), &mut checkpoint, &mut change)?;
                     }
@@ -81,27 +100,15 @@ impl Consumer {
                     fail(&mut checkpoint, &mut record, (path, position), (error, *after), now)
                 }
             }
-            if let Outcome::DeadLetter(reason) = outcome {
-                let skipped = Skipped { reason: shortened(reason), at_ms: now };
-                change
-                    .mutations
-                    .push(Mutation::set(keys::of_skipped(&self.name, path, position), write(&skipped)));
+            change.mutations.extend(self.skipped_item((path, position), outcome));
+            change.set(self.keys.checkpoint(path), seen, write(&checkpoint));
+            if next.is_none() {
+                record.release(now);
             }
-            change.set(keys::of_checkpoint(&self.name, path), seen, write(&checkpoint));
-            if next.is_some() {
-                change.seen.push((self.key(), Some(bytes)));
-            } else {
-                record.lease("", 0);
-                change.set(self.key(), Some(bytes), write(&record));
-            }
+            change.update(self.key(), bytes, write(&record));
             let effects = if *outcome == Outcome::Ack { effects.clone() } else { Batch::new() };
             if self.commit(change, effects).await? {
-                if matches!(outcome, Outcome::Ack | Outcome::DeadLetter(_)) {
-                    self.tree.0.consumers.activity.clear(&self.name);
-                }
-                let gauges = &self.tree.0.consumers.gauges;
-                gauges.acknowledged.inc_by(u64::from(*outcome == Outcome::Ack));
-                gauges.failed.inc_by(u64::from(matches!(outcome, Outcome::Retry { .. })));
+                self.count_outcome(outcome);
                 if let Some(next) = &next {
                     if next.stream != path {
                         // Check the previous stream here, because it gets no turn while other streams keep arriving.
@@ -118,6 +125,53 @@ impl Consumer {
         }
     }
 
+    /// Returns the checkpoint before an item, both decoded and as bytes. Fails if the item was already settled.
+    pub(super) fn unsettled_checkpoint(
+        &self,
+        record: &ConsumerRecord,
+        path: &str,
+        position: StreamPosition,
+    ) -> Result<(Checkpoint, Option<Bytes>), Error> {
+        let is_current = self.check_position(record, path, position)?;
+        let (checkpoint, seen) =
+            if is_current { self.checkpoint(path)? } else { self.stored_checkpoint(path)? };
+        // The checkpoint of a deleted stream is removed or replaced only after its item was settled.
+        let is_later = checkpoint.position().is_some_and(|stored| stored.epoch > position.epoch);
+        let is_forgotten = !is_current && (seen.is_none() || is_later);
+        if is_forgotten || checkpoint.position().is_some_and(|done| done.number >= position.number) {
+            let said = format!("item {} of {path} was already acknowledged or skipped", position.number);
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        Ok((checkpoint, seen))
+    }
+
+    /// Returns the write that lists an item as skipped, if that is its outcome.
+    pub(super) fn skipped_item(
+        &self,
+        (path, position): (&str, StreamPosition),
+        outcome: &Outcome,
+    ) -> Option<Mutation> {
+        let Outcome::DeadLetter(reason) = outcome else { return None };
+        let skipped = Skipped { reason: shortened(reason), at_ms: self.tree.0.clock.shown_millis() };
+        Some(Mutation::set(self.keys.skipped(path, position), write(&skipped)))
+    }
+
+    pub(super) fn count_outcome(&self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Ack => self.count_acknowledged(1),
+            Outcome::DeadLetter(_) => self.tree.0.consumers.activity.clear(&self.name),
+            Outcome::Retry { .. } => _ = self.tree.0.consumers.gauges.failed.inc(),
+            Outcome::Release => {}
+        }
+    }
+
+    pub(super) fn count_acknowledged(&self, items: u64) {
+        if items > 0 {
+            self.tree.0.consumers.gauges.acknowledged.inc_by(items);
+            self.tree.0.consumers.activity.clear(&self.name);
+        }
+    }
+
     /// Acknowledges all items up to the given position in each stream of `done`.
     ///
     /// If `is_done` is true, also releases the lease and returns whether more items are pending. Otherwise renews the
@@ -125,35 +179,43 @@ impl Consumer {
     ///
     /// # Errors
     /// Fails like [`settle`](Self::settle). Also returns `Conflict` for a position that the stream does not have, or
-    /// that is before the acknowledged position.
+    /// that is before the acknowledged position, and in a shared consumer for a stream that the lease does not cover.
     pub async fn acknowledge(
         &self,
         epoch: u64,
         done: &[(String, StreamPosition)],
         is_done: bool,
     ) -> Result<bool, Error> {
+        let this = self.current();
+        match this.remote_home() {
+            Some(home) => Box::pin(home.acknowledge(epoch, done, is_done)).await,
+            None => this.acknowledge_here(epoch, done, is_done).await,
+        }
+    }
+
+    /// Like [`acknowledge`](Self::acknowledge), but fails if this site is not the home.
+    pub(super) async fn acknowledge_here(
+        &self,
+        epoch: u64,
+        done: &[(String, StreamPosition)],
+        is_done: bool,
+    ) -> Result<bool, Error> {
+        if self.is_shared() {
+            return self.acknowledge_in_stream(epoch, done, is_done).await;
+        }
         loop {
             let (mut record, bytes) = self.held(epoch)?;
             let (mut change, mut items) = (Change::default(), 0);
             let furthest = self.furthest_positions(&record, done)?;
             for (&path, position) in &furthest {
-                let (checkpoint, seen) = self.checkpoint(path)?;
-                if checkpoint.position().is_some_and(|before| before.number > position.number) {
-                    let said = format!("{position} of stream {path:?} is before the acknowledged position");
-                    return Err(Error::new(ErrorKind::Conflict, said));
+                let (checkpoint, seen, passed) = self.advanced(&record, (path, *position), is_done)?;
+                if passed > 0 {
+                    record.passed_item_of(path);
                 }
-                let stream = self.tree.stream(path);
-                let (first, last) = stream.info()?.map_or((0, 0), |info| (info.first, info.last.number));
-                let before = match start(&record, &stream, &checkpoint)? {
-                    StreamStart::Behind(position) => position.number,
-                    StreamStart::After(number) => number,
-                    _ => first.saturating_sub(1),
-                };
-                items += position.number.saturating_sub(before);
-                let mut checkpoint = Checkpoint::behind(*position);
-                checkpoint.attempts = u32::from(!is_done && position.number < last);
-                change.set(keys::of_checkpoint(&self.name, path), seen, write(&checkpoint));
+                items += passed;
+                change.set(self.keys.checkpoint(path), seen, write(&checkpoint));
             }
+            record.is_abandoned = false;
             if is_done {
                 // An item that was delivered but not processed does not count as an attempt.
                 if let Next::Item(Found { path, mut checkpoint, .. }) = self.next(&record, None)?
@@ -162,19 +224,14 @@ impl Consumer {
                 {
                     checkpoint.attempts -= 1;
                     let seen = self.checkpoint(&path)?.1;
-                    change.set(keys::of_checkpoint(&self.name, &path), seen, write(&checkpoint));
+                    change.set(self.keys.checkpoint(&path), seen, write(&checkpoint));
                 }
-                record.lease("", 0);
-                change.set(self.key(), Some(bytes), write(&record));
-            } else {
-                change.seen.push((self.key(), Some(bytes)));
+                record.release(self.tree.0.clock.shown_millis());
             }
+            change.update(self.key(), bytes, write(&record));
             if change.mutations.is_empty() || self.commit(change, Batch::new()).await? {
-                self.tree.0.consumers.gauges.acknowledged.inc_by(items);
+                self.count_acknowledged(items);
                 furthest.keys().for_each(|path| self.unlist(&record, path));
-                if items > 0 {
-                    self.tree.0.consumers.activity.clear(&self.name);
-                }
                 if !is_done {
                     self.lives(&record);
                     return Ok(false);
@@ -185,8 +242,33 @@ impl Consumer {
         }
     }
 
+    /// Returns the checkpoint after an acknowledged position, the stored bytes that it replaces, and the number of items
+    /// between the two.
+    pub(super) fn advanced(
+        &self,
+        record: &ConsumerRecord,
+        (path, position): (&str, StreamPosition),
+        is_done: bool,
+    ) -> Result<(Checkpoint, Option<Bytes>, u64), Error> {
+        let (checkpoint, seen) = self.checkpoint(path)?;
+        if checkpoint.position().is_some_and(|before| before.number > position.number) {
+            let said = format!("{position} of stream {path:?} is before the acknowledged position");
+            return Err(Error::new(ErrorKind::Conflict, said));
+        }
+        let stream = self.tree.stream(path);
+        let (first, last) = stream.info()?.map_or((0, 0), |info| (info.first, info.last.number));
+        let before = match start(record, &stream, &checkpoint)? {
+            StreamStart::Behind(position) => position.number,
+            StreamStart::After(number) => number,
+            _ => first.saturating_sub(1),
+        };
+        let mut checkpoint = Checkpoint::behind(position);
+        checkpoint.attempts = u32::from(!is_done && position.number < last);
+        Ok((checkpoint, seen, position.number.saturating_sub(before)))
+    }
+
     /// Checks the positions in `done`, and returns the furthest one in each stream that still exists.
-    fn furthest_positions<'a>(
+    pub(super) fn furthest_positions<'a>(
         &self,
         record: &ConsumerRecord,
         done: &'a [(String, StreamPosition)],
@@ -221,13 +303,13 @@ impl Consumer {
             *checkpoint = at;
         } else {
             let seen = self.checkpoint(&path)?.1;
-            change.set(keys::of_checkpoint(&self.name, &path), seen, write(&at));
+            change.set(self.keys.checkpoint(&path), seen, write(&at));
         }
         Ok(Some(Delivery { stream: path.to_string(), item, attempt: 1 }))
     }
 
     /// Commits a change with its effects. Returns false if the consumer was changed concurrently.
-    async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
+    pub(super) async fn commit(&self, change: Change, effects: Batch) -> Result<bool, Error> {
         self.tree.check_mutations(&change.mutations)?;
         let (write, has_changed) = unless_changed(change.seen, change.mutations);
         match self.tree.commit_with(effects, Some(write)).await {
@@ -244,6 +326,7 @@ impl Consumer {
 
     /// Wakes waiting workers after the lease was released, so that they notice items that arrived during the lease.
     pub(super) fn given_back(&self, epoch: u64) {
+        self.drop_lease_anywhere(epoch);
         let mut life = self.slot.life.lock();
         if life.is_some_and(|life| life.epoch == epoch) {
             *life = None;
@@ -254,7 +337,7 @@ impl Consumer {
 }
 
 /// Records a failed attempt, and pauses the consumer after too many failures.
-fn fail(
+pub(super) fn fail(
     checkpoint: &mut Checkpoint,
     record: &mut ConsumerRecord,
     (path, position): (&str, StreamPosition),

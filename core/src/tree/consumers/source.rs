@@ -15,6 +15,7 @@ pub struct Source {
     pub(super) streams: Vec<String>,
     pub(super) pattern: String,
     pub(super) is_from_now: bool,
+    pub(super) is_shared: bool,
 }
 
 impl Source {
@@ -39,6 +40,19 @@ impl Source {
     pub fn from_now(mut self) -> Self {
         self.is_from_now = true;
         self
+    }
+
+    /// Leases each stream separately, so that several workers can share the consumer. Each stream is still processed in
+    /// order, by one worker at a time.
+    #[must_use]
+    pub fn shared(mut self) -> Self {
+        self.is_shared = true;
+        self
+    }
+
+    /// Returns whether each stream is leased separately.
+    pub fn is_shared(&self) -> bool {
+        self.is_shared
     }
 
     /// Also selects the streams that match `pattern`. Replaces any earlier pattern.
@@ -66,6 +80,21 @@ impl Source {
     /// Returns whether the source includes the stream with this path.
     pub fn has(&self, path: &str) -> bool {
         self.lists(path) || self.is_like(path)
+    }
+
+    /// Returns whether the source can include a stream whose path starts with `prefix`. For a pattern, only the text
+    /// before its first star is considered.
+    #[doc(hidden)]
+    pub fn overlaps(&self, prefix: &str) -> bool {
+        let may_match = self.prefix().starts_with(prefix) || prefix.starts_with(self.prefix());
+        self.streams.iter().any(|path| path.starts_with(prefix)) || self.like().is_some() && may_match
+    }
+
+    /// Returns whether the paths of all streams of the source start with `prefix`.
+    #[doc(hidden)]
+    pub fn is_within(&self, prefix: &str) -> bool {
+        self.streams.iter().all(|path| path.starts_with(prefix))
+            && (self.like().is_none() || self.prefix().starts_with(prefix))
     }
 
     /// Returns whether a path is listed explicitly.

@@ -53,7 +53,32 @@ impl Tree {
             let (state, waited) = (self.consumer(&*name).busy_state(activity)?, activity.first.elapsed());
             (waited >= after).then(|| (name.to_string(), waited, state))
         });
-        stalled.collect()
+        let mut stalled: Vec<_> = stalled.collect();
+        // In a shared consumer, the progress of other streams must not hide a worker that hangs.
+        let slots = self.0.consumers.existing.lock().clone();
+        for (name, _) in slots.iter().filter(|(_, slot)| !slot.leases.lock().is_empty()) {
+            let consumer = self.consumer(&**name);
+            let slowest = consumer.own_record().ok().and_then(|(record, _)| consumer.slowest_lease(&record));
+            if let Some((_, worker, waited)) = slowest.filter(|(.., waited)| *waited >= after) {
+                stalled.retain(|(other, ..)| **other != **name);
+                stalled.push((name.to_string(), waited, ConsumerState::Leased(worker)));
+            }
+        }
+        stalled
+    }
+
+    /// Returns the name, the time since the first failure and the error of each consumer whose background work, such as
+    /// announcing a lease, has been failing for `after`.
+    ///
+    /// Call it every few seconds. It also starts the background task on a site that received its first consumer from a
+    /// peer, so that the task is running when a consumer moves here.
+    #[doc(hidden)]
+    pub fn failing_consumers(&self, after: Duration) -> Vec<(String, Duration, String)> {
+        self.announce_again();
+        let failing = self.0.consumers.failing.lock();
+        let failing =
+            failing.iter().map(|(name, (since, error))| (name.to_string(), since.elapsed(), error.clone()));
+        failing.filter(|(_, waited, _)| *waited >= after).collect()
     }
 }
 

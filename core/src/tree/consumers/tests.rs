@@ -54,11 +54,16 @@ fn keys_and_values_are_these_bytes_for_ever() {
     let epoch = b"\0\0\0\0\0\0\x01\x02\xa1\xa2\xa3\xa4";
     let position = StreamPosition { epoch: StreamEpoch::from_bytes(epoch).expect("whole"), number: 7 };
     let prefix = b"\xff\x8f\xf0\x6a\x43\xaa\x9d\xfccbilling";
-    assert_eq!(keys::of_consumer("billing"), &prefix[..]);
+    let first = keys::ConsumerKeys::new("billing", None);
+    assert_eq!(first.record, &prefix[..]);
+    let later = [&prefix[..8], b"Cbilling\0", epoch, b"\0mail/eu"].concat();
+    assert_eq!(keys::ConsumerKeys::new("billing", Some(position.epoch)).checkpoint("mail/eu"), later);
+    let failover = [&prefix[..8], b"Hbilling\0", epoch].concat();
+    assert_eq!(keys::of_epoch(keys::FAILOVERS, "billing", position.epoch), failover);
     let checkpoint = [&prefix[..], b"\0mail/eu"].concat();
-    assert_eq!(keys::of_checkpoint("billing", "mail/eu"), checkpoint);
+    assert_eq!(first.checkpoint("mail/eu"), checkpoint);
     let skipped = [&checkpoint[..], b"\0", epoch, b"\0\0\0\0\0\0\0\x07"].concat();
-    assert_eq!(keys::of_skipped("billing", "mail/eu", position), skipped);
+    assert_eq!(first.skipped("mail/eu", position), skipped);
     let mut at = Checkpoint::behind(position);
     (at.attempts, at.failures, at.retry_ms, at.error) = (2, 1, 9, "no".into());
     assert_eq!(

@@ -7,8 +7,10 @@ use prost::Message;
 
 use super::checkpoints::start;
 use super::handle::{Consumer, check};
-use super::keys::{self, Part};
+use super::homes::stored_rank;
+use super::keys::{self, ConsumerKeys, Part};
 use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
+use super::sharing::without_lease;
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::tree::read::token::Token;
@@ -33,9 +35,27 @@ struct ConsumerPart {
     is_last: bool,
 }
 
-/// Returns the name of the consumer that `key` belongs to, and the length of the key's prefix that names the consumer.
-pub(in crate::tree) fn consumer_of_key(key: &[u8]) -> Option<(&str, usize)> {
-    keys::parse(key).map(|(name, _)| (name, keys::of_prefix(name).len()))
+/// Selects the rows of each consumer's current epoch, in name order. `rows` have their full keys, and the returned rows
+/// only the part after the key of the consumer's record.
+pub(in crate::tree) fn current_rows(rows: &[StoredRow]) -> Vec<(String, Vec<StoredRow>)> {
+    let parsed = || rows.iter().filter_map(|row| Some((keys::parse(&row.suffix)?, row)));
+    let mut winners = BTreeMap::new();
+    for ((name, epoch, part), row) in parsed() {
+        if let (Some(epoch), Part::Failover) = (epoch, part) {
+            let ranked = (stored_rank(&row.value), epoch);
+            let winner = winners.entry(name).or_insert(ranked);
+            *winner = ranked.max(*winner);
+        }
+    }
+    let mut consumers = BTreeMap::<&str, (ConsumerKeys, Vec<StoredRow>)>::new();
+    for ((name, ..), row) in parsed() {
+        let current = || ConsumerKeys::new(name, winners.get(name).map(|(_, epoch)| *epoch));
+        let (keys, selected) = consumers.entry(name).or_insert_with(|| (current(), Vec::new()));
+        if row.suffix.starts_with(&keys.record) {
+            selected.push(StoredRow { suffix: row.suffix.slice(keys.record.len()..), ..row.clone() });
+        }
+    }
+    consumers.into_iter().map(|(name, (_, rows))| (name.to_owned(), rows)).collect()
 }
 
 impl Consumer {
@@ -72,7 +92,7 @@ impl Consumer {
         let (source, prefix_bytes) = (record.options().source, self.key().len());
         let matching = self.paths_near_pattern(&source);
         for path in matching.filter(|path| source.is_like(path)).chain(source.paths().iter().cloned()) {
-            let suffix = keys::of_checkpoint(&self.name, &path).slice(prefix_bytes..);
+            let suffix = self.keys.checkpoint(&path).slice(prefix_bytes..);
             let stored = rows.get(&suffix).map(|value| read::<Checkpoint>(&self.name, value)).transpose()?;
             let mut checkpoint = stored.unwrap_or_default();
             if checkpoint.position().is_none()
@@ -95,7 +115,7 @@ impl Consumer {
         }
         self.tree.identity().cluster.as_str().clone_into(&mut record.home);
         record.holder.clear();
-        record.is_woken = false;
+        (record.is_woken, record.is_abandoned, record.is_superseded) = (false, false, false);
         // Without all of its checkpoints, the consumer would deliver items that are already done.
         let mut incomplete = record.clone();
         INCOMPLETE.clone_into(&mut incomplete.paused);
@@ -136,11 +156,13 @@ impl Consumer {
     /// Validates an imported row, and returns its full key and its value.
     fn checked_row(&self, row: &StoredRow) -> Result<(Bytes, Bytes), Error> {
         let key = row.mutation(&self.key()).key;
-        match keys::parse(&key).filter(|(name, _)| *name == self.name()) {
-            Some((_, Part::Checkpoint(_))) => drop(decode::<Checkpoint>(&self.name, &row.value)?),
-            Some((_, Part::Skipped(..))) => drop(decode::<Skipped>(&self.name, &row.value)?),
-            _ => return Err(damaged(&self.name)),
-        }
-        Ok((key, row.value.clone()))
+        let value = match keys::parse(&key).filter(|(name, ..)| *name == self.name()) {
+            Some((.., Part::Checkpoint(_))) => without_lease(&self.name, &row.value).ok(),
+            Some((.., Part::Skipped(..))) => {
+                decode::<Skipped>(&self.name, &row.value).ok().map(|_| row.value.clone())
+            }
+            _ => None,
+        };
+        Ok((key, value.ok_or_else(|| damaged(&self.name))?))
     }
 }

@@ -1,5 +1,5 @@
-//! The background task of a tree's consumers. It announces leases, pauses consumers that have lost their position, and
-//! removes the progress in deleted streams.
+//! The background task of a tree's consumers. It announces leases, pauses consumers that have lost their position,
+//! records the departure of workers, and removes the progress in deleted streams.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -20,9 +20,14 @@ const POLL: Duration = Duration::from_secs(1);
 const FULL_PASS: Duration = Duration::from_secs(30);
 
 impl Tree {
-    /// Starts the background task if the tree already had consumers when it was opened.
+    /// Starts the background task if the tree has consumers that were not used on this site since it was opened.
     pub(in crate::tree) fn announce_again(&self) {
-        if self.0.applied.read().has_streams() && self.next_consumer("", None).is_some() {
+        let may_be_needed =
+            !self.0.consumers.has_upkeep_task.load(Ordering::Acquire) && self.0.applied.read().has_streams();
+        if may_be_needed
+            && self.next_consumer("", None).is_some()
+            && tokio::runtime::Handle::try_current().is_ok()
+        {
             self.spawn_upkeep(None);
         }
     }
@@ -64,8 +69,8 @@ async fn run(tree: Weak<TreeInner>, mut stirred: Follower<u64>, mut swept: Optio
             names.extend(polled.iter().cloned());
             next_poll = now + POLL;
         }
-        let mut sweeps = false;
-        if now >= next_pass {
+        let (mut sweeps, is_full_pass) = (false, now >= next_pass);
+        if is_full_pass {
             names.extend(here.consumer_names().map(Arc::from));
             // A seed can also remove consumers. Visiting them releases their slots.
             names.extend(here.0.consumers.existing.lock().keys().cloned());
@@ -73,13 +78,11 @@ async fn run(tree: Weak<TreeInner>, mut stirred: Follower<u64>, mut swept: Optio
             (sweeps, next_pass) = (swept.replace(seed) != Some(seed), now + FULL_PASS);
         }
         for name in names {
-            let was_polled = polled.remove(&name);
-            match here.consumer(&*name).keep_up(sweeps, was_polled).await {
-                Ok(true) => _ = polled.insert(name),
-                Ok(false) => {}
-                Err(error) => {
-                    tracing::warn!(consumer = %name, %error, "could not update a consumer; will retry");
-                }
+            polled.remove(&name);
+            let consumer = here.consumer(&*name);
+            let outcome = consumer.keep_up(sweeps, is_full_pass).await;
+            if consumer.note_outcome(outcome) {
+                polled.insert(name);
             }
             tokio::task::yield_now().await;
         }
@@ -94,8 +97,9 @@ async fn run(tree: Weak<TreeInner>, mut stirred: Follower<u64>, mut swept: Optio
 
 impl Consumer {
     /// Does the background work of one consumer. Returns whether it has to be polled.
-    async fn keep_up(&self, sweeps: bool, was_polled: bool) -> Result<bool, Error> {
-        let Some((record, _)) = self.record()? else { return Ok(false) };
+    async fn keep_up(&self, sweeps: bool, is_full_pass: bool) -> Result<bool, Error> {
+        // A record that cannot be read is reported with the paused consumers.
+        let Ok(Some((record, _))) = self.record() else { return Ok(false) };
         if sweeps && self.is_home(&record) {
             for path in self.checkpointed() {
                 self.slot.departed.lock().insert(path.into());
@@ -103,6 +107,28 @@ impl Consumer {
             }
         }
         self.forget_departed().await?;
-        self.wake(was_polled).await
+        if is_full_pass && self.is_home(&record) {
+            self.store_departures().await?;
+            self.redirect_older_versions().await?;
+        }
+        self.wake().await
+    }
+
+    /// Records whether the background work failed, for the site's health. Returns whether to poll the consumer.
+    fn note_outcome(&self, outcome: Result<bool, Error>) -> bool {
+        let mut failing = self.tree.0.consumers.failing.lock();
+        let error = match outcome {
+            Ok(is_polled) => {
+                failing.remove(&self.name);
+                return is_polled;
+            }
+            Err(error) => error,
+        };
+        let since = failing.get(&self.name).map(|(since, _)| *since);
+        if since.is_none() {
+            tracing::warn!(consumer = %self.name, %error, "could not update a consumer; will retry");
+        }
+        failing.insert(self.name.clone(), (since.unwrap_or_else(Instant::now), error.to_string()));
+        true
     }
 }

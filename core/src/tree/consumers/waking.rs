@@ -1,18 +1,27 @@
 //! Announces leases by appending an item to a consumer's wake stream when there is work to claim.
 
-use super::claims::unless_changed;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::claims::{Claimed, unless_changed};
 use super::handle::Consumer;
 use super::pending::{Found, Next};
-use crate::error::{Error, ErrorDetail};
+use super::records::ConsumerRecord;
+use super::sharing::FreeStream;
+use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::record::Mutation;
 use crate::tree::streams::{quoted, write};
 use crate::tree::write::batch::Batch;
 
+/// How long the background task waits for the home of a wake stream. The tree's other consumers wait meanwhile.
+const FORWARDING_TIMEOUT: Duration = Duration::from_secs(6);
+
 impl Consumer {
     /// Announces the next lease if there is work to claim, and pauses the consumer if it has lost its position. Returns
-    /// whether an announcement waits for a lease to end, for a retry, or for the wake stream to be created.
-    pub(super) async fn wake(&self, was_polled: bool) -> Result<bool, Error> {
-        let Some((mut record, bytes)) = self.record()? else { return Ok(false) };
+    /// whether an announcement waits for a lease to end or for a retry.
+    pub(super) async fn wake(&self) -> Result<bool, Error> {
+        let Some((record, bytes)) = self.record()? else { return Ok(false) };
         let stream = record.options().wake_stream;
         if !self.is_home(&record) {
             return Ok(false);
@@ -25,7 +34,13 @@ impl Consumer {
         if !record.holder.is_empty() && self.is_alive(&record) {
             return Ok(!stream.is_empty());
         }
-        let Found { path, checkpoint, .. } = match self.next(&record, None)? {
+        let next = match record.is_shared.then(|| self.free_stream(&record)).transpose()? {
+            None => self.next(&record, None)?,
+            Some(FreeStream::Found(found)) => Next::Item(found),
+            Some(FreeStream::FellOff(lost)) => Next::FellOff(lost),
+            Some(FreeStream::None(claimed)) => return Ok(!stream.is_empty() && claimed != Claimed::Nothing),
+        };
+        let Found { path, checkpoint, .. } = match next {
             Next::Item(found) if !stream.is_empty() && !record.is_woken => found,
             Next::Item(_) | Next::Nothing => return Ok(false),
             Next::FellOff(lost) => {
@@ -33,28 +48,48 @@ impl Consumer {
                 return Ok(false);
             }
         };
-        let now = self.tree.0.clock.shown_millis();
-        if checkpoint.retry_ms > now {
+        if checkpoint.retry_ms > self.tree.0.clock.shown_millis() {
             return Ok(true);
         }
-        if self.tree.stream(&*stream).info()?.is_none() {
-            if !was_polled {
-                tracing::warn!(consumer = %self.name, stream, "a wake stream is missing; create it");
-            }
-            return Ok(true);
-        }
+        self.announce(record, bytes, &path).await
+    }
+
+    /// Announces a lease for the item of the stream `path`. Returns true if the consumer was changed concurrently.
+    async fn announce(&self, mut record: ConsumerRecord, bytes: Bytes, path: &str) -> Result<bool, Error> {
+        let (stream, now) = (record.options().wake_stream, self.tree.0.clock.shown_millis());
+        let Some(info) = self.tree.stream(&*stream).info()? else {
+            let message = format!(
+                "its wake stream {stream:?} does not exist; run `tidewire streams create {stream} --type \
+                 application/json --tree {}`",
+                self.tree.identity().tree
+            );
+            return Err(Error::new(ErrorKind::NotFound, message));
+        };
         let has_vanished = !record.holder.is_empty();
-        record.lease("nobody yet", self.least_epoch());
+        self.add_departures(&mut record);
+        let least_epoch = if record.is_shared { self.issue_epoch(&record) } else { self.least_epoch() };
+        record.lease("nobody yet", least_epoch);
         record.holder.clear();
         record.is_woken = true;
         let event = format!(
             r#"{{"type":"wake","subscription_id":{},"stream":{},"generation":{},"ts":{now}}}"#,
             quoted(&self.name),
-            quoted(&path),
+            quoted(path),
             record.epoch
         );
         let mut batch = Batch::new();
-        batch.append(stream, event);
+        let failed =
+            |error: Error| error.reworded(format!("cannot append to its wake stream {stream:?}: {error}"));
+        if info.home == record.home {
+            batch.append(stream.as_str(), event);
+        } else {
+            // An append that is forwarded cannot be part of a batch. If the next write fails, the event is repeated.
+            let wake_stream = self.tree.stream(&*stream);
+            let late =
+                || Error::new(ErrorKind::Unavailable, format!("its home {} does not respond", info.home));
+            let appended = tokio::time::timeout(FORWARDING_TIMEOUT, wake_stream.append(event)).await;
+            appended.unwrap_or_else(|_| Err(late())).map_err(failed)?;
+        }
         let mutation = Mutation::set(self.key(), write(&record));
         let (write, _) = unless_changed(vec![(self.key(), Some(bytes))], vec![mutation]);
         match self.tree.commit_with(batch, Some(write)).await {
@@ -63,7 +98,7 @@ impl Consumer {
                 Ok(false)
             }
             Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => Ok(true),
-            Err(error) => Err(error),
+            Err(error) => Err(failed(error)),
         }
     }
 }

@@ -43,6 +43,7 @@ pub(super) use append::Wanted;
 pub use append::{Append, Appended, StreamProducer};
 pub(super) use board::Streams;
 pub(super) use decision::Verdict;
+pub(super) use failover::FailoverRank;
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
 pub(super) use json::quoted;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::{ExportedRecord, StoredRow};
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 use crate::error::Error;
-use crate::tree::consumers::consumer_of_key;
+use crate::tree::consumers::current_rows;
 use crate::tree::handle::Tree;
 use crate::tree::read::position::ReadPosition;
 use crate::tree::streams::{StreamDump, end_of_items, stream_of_key};
@@ -41,16 +41,13 @@ impl Tree {
     pub fn export_streams(&self) -> Result<StreamExport, Error> {
         let (rows, position) = self.rows_without_items();
         let bytes = rows.iter().map(|row| row.suffix.len() + row.value.len()).sum();
-        let (mut streams, mut consumers) = (RowsByName::new(), RowsByName::new());
+        let (mut streams, consumers) = (RowsByName::new(), current_rows(&rows));
         for row in rows {
-            let of_stream = stream_of_key(&row.suffix).map(|found| (&mut streams, found));
-            let owner =
-                of_stream.or_else(|| consumer_of_key(&row.suffix).map(|found| (&mut consumers, found)));
-            let Some((list, (name, prefix_bytes))) = owner else { continue };
+            let Some((name, prefix_bytes)) = stream_of_key(&row.suffix) else { continue };
             let shortened = StoredRow { suffix: row.suffix.slice(prefix_bytes..), ..row.clone() };
-            match list.last_mut() {
+            match streams.last_mut() {
                 Some((last, rows)) if last.as_str() == name => rows.push(shortened),
-                _ => list.push((name.to_owned(), vec![shortened])),
+                _ => streams.push((name.to_owned(), vec![shortened])),
             }
         }
         let mut dumps = Vec::new();

@@ -40,9 +40,9 @@ use crate::wal::Conditional;
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
-    operations: Vec<(Operation, Option<u64>)>,
-    conditions: Vec<(Bytes, Condition)>,
-    appends: Vec<(String, Bytes)>,
+    pub(in crate::tree) operations: Vec<(Operation, Option<u64>)>,
+    pub(in crate::tree) conditions: Vec<(Bytes, Condition)>,
+    pub(in crate::tree) appends: Vec<(String, Bytes)>,
 }
 
 impl Batch {

@@ -57,6 +57,23 @@ pub trait Replica: Send + Sync {
             format!("cannot forward an append to {} ({path}, {} items)", self.site(), append.items.len());
         Err(Error::new(ErrorKind::Unavailable, said))
     }
+
+    /// Checks that the site accepts forwarded consumer requests, and consumers that move there.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if the site runs an older version, or if its version is not known yet.
+    fn check_consumer_support(&self) -> Result<(), Error> {
+        Err(Error::new(ErrorKind::Unavailable, format!("{} does not accept consumer requests", self.site())))
+    }
+
+    /// Sends an encoded request to the site, which is the home of a consumer, and returns the encoded reply.
+    ///
+    /// # Errors
+    /// Fails like [`append`](Self::append).
+    async fn call_consumer(&self, call: Bytes) -> Result<Bytes, Error> {
+        let message = format!("cannot forward a consumer request of {} bytes to {}", call.len(), self.site());
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
 }
 
 /// A key in which two sites differ, or that could not be compared.

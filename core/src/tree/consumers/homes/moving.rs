@@ -1,0 +1,196 @@
+//! Changes the home of a consumer, with the help of its current home or without it.
+
+use bytes::Bytes;
+
+use super::epochs::Failover;
+use super::forwarding::remote_worker;
+use crate::error::Error;
+use crate::id::ClusterId;
+use crate::record::Mutation;
+use crate::tree::consumers::handle::Consumer;
+use crate::tree::consumers::keys::{self, FAILOVERS, LATER_EPOCHS, Part};
+use crate::tree::consumers::records::{ConsumerRecord, read};
+use crate::tree::consumers::sharing::without_lease;
+use crate::tree::consumers::source::Source;
+use crate::tree::handle::Tree;
+use crate::tree::streams::{StreamEpoch, write};
+
+impl Tree {
+    /// Returns the names of the consumers whose home is the site `home`, in name order.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if a consumer was written by a newer version of Tidewire.
+    pub fn consumers_with_home(&self, home: &str) -> Result<Vec<String>, Error> {
+        self.select_consumers(|its_home, _| its_home == home)
+    }
+
+    /// Returns the names of the consumers for whose home and source `is_wanted` returns true, in name order.
+    ///
+    /// # Errors
+    /// Fails like [`consumers_with_home`](Self::consumers_with_home).
+    #[doc(hidden)]
+    pub fn select_consumers(&self, is_wanted: impl Fn(&str, &Source) -> bool) -> Result<Vec<String>, Error> {
+        let mut names = Vec::new();
+        for name in self.consumer_names() {
+            if let Some((record, _)) = self.consumer(&*name).stored_record()?
+                && is_wanted(&record.home, &record.options().source)
+            {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+
+    /// [Takes over](Consumer::take_over) every consumer whose home is the site `home`, and returns their names.
+    ///
+    /// If this fails partway, the consumers that were already taken over stay here. Call it again for the rest.
+    ///
+    /// # Errors
+    /// Fails like [`Consumer::take_over`].
+    pub async fn take_over_consumers(&self, home: &str) -> Result<Vec<String>, Error> {
+        if home == self.identity().cluster.as_str() {
+            return Ok(Vec::new());
+        }
+        let names = self.consumers_with_home(home)?;
+        for name in &names {
+            self.consumer(name.as_str()).take_over().await?;
+        }
+        Ok(names)
+    }
+
+    /// Checks that a peer runs a version that can receive consumers from this site.
+    ///
+    /// # Errors
+    /// Fails if the peer runs an older version, or has not been reached since this node started.
+    #[doc(hidden)]
+    pub fn check_consumer_support(&self, peer: &str) -> Result<(), Error> {
+        self.replica(peer)?.check_consumer_support()
+    }
+}
+
+impl Consumer {
+    /// Makes another site the consumer's home. That site grants leases as soon as the change reaches it. Workers keep
+    /// their leases, and their calls are forwarded there. Must be called on the current home.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if the consumer does not exist, and `Unavailable` if this site is not its home. Otherwise
+    /// fails like [`Tree::put`].
+    pub async fn move_to(&self, cluster: &ClusterId) -> Result<(), Error> {
+        let this = self.current();
+        loop {
+            let (mut record, bytes) = this.own_record()?;
+            if record.home == cluster.as_str() {
+                return Ok(());
+            }
+            this.check_loaded()?;
+            // The new home cannot see whether a handler in this process still runs, so its lease must be able to expire.
+            record.holder = remote_worker(&record.holder, &record.home);
+            record.home = cluster.to_string();
+            record.moves += 1;
+            if this.write_if(vec![(this.key(), Some(bytes))], vec![(this.key(), write(&record))]).await? {
+                this.stir();
+                return Ok(());
+            }
+        }
+    }
+
+    /// Makes this site the home of a consumer whose home is permanently lost. Does nothing if it is the home already.
+    ///
+    /// The consumer continues from the checkpoints that this site has received, and all leases end. Nothing that the
+    /// former home writes can change the consumer afterwards. However, if more of its writes arrive, they can include
+    /// the effects of items that this site processes again. So seal the former home first.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if the consumer does not exist. Otherwise fails like [`Tree::put`].
+    pub async fn take_over(&self) -> Result<(), Error> {
+        let _alone = self.slot.taking_over.lock().await;
+        loop {
+            let former = self.current();
+            let (record, bytes) = former.existing_record()?;
+            if former.is_home(&record) || former.begin_epoch(record, bytes).await? {
+                break;
+            }
+        }
+        // Reading the record resets the state in memory, and starts the background task.
+        self.current().record()?;
+        self.stir();
+        Ok(())
+    }
+
+    /// Copies the consumer to a new epoch whose home is this site. Returns false if it was changed concurrently.
+    async fn begin_epoch(&self, record: ConsumerRecord, bytes: Bytes) -> Result<bool, Error> {
+        let (clock, own) = (&self.tree.0.clock, self.tree.identity().cluster.to_string());
+        self.tree.check_writable()?;
+        let epoch = self.tree.new_epoch().await?;
+        let heir = self.in_epoch(Some(epoch));
+        let mut copy: Vec<_> = self.interrupted_copies(epoch).map(|delete| (delete, None)).collect();
+        for row in self.rows(self.keys.checkpoint("").into()) {
+            let value = match keys::parse(&row.key) {
+                Some((.., Part::Checkpoint(_))) if record.is_shared => without_lease(&self.name, &row.value)?,
+                _ => row.value,
+            };
+            let key = [&heir.key()[..], &row.key[self.keys.record.len()..]].concat();
+            copy.push((Mutation::set(key, value), None));
+        }
+        if !self.write_in_batches(&bytes, copy).await? {
+            return Ok(false);
+        }
+        let failover = Failover { rank: self.rank().after_failover(epoch).to_bytes() };
+        let mut continued = record.clone();
+        continued.release(clock.shown_millis());
+        // A lease that the former home announced may have been granted there, so its number must not be used again.
+        (continued.home, continued.moves, continued.is_woken) = (own.clone(), record.moves + 1, false);
+        // The copy counts from this write on. If the node crashes earlier, the consumer stays with its former home.
+        let mut mutations = vec![
+            Mutation::set(keys::of_prefix(FAILOVERS, &self.name), write(&Failover::default())),
+            Mutation::set(keys::of_epoch(FAILOVERS, &self.name, epoch), write(&failover)),
+            Mutation::set(heir.key(), write(&continued)),
+            Mutation::set(self.key(), write(&superseded(record, &own))),
+        ];
+        // The checkpoints of epoch zero stay. A former home of version 0.2 would start over without them.
+        mutations.extend(self.keys.epoch.map(|_| keys::delete_below(&self.keys.record)));
+        self.mutate_if(vec![(self.key(), Some(bytes))], mutations).await
+    }
+
+    /// Returns deletes for the keys that earlier takeovers by this site copied before they were interrupted.
+    fn interrupted_copies(&self, new: StreamEpoch) -> impl Iterator<Item = Mutation> {
+        let prefix = keys::of_name(LATER_EPOCHS, &self.name);
+        let next = move |after: Option<StreamEpoch>| {
+            // Skip all keys of the epoch `after`.
+            let after = after.map(|after| [&prefix[..], &after.to_bytes(), &[1]].concat());
+            keys::parse(&self.tree.scan(&prefix, after.as_deref(), 1).pop()?.key)?.1
+        };
+        let is_interrupted = move |epoch: &StreamEpoch| {
+            epoch.to_bytes()[8..] == new.to_bytes()[8..]
+                && self.tree.get(keys::of_epoch(FAILOVERS, &self.name, *epoch)).is_none()
+        };
+        std::iter::successors(next(None), move |epoch| next(Some(*epoch)))
+            .filter(is_interrupted)
+            .map(|epoch| keys::delete_below(&keys::of_epoch(LATER_EPOCHS, &self.name, epoch)))
+    }
+
+    /// Names this site as the home in the record of epoch zero, which is the only record that version 0.2 reads. A
+    /// former home of that version then stops granting leases, even if it overwrote the record while it was away.
+    pub(in crate::tree::consumers) async fn redirect_older_versions(&self) -> Result<(), Error> {
+        if self.keys.epoch.is_none() {
+            return Ok(());
+        }
+        let (key, own) = (self.in_epoch(None).key(), self.tree.identity().cluster.as_str());
+        let Some(found) = self.tree.get(&key) else { return Ok(()) };
+        let record: ConsumerRecord = read(&self.name, &found.value)?;
+        if record.home != own || !record.is_superseded {
+            let value = write(&superseded(record, own));
+            self.write_if(vec![(key.clone(), Some(found.value))], vec![(key, value)]).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the record that remains in an epoch after a failover.
+fn superseded(mut record: ConsumerRecord, heir: &str) -> ConsumerRecord {
+    heir.clone_into(&mut record.home);
+    record.holder.clear();
+    record.paused.clear();
+    record.is_superseded = true;
+    record
+}

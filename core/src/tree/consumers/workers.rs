@@ -1,0 +1,91 @@
+//! Records when the last worker of a consumer left, and finds the consumers whose items wait without a worker.
+
+use std::time::Duration;
+
+use super::checkpoints::start;
+use super::handle::{Consumer, ConsumerInfo, ConsumerState};
+use super::records::ConsumerRecord;
+use crate::error::Error;
+use crate::tree::handle::Tree;
+use crate::tree::streams::{StreamStart, write};
+
+/// The holder of the short lease under which an operator skips an item. It is never recorded as a worker.
+pub(super) const OPERATOR: &str = "an operator";
+/// The number of pending streams that are examined to describe a consumer, which keeps the status cheap.
+pub(super) const COUNTED_STREAMS: usize = 1_000;
+
+impl Tree {
+    /// Lists up to `limit` consumers that have pending items but no worker, and whose home is this site. Paused
+    /// consumers and those that wait for a retry are left out.
+    pub fn consumers_without_worker(&self, limit: usize) -> Vec<ConsumerInfo> {
+        if !self.0.applied.read().has_streams() {
+            return Vec::new();
+        }
+        let own =
+            self.consumer_names().map(|name| self.consumer(name)).filter(|it| it.remote_home().is_none());
+        let infos = own.filter_map(|consumer| consumer.describe().ok().flatten());
+        infos.filter(|info| info.items_without_worker > 0).take(limit).collect()
+    }
+}
+
+impl Consumer {
+    /// Returns the wall clock time `ago`, in milliseconds since 1970.
+    pub(super) fn millis_ago(&self, ago: Duration) -> u64 {
+        self.tree.0.clock.shown_millis().saturating_sub(u64::try_from(ago.as_millis()).unwrap_or(u64::MAX))
+    }
+
+    /// Updates `record` with the workers that have left since it was written. Only the home knows them.
+    pub(super) fn add_departures(&self, record: &mut ConsumerRecord) {
+        if record.is_shared {
+            self.expired_leases();
+            let last = self.slot.last_worker.lock().clone();
+            if let Some(last) = last.filter(|(_, left_ms)| *left_ms > record.left_ms) {
+                (record.last_worker, record.left_ms) = last;
+            }
+            return;
+        }
+        // The holder stays in the record, because it may still settle its item until another worker claims it.
+        let is_abandoned = !record.holder.is_empty() && !self.is_alive(record);
+        if is_abandoned && !record.is_abandoned && record.holder != OPERATOR {
+            let expired = self.slot.life.lock().and_then(|life| life.until);
+            record.left_ms = self.millis_ago(expired.map(|expired| expired.elapsed()).unwrap_or_default());
+            record.last_worker.clone_from(&record.holder);
+        }
+        record.is_abandoned = is_abandoned;
+    }
+
+    /// Stores the departures that no other write has stored, so that the other sites show them too.
+    pub(super) async fn store_departures(&self) -> Result<(), Error> {
+        let (stored, bytes) = self.own_record()?;
+        if stored.is_shared {
+            self.end_expired_leases(&bytes).await?;
+        }
+        let mut record = stored.clone();
+        self.add_departures(&mut record);
+        if record != stored {
+            self.write_if(vec![(self.key(), Some(bytes))], vec![(self.key(), write(&record))]).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts the pending items in up to [`COUNTED_STREAMS`] streams, if the consumer waits for a worker.
+    pub(super) fn items_without_worker(&self, record: &ConsumerRecord, state: &ConsumerState) -> u64 {
+        if *state != ConsumerState::Waking {
+            return 0;
+        }
+        let source = record.options().source;
+        let counts = self.in_turn(&source).map(|path| self.pending_items(record, &path).unwrap_or_default());
+        counts.filter(|count| *count > 0).take(COUNTED_STREAMS).sum()
+    }
+
+    fn pending_items(&self, record: &ConsumerRecord, path: &str) -> Result<u64, Error> {
+        let stream = self.tree.stream(path);
+        let Some(info) = stream.info()? else { return Ok(0) };
+        let done = match start(record, &stream, &self.checkpoint(path)?.0)? {
+            StreamStart::Behind(position) => position.number,
+            StreamStart::After(number) => number,
+            StreamStart::Beginning | StreamStart::Now => info.first.saturating_sub(1),
+        };
+        Ok(info.last.number.saturating_sub(done))
+    }
+}
