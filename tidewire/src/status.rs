@@ -3,6 +3,7 @@
 //! In JSON, positions, timestamps and ids are strings, because a JSON number cannot represent them exactly. Counts,
 //! bytes and seconds are numbers.
 
+mod consumers;
 mod site_link;
 mod stable;
 mod tombstones;
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::config::{Peer, TreeConfig};
 
+pub use consumers::UnattendedConsumerStatus;
 pub use site_link::SiteLink;
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
@@ -205,6 +207,9 @@ pub struct TreeStatus {
     /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,
+    /// Up to 100 consumers that have pending items but no worker, and whose home is this site.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consumers_without_worker: Vec<UnattendedConsumerStatus>,
     /// The number of dead letters from each origin that has any, whether or not it is a peer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub dead_letters: BTreeMap<String, u64>,

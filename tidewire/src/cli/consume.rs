@@ -37,6 +37,10 @@ pub(crate) struct ConsumeArgs {
     /// Where a new consumer starts
     #[arg(long, value_name = "beginning|now", default_value = "beginning", value_parser = ["beginning", "now"])]
     from: String,
+    /// Lease each stream of the pattern separately, so that several workers can share the consumer. All of its workers
+    /// must pass this flag
+    #[arg(long)]
+    shared: bool,
     /// Exit when no items are left, instead of waiting for more
     #[arg(long)]
     drain: bool,
@@ -76,6 +80,9 @@ pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     let leave = Leave::listen(move || running.kill())?;
     let path = |action: &str| consumers::path_of(&args.place, &args.name, action);
     let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
+    if args.shared {
+        wanted["shared"] = true.into();
+    }
     if args.path.contains('*') {
         wanted["pattern"] = args.path.as_str().into();
     } else {

@@ -4,10 +4,13 @@ use std::io::Write;
 
 use clap::Subcommand;
 use serde_json::{Value, json};
+use tidewire_core::clock::{SystemClock, WallClock};
 
-use super::client::{Client, segment};
+use super::client::{Client, Connection, segment};
 use super::streams::Place;
+use super::table::seconds_for_people;
 use super::{CommandFailure, Table};
+use crate::status::TreeStatus;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConsumersCommand {
@@ -61,6 +64,29 @@ pub(crate) enum ConsumersCommand {
         from: String,
         #[command(flatten)]
         place: Place,
+    },
+    /// Move a consumer's home from this site to another, which then grants its leases
+    Move {
+        /// The consumer's name
+        name: String,
+        /// The cluster.id of the new home
+        #[arg(long, value_name = "SITE")]
+        to: String,
+        /// The tree that contains the consumer
+        #[arg(long)]
+        tree: String,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Make this site the home of a consumer whose home is permanently lost and sealed
+    Failover {
+        /// The consumer's name
+        name: String,
+        /// The tree that contains the consumer
+        #[arg(long)]
+        tree: String,
+        #[command(flatten)]
+        connection: Connection,
     },
     /// Remove a consumer and its progress; its streams are kept
     Remove {
@@ -119,6 +145,12 @@ pub(crate) fn run(command: &ConsumersCommand, out: &mut dyn Write) -> Result<(),
         ConsumersCommand::Restart { name, stream, from, place } => {
             order(place, name, "restart", &json!({"stream": stream, "offset": from}), out)
         }
+        ConsumersCommand::Move { name, to, tree, connection } => {
+            change_home(connection, tree, "move", &[("name", name.as_bytes()), ("to", to.as_bytes())], out)
+        }
+        ConsumersCommand::Failover { name, tree, connection } => {
+            change_home(connection, tree, "failover", &[("name", name.as_bytes())], out)
+        }
         ConsumersCommand::Remove { name, place } => {
             let client = Client::new(&place.connection)?;
             // The protocol allows removing an unknown consumer, but the command reports it as an error.
@@ -153,6 +185,51 @@ fn order(
     Ok(())
 }
 
+fn change_home(
+    connection: &Connection,
+    tree: &str,
+    action: &str,
+    query: &[(&str, &[u8])],
+    out: &mut dyn Write,
+) -> Result<(), CommandFailure> {
+    let path = format!("/v1/admin/trees/{}/consumers/{action}", segment(tree));
+    let answer = Client::new(connection)?.order("POST", &path, query, None)?;
+    if connection.json {
+        writeln!(out, "{answer}")?;
+    } else {
+        let when = if answer["changed"] == true { "now" } else { "already" };
+        writeln!(out, "{} is {when} the home of {}", text(&answer["home"]), text(&answer["consumer"]))?;
+    }
+    Ok(())
+}
+
+/// Reports what became of the consumers of streams that changed their home. Standard output lists only the streams.
+pub(super) fn report_moved(answer: &Value) {
+    let names = answer["consumers"].as_array().into_iter().flatten();
+    let notes = names.map(|name| format!("the consumer {name} has changed its home too"));
+    for note in notes.chain(answer["warning"].as_str().map(str::to_owned)) {
+        CommandFailure::usage(note).report();
+    }
+}
+
+/// Builds the table of consumers whose items wait without a worker.
+pub(super) fn unattended_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new(["CONSUMER WITHOUT WORKER", "TREE", "PENDING ITEMS", "LAST WORKER"]);
+    for tree in trees {
+        for consumer in &tree.consumers_without_worker {
+            let last = last_worker(consumer.last_worker.as_deref(), consumer.worker_left_ms);
+            table.row([consumer.name.clone(), tree.name.clone(), consumer.pending_items.to_string(), last]);
+        }
+    }
+    table
+}
+
+fn last_worker(worker: Option<&str>, left_ms: Option<u64>) -> String {
+    let Some((worker, left_ms)) = worker.zip(left_ms) else { return "none so far".to_owned() };
+    let seconds = SystemClock.now_millis().saturating_sub(left_ms) / 1_000;
+    format!("{worker}, left {} ago", seconds_for_people(seconds))
+}
+
 fn text(value: &Value) -> String {
     value
         .as_str()
@@ -173,7 +250,11 @@ fn list(place: &Place, out: &mut dyn Write) -> Result<(), CommandFailure> {
             }
             let now = &consumer["now"];
             let about = ["reason", "error", "holder"].into_iter().map(|name| text(&now[name]));
-            let about = about.into_iter().find(|text| !text.is_empty()).unwrap_or_default();
+            let about = about.into_iter().find(|text| !text.is_empty()).unwrap_or_else(|| {
+                let last = last_worker(consumer["last_worker"].as_str(), consumer["worker_left_ms"].as_u64());
+                let pending = now["pending_items"].as_u64();
+                pending.map(|items| format!("{items} pending; last worker: {last}")).unwrap_or_default()
+            });
             table.row([text(&consumer["id"]), text(&consumer["home"]), text(&now["state"]), about]);
         }
         after = page["next"].as_str().map(str::to_owned);

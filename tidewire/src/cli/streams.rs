@@ -99,7 +99,7 @@ pub(crate) enum StreamsCommand {
         #[command(flatten)]
         place: Place,
     },
-    /// Move the home of streams from this site to another, which then accepts their appends
+    /// Move the home of streams and their consumers from this site to another, which then accepts their appends
     Move {
         /// The path prefix of the streams, or "" for all
         prefix: String,
@@ -112,7 +112,7 @@ pub(crate) enum StreamsCommand {
         #[command(flatten)]
         connection: Connection,
     },
-    /// Make this site the home of streams whose home is permanently gone and sealed
+    /// Make this site the home of streams and consumers whose home is permanently gone and sealed
     Failover {
         /// The path prefix of the streams, or "" for all
         prefix: String,
@@ -227,6 +227,7 @@ fn order(
     for path in answer["streams"].as_array().into_iter().flatten() {
         writeln!(out, "{}", path.as_str().unwrap_or_default())?;
     }
+    super::consumers::report_moved(&answer);
     Ok(())
 }
 

@@ -22,7 +22,11 @@ impl Cluster {
         match order {
             AdminCommand::StreamHome { tree, prefix, to } => {
                 let moved = self.change_homes(&tree, &prefix, to.as_deref()).await?;
-                Ok(json!({"tree": tree, "streams": moved}))
+                let response = json!({"tree": tree, "streams": moved});
+                self.follow_streams((&tree, &prefix, to.as_deref()), response).await
+            }
+            AdminCommand::ConsumerHome { tree, name, to } => {
+                self.change_consumer_home(&tree, &name, to.as_deref()).await
             }
             AdminCommand::LeftOut { tree, path, append } => self.left_out_items(&tree, &path, append).await,
             AdminCommand::ListTrees => Ok(json!({"trees": self.tree_members()})),
@@ -157,6 +161,7 @@ impl Site for Cluster {
             AdminCommand::Backup { name } => self.backup(&name).await,
             AdminCommand::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
             order @ (AdminCommand::StreamHome { .. }
+            | AdminCommand::ConsumerHome { .. }
             | AdminCommand::LeftOut { .. }
             | AdminCommand::ListTrees
             | AdminCommand::CreateTree(_)

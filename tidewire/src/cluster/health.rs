@@ -9,7 +9,7 @@ use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
     DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SinkStatus,
-    SnapshotStatus, Status, TreeStatus,
+    SnapshotStatus, Status, TreeStatus, UnattendedConsumerStatus,
 };
 
 impl Cluster {
@@ -192,6 +192,7 @@ impl Cluster {
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
             readers: self.reader_statuses(tree),
+            consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),
             dead_letters_reason: self.tree_letters_reason(tree),
             remote_links: self.remote_links(tree, links),

@@ -61,6 +61,8 @@ impl Cluster {
     pub(super) fn stalls(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Vec<String> {
         let mut reasons = Vec::new();
         for tree in self.trees() {
+            reasons.extend(failing_consumers(&tree));
+            reasons.extend(self.stranded_consumers(&tree));
             reasons.extend(stalled_writer(&tree));
             reasons.extend(stalled_snapshot(&tree));
             reasons.extend(stalled_load(&tree));
@@ -236,6 +238,19 @@ fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
         waited.as_secs(),
         records(sink.lag.entries)
     ))
+}
+
+/// Describes the consumers whose background work keeps failing, for example because a wake stream is missing.
+fn failing_consumers(tree: &Tree) -> Vec<String> {
+    let tree_name = &tree.identity().tree;
+    let describe = |(name, waited, error): (String, Duration, String)| {
+        format!(
+            "consumer {name} of tree {tree_name} could not be updated for {} s: {error}; the node retries every \
+             second, and `tidewire consumers show {name} --tree {tree_name}` shows the pending streams",
+            waited.as_secs()
+        )
+    };
+    tree.failing_consumers(STALLED_AFTER).into_iter().map(describe).collect()
 }
 
 fn stalled_consumers(tree: &Tree) -> Vec<String> {

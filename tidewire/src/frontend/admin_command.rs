@@ -149,7 +149,16 @@ pub enum AdminCommand {
         /// Whether to delete the tree even if a sink or a peer needs it.
         force: bool,
     },
-    /// Changes the home of some streams.
+    /// Changes the home of one consumer.
+    ConsumerHome {
+        /// The tree that contains the consumer.
+        tree: String,
+        /// The name of the consumer.
+        name: String,
+        /// The site to move the consumer to, or `None` to make this site take it over.
+        to: Option<String>,
+    },
+    /// Changes the home of some streams and of their consumers.
     StreamHome {
         /// The tree that contains the streams.
         tree: String,

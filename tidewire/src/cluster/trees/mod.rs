@@ -1,6 +1,7 @@
 //! The trees of a cluster: creating, changing and deleting them, and maintaining their logs and readers.
 
 mod api;
+mod consumer_homes;
 #[cfg(feature = "server")]
 mod dead_letters;
 pub(super) mod gauges;

@@ -66,6 +66,8 @@ pub(super) enum AdminResource {
     Tree(String),
     /// Changes the settings of a tree.
     TreeSet(String),
+    /// Changes the home of a consumer in a tree.
+    ConsumerHome(String, HomeChange),
     /// Changes the home of streams in a tree.
     StreamHome(String, HomeChange),
     /// The rolled-back items of a stream.
@@ -80,7 +82,7 @@ pub(super) enum AdminResource {
     PeerAction(String, PeerAction),
 }
 
-/// How the home of streams changes.
+/// How the home of streams or of a consumer changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HomeChange {
     /// From this site to another.
@@ -123,6 +125,10 @@ impl AdminResource {
             ["trees"] => Self::Trees,
             ["trees", tree] => Self::Tree((*tree).to_owned()),
             ["trees", tree, "set"] => Self::TreeSet((*tree).to_owned()),
+            ["trees", tree, "consumers", "move"] => Self::ConsumerHome((*tree).to_owned(), HomeChange::Move),
+            ["trees", tree, "consumers", "failover"] => {
+                Self::ConsumerHome((*tree).to_owned(), HomeChange::Failover)
+            }
             ["trees", tree, "streams", "move"] => Self::StreamHome((*tree).to_owned(), HomeChange::Move),
             ["trees", tree, "streams", "failover"] => {
                 Self::StreamHome((*tree).to_owned(), HomeChange::Failover)
@@ -152,6 +158,8 @@ impl AdminResource {
             Self::SinkSkip(_) => &["tree", "dot"],
             Self::Peer(_) if *method == Method::DELETE => &["until_restart"],
             Self::Tree(_) | Self::TreeSet(_) => &["force"],
+            Self::ConsumerHome(_, HomeChange::Move) => &["name", "to"],
+            Self::ConsumerHome(..) => &["name"],
             Self::StreamHome(_, HomeChange::Move) => &["prefix", "to"],
             Self::StreamHome(..) => &["prefix"],
             Self::LeftOut(_) => &["path"],
@@ -178,7 +186,7 @@ impl AdminResource {
             Self::PeerReseed(_) | Self::PeerAction(..) | Self::TreeSet(_) | Self::StreamHome(..) => "POST",
             Self::LeftOut(_) => "GET, HEAD, POST",
             Self::Peers | Self::Trees | Self::Sinks => "GET, HEAD, POST",
-            Self::SinkChange(_) => "POST",
+            Self::SinkChange(_) | Self::ConsumerHome(..) => "POST",
         }
     }
 }
@@ -234,6 +242,7 @@ impl Api {
                 AdminCommand::SetTree { tree, settings, force }
             }
             AdminResource::Tree(tree) => AdminCommand::DeleteTree { tree, force: flag(&mut query, "force")? },
+            AdminResource::ConsumerHome(tree, change) => consumer_home_command(tree, change, &mut query)?,
             AdminResource::StreamHome(tree, change) => home_order(tree, change, &mut query)?,
             AdminResource::LeftOut(tree) => {
                 let path = query.take_text("path")?.ok_or_else(|| invalid("path is missing"))?;
@@ -272,6 +281,16 @@ fn home_order(tree: String, change: HomeChange, query: &mut Query) -> Result<Adm
     }
     let prefix = prefix.ok_or_else(|| invalid("prefix is missing; use an empty prefix for all streams"))?;
     Ok(AdminCommand::StreamHome { tree, prefix, to })
+}
+
+/// Builds the command that changes the home of a consumer.
+fn consumer_home_command(tree: String, change: HomeChange, query: &mut Query) -> Result<AdminCommand, Error> {
+    let (name, to) = (query.take_text("name")?, query.take_text("to")?);
+    if change == HomeChange::Move && to.is_none() {
+        return Err(invalid("to is missing; set it to the site that the consumer moves to"));
+    }
+    let name = name.ok_or_else(|| invalid("name is missing; set it to the name of the consumer"))?;
+    Ok(AdminCommand::ConsumerHome { tree, name, to })
 }
 
 /// Parses a boolean parameter, which defaults to false.

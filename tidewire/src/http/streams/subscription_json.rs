@@ -71,7 +71,7 @@ pub(super) fn info_json(info: &ConsumerInfo) -> Value {
             )
         }
         ConsumerState::Paused(why) => ("paused", with_pause_cause(json!({"reason": why}), info)),
-        _ => ("waking", json!({})),
+        _ => ("waking", json!({"pending_items": info.items_without_worker})),
     };
     about["state"] = state.into();
     let created = moment_text(info.created_ms);
@@ -87,6 +87,9 @@ pub(super) fn info_json(info: &ConsumerInfo) -> Value {
         "created_at": created.to_str().unwrap_or_default(),
         "status": if state == "paused" { "failed" } else { "active" },
         "home": info.home,
+        "shared": source.is_shared(),
+        "last_worker": info.last_worker,
+        "worker_left_ms": info.worker_left_ms,
         "now": about,
     })
 }

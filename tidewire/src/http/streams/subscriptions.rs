@@ -47,6 +47,9 @@ struct CreateJson {
     lease_ttl_ms: Option<u64>,
     #[serde(default)]
     description: String,
+    /// Whether each stream is leased separately.
+    #[serde(default)]
+    shared: bool,
     /// `now`, or `beginning`.
     from: Option<String>,
 }
@@ -230,7 +233,7 @@ impl Api {
             Some("beginning") => source,
             Some(_) => return Err(refused("from must be now or beginning")),
         };
-        let mut options = ConsumerOptions::new(source);
+        let mut options = ConsumerOptions::new(if asked.shared { source.shared() } else { source });
         options.wake_stream = paths.stream(&asked.wake_stream);
         options.description = asked.description;
         options.lease_millis = asked.lease_ttl_ms.unwrap_or(options.lease_millis);
@@ -296,14 +299,18 @@ impl Api {
             }
             _ => return Err(coded(&conflict("there is nothing to claim"), "NO_PENDING_WORK", Value::Null)),
         };
-        let lasts = consumer.info()?.map(|info| info.options.lease_millis);
+        let options = consumer.info()?.map(|info| info.options);
         let mut answer = json!({
             "wake_id": claim_tokens::wake_of(lease.epoch),
             "generation": lease.epoch,
             "token": self.claim_key().seal(lease.epoch, (consumer.tree(), consumer.name()), headers),
-            "lease_ttl_ms": lasts,
+            "lease_ttl_ms": options.as_ref().map(|options| options.lease_millis),
         });
-        add_streams(&mut answer, &consumer.active_streams(LISTED + 1).await?);
+        let streams = match options.filter(|options| options.source.is_shared()) {
+            Some(_) => vec![consumer.stream(&lease.next.stream)?],
+            None => consumer.active_streams(LISTED + 1).await?,
+        };
+        add_streams(&mut answer, &streams);
         if item {
             answer["next"] = delivery_json(&lease.next);
         }

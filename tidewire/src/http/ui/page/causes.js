@@ -159,8 +159,29 @@ function ofSink(status, sink) {
   };
 }
 
+/** Describes the items that wait for a worker, or returns '' if there are none. */
+export function withoutWorker({ now: { pending_items: items }, last_worker: worker, worker_left_ms: left }) {
+  if (!items) return '';
+  const last = worker ? `The last worker, ${worker}, left at ${moment(left)}.` : 'It has never had a worker.';
+  return `${many(items, 'item')} pending without a worker. ${last}`;
+}
+
+/** How long a consumer may be without a worker before that is listed, in milliseconds. Workers pause between claims. */
+const WORKER_RETURNS_WITHIN = 60_000;
+
 function ofConsumer(consumer) {
   const { state, reason, error, stream, failures, retry_at_ms: next } = consumer.now;
+  if (withoutWorker(consumer) && Date.now() - (consumer.worker_left_ms ?? 0) > WORKER_RETURNS_WITHIN) {
+    return {
+      about: `consumer ${consumer.tree} ${consumer.id}`,
+      level: 'warn',
+      title: `Consumer ${consumer.id} has no worker`,
+      why: withoutWorker(consumer),
+      facts: [],
+      orders: [],
+      page: '#/delivery',
+    };
+  }
   if (state !== 'paused' && state !== 'backing_off') return undefined;
   return {
     about: `consumer ${consumer.tree} ${consumer.id}`,

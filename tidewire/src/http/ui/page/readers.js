@@ -1,6 +1,6 @@
 // The Replication and delivery page: links, sinks, named readers, consumers, streams and dead letters.
 
-import { deadLettersOf, namedReaders } from './causes.js';
+import { deadLettersOf, namedReaders, withoutWorker } from './causes.js';
 import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
@@ -148,7 +148,8 @@ function consumerTable(selected, again) {
     return [
       visible(consumer.id),
       consumer.tree,
-      stateOf({ state, reason: reason || error || (holder && `worker: ${holder}`) }),
+      consumer.home ?? NONE,
+      stateOf({ state, reason: reason || error || (holder && `${consumer.shared ? 'workers' : 'worker'}: ${holder}`) || withoutWorker(consumer) }),
       progress(consumer),
       visible(tried),
       el('div', { class: 'buttons' }, state === 'paused'
@@ -156,7 +157,7 @@ function consumerTable(selected, again) {
         : orderButton(pauseConsumer(consumer), again)),
     ];
   });
-  return table('Consumers process the items of streams in order', ['Consumer', 'Tree', 'State', 'Items processed', 'Failures', 'Actions'], rows,
+  return table('Consumers process the items of streams in order', ['Consumer', 'Tree', 'Home site', 'State', 'Items processed', 'Failures', 'Actions'], rows,
     consumers.map((consumer) => `${consumer.tree} ${consumer.id}`));
 }
 

@@ -1,0 +1,176 @@
+//! Moves consumers to another home site, and takes them over from a site that is lost.
+
+#[cfg(feature = "server")]
+use serde_json::{Value, json};
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::{ConsumerState, Tree};
+
+use crate::cluster::handle::Cluster;
+
+impl Cluster {
+    /// Makes site `to` the home of a consumer whose home is this site. Returns false if `to` is its home already.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if a third site is its home, `Refused` if
+    /// `to` cannot be a home, and `Unavailable` if `to` runs an older version or has not been reached yet.
+    pub async fn move_consumer(&self, tree: &str, name: &str, to: &str) -> Result<bool, Error> {
+        let (tree, to) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?);
+        let home = home_of(&tree, name)?;
+        if home == to.as_str() {
+            return Ok(false);
+        }
+        if home != self.id().as_str() {
+            let message = format!("site {home} is the home of consumer {name:?}; run the command there");
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        self.give_consumers(&tree, &[name.to_owned()], &to).await?;
+        Ok(true)
+    }
+
+    /// Makes this site the home of a consumer whose home is [sealed](Self::seal_peer). Returns false if this site is
+    /// its home already.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if there is no such tree or consumer, `Conflict` if its home is not sealed, and `Refused` if
+    /// this site cannot be a home. See also [`Consumer::take_over`](tidewire_core::tree::Consumer::take_over).
+    pub async fn take_consumer_over(&self, tree: &str, name: &str) -> Result<bool, Error> {
+        let tree = self.tree_of_consumers(tree)?;
+        let home = home_of(&tree, name)?;
+        if home == self.id().as_str() {
+            return Ok(false);
+        }
+        if !self.0.links.is_sealed(&home) {
+            let message = format!(
+                "{home} may still grant the leases of consumer {name:?}; run `tidewire consumers move` on that site, \
+                 or seal it if it is permanently lost (tidewire peers seal {home})"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        self.inherit_consumers(&tree, &[name.to_owned()]).await?;
+        Ok(true)
+    }
+
+    /// Moves this site's consumers to site `to` if they read only streams whose paths start with `prefix`. Returns their
+    /// names. `tidewire streams move` calls this after [`move_streams`](Self::move_streams).
+    ///
+    /// # Errors
+    /// Fails like [`move_consumer`](Self::move_consumer). Call it again to move the remaining consumers.
+    pub async fn move_consumers(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
+        let (tree, to, own) = (self.tree_of_consumers(tree)?, ClusterId::new(to)?, self.id().as_str());
+        let names = tree
+            .select_consumers(|home, source| home == own && own != to.as_str() && source.is_within(prefix))?;
+        if !names.is_empty() {
+            self.give_consumers(&tree, &names, &to).await?;
+        }
+        Ok(names)
+    }
+
+    /// Takes over the consumers whose home is sealed, if they can read a stream whose path starts with `prefix`. Returns
+    /// their names. `tidewire streams failover` calls this after [`take_streams_over`](Self::take_streams_over).
+    ///
+    /// # Errors
+    /// Fails like [`take_consumer_over`](Self::take_consumer_over). Call it again to take over the remaining consumers.
+    pub async fn take_consumers_over(&self, tree: &str, prefix: &str) -> Result<Vec<String>, Error> {
+        let tree = self.tree_of_consumers(tree)?;
+        let names =
+            tree.select_consumers(|home, source| source.overlaps(prefix) && self.0.links.is_sealed(home))?;
+        if !names.is_empty() {
+            self.inherit_consumers(&tree, &names).await?;
+        }
+        Ok(names)
+    }
+
+    async fn give_consumers(&self, tree: &Tree, names: &[String], to: &ClusterId) -> Result<(), Error> {
+        self.check_can_be_home(tree, to)?;
+        tree.check_consumer_support(to.as_str())?;
+        for name in names {
+            tree.consumer(name.as_str()).move_to(to).await?;
+        }
+        Ok(())
+    }
+
+    async fn inherit_consumers(&self, tree: &Tree, names: &[String]) -> Result<(), Error> {
+        self.check_can_be_home(tree, self.id())?;
+        for name in names {
+            tree.consumer(name.as_str()).take_over().await?;
+        }
+        Ok(())
+    }
+
+    /// Makes the consumers follow streams that were moved to `to`, or taken over if it is `None`, and adds their names
+    /// to the command's response. `prefix` is as a client wrote it.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) async fn follow_streams(
+        &self,
+        (tree, prefix, to): (&str, &str, Option<&str>),
+        mut response: Value,
+    ) -> Result<Value, Error> {
+        let (found, mut names) = (self.tree_of_consumers(tree)?, Vec::new());
+        // Streams can move to a site of version 0.2. Their consumers then stay here, and keep working.
+        let obstacle = to.and_then(|to| found.check_consumer_support(to).err());
+        for prefix in Tree::stream_prefixes(prefix) {
+            match (to, &obstacle) {
+                (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
+                (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
+                (Some(to), Some(obstacle)) => {
+                    let own = self.id().as_str();
+                    let left =
+                        found.select_consumers(|home, source| home == own && source.is_within(prefix))?;
+                    if to != own && !left.is_empty() {
+                        response["warning"] =
+                            format!("the consumers of these streams stay on {own}: {obstacle}").into();
+                    }
+                }
+            }
+        }
+        response["consumers"] = json!(names);
+        Ok(response)
+    }
+
+    /// Moves a consumer to the site `to`, or takes it over if that is `None`.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) async fn change_consumer_home(
+        &self,
+        tree: &str,
+        name: &str,
+        to: Option<&str>,
+    ) -> Result<Value, Error> {
+        let changed = match to {
+            Some(to) => self.move_consumer(tree, name, to).await?,
+            None => self.take_consumer_over(tree, name).await?,
+        };
+        let home = to.unwrap_or(self.id().as_str());
+        Ok(json!({"tree": tree, "consumer": name, "home": home, "changed": changed}))
+    }
+
+    /// Returns a health reason for each consumer that has work, but whose home is sealed.
+    pub(in crate::cluster) fn stranded_consumers(&self, tree: &Tree) -> Vec<String> {
+        if !self.peers().iter().any(|member| member.sealed) {
+            return Vec::new();
+        }
+        let tree_name = &tree.identity().tree;
+        let describe = |name: String| {
+            let info =
+                tree.consumer(name.as_str()).info().ok()?.filter(|info| info.state != ConsumerState::Idle)?;
+            Some(format!(
+                "consumer {name} of tree {tree_name} has pending items, but its home {} is sealed; run `tidewire \
+                 consumers failover {name} --tree {tree_name}` on one of the remaining sites",
+                info.home
+            ))
+        };
+        // A consumer that cannot be read has a health reason of its own.
+        let names = tree.select_consumers(|home, _| self.0.links.is_sealed(home)).unwrap_or_default();
+        names.into_iter().filter_map(describe).collect()
+    }
+
+    fn tree_of_consumers(&self, name: &str) -> Result<Tree, Error> {
+        let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
+        self.find_tree(name).ok_or_else(missing)
+    }
+}
+
+fn home_of(tree: &Tree, name: &str) -> Result<String, Error> {
+    let missing = || Error::new(ErrorKind::NotFound, format!("there is no consumer {name:?}"));
+    Ok(tree.consumer(name).info()?.ok_or_else(missing)?.home)
+}
