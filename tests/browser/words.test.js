@@ -77,6 +77,9 @@ test('a consumer that stands still is a cause', () => {
   assert.deepEqual(at({ state: 'backing_off', stream: 'mail/eu', failures: 2, retry_at_ms: '5', error: 'no' }),
     ['Consumer mailer is failing on an item in mail/eu']);
   assert.deepEqual(at({ state: 'leased', holder: 'a' }), []);
+  assert.deepEqual(at({ state: 'waking', pending_items: 3 }), ['Consumer mailer has no worker']);
+  const justLeft = { id: 'mailer', tree: 'orders', now: { state: 'waking', pending_items: 3 }, last_worker: 'w', worker_left_ms: Date.now() };
+  assert.deepEqual(titles(status(), undefined, [justLeft]), []);
 });
 
 test('who holds much of a log is named with it', () => {

@@ -1,11 +1,13 @@
 //! Claims about streams and their consumers.
 
 mod appending;
+mod consumer_failover;
 mod consumers;
 mod dumps;
 mod epochs;
 mod failovers;
 mod forwarded_appends;
+mod forwarded_claims;
 mod gaps;
 mod home_checks;
 mod peer_requests;

@@ -165,3 +165,42 @@ fn counting(server: &Server) -> Child {
         .args(["consume", "mail/eu", "--as", "counter", "--write", "--url", &url, "--", "sh", "-c", &script]);
     command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the binary starts")
 }
+
+#[test]
+fn a_shared_consumer_works_on_another_site_and_follows_its_streams() {
+    let mut servers = Server::mesh(["a", "b"]);
+    let succeeds = |server: &Server, args: &[&str]| {
+        eventually(&args.join(" "), 30, || Some(server.tidewire(args)).filter(|(code, _)| *code == Some(0))).1
+    };
+    let consume = |server: &Server| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_tidewire"));
+        command.args(["consume", "mail/*", "--as", "billing", "--shared", "--drain", "--url", &url(server)]);
+        let output = command.args(["--", "cat"]).output().expect("the binary starts");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).trim().to_owned()
+    };
+    let has_home = |server: &Server, home: &str| {
+        eventually("the home is known", 30, || {
+            let (_, shown) = server.tidewire(&["consumers", "show", "billing", "--json"]);
+            shown.contains(&format!("\"home\":\"{home}\"")).then_some(())
+        });
+    };
+    succeeds(&servers[0], &["streams", "append", "mail/eu", "1"]);
+    assert_eq!(consume(&servers[0]), "1");
+    has_home(&servers[1], "a");
+    succeeds(&servers[1], &["streams", "append", "mail/eu", "2"]);
+    let status = succeeds(&servers[0], &["status"]);
+    assert!(status.contains("CONSUMER WITHOUT WORKER") && status.contains("tidewire consume"), "{status}");
+    assert_eq!(consume(&servers[1]), "2");
+
+    succeeds(&servers[0], &["streams", "move", "mail/", "--to", "b", "--tree", "t"]);
+    has_home(&servers[1], "b");
+    succeeds(&servers[1], &["consumers", "move", "billing", "--to", "a", "--tree", "t"]);
+    servers[0].kill();
+    succeeds(&servers[1], &["streams", "append", "mail/eu", "3"]);
+    let failover = ["consumers", "failover", "billing", "--tree", "t"];
+    assert_eq!(servers[1].tidewire(&failover).0, Some(1), "a is not sealed");
+    succeeds(&servers[1], &["peers", "seal", "a"]);
+    assert_eq!(succeeds(&servers[1], &failover).trim(), "b is now the home of billing");
+    assert_eq!(consume(&servers[1]), "3");
+}

@@ -22,8 +22,12 @@ const TEXTS: [&str; 12] = [
     "99999999999999999999",
 ];
 /// Operations, and what has to be done before them.
-const BEFORE: [(&str, &str); 6] = [
+const BEFORE: [(&str, &str); 10] = [
     ("addPeer", "removePeer"),
+    ("moveConsumer", "createConsumer"),
+    ("takeConsumerOver", "createConsumer"),
+    ("takeConsumerOver", "pausePeer"),
+    ("takeConsumerOver", "sealPeer"),
     ("takeStreamsOver", "pausePeer"),
     ("takeStreamsOver", "sealPeer"),
     ("restartPeer", "resumePeer"),

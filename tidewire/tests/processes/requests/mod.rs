@@ -90,7 +90,7 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
             // A snapshot of the peer brings what they stand for.
             _ if operation.name.ends_with("DeadLetter") => 0,
             // They need a link to the peer, and others cut that.
-            _ if ["verifyTree", "moveStreams"].contains(&operation.name.as_str()) => 1,
+            _ if ["verifyTree", "moveStreams", "moveConsumer"].contains(&operation.name.as_str()) => 1,
             "DELETE" => 3,
             _ => 2,
         };
