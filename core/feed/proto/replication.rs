@@ -116,6 +116,7 @@ pub struct Hello {
     /// - "verify": the caller answers a DigestRequest.
     /// - "holdings": the caller sends Holdings.
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
+    /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "reports": the caller sends and accepts Reports.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -745,6 +746,10 @@ pub struct AppendRequest {
     /// The next bytes of the encoded AppendRequest, at most 256 KiB.
     #[prost(bytes = "bytes", tag = "13")]
     pub part: ::prost::bytes::Bytes,
+    /// If not empty, this is not an append but a request for a consumer whose home is the receiver (docs/format.md). Only
+    /// `id` is set with it. Send it only to a site whose Welcome listed the capability "consumers".
+    #[prost(bytes = "bytes", tag = "14")]
+    pub consumer_call: ::prost::bytes::Bytes,
 }
 /// The result of an append.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -767,4 +772,7 @@ pub struct AppendAnswer {
     /// The number of the append.
     #[prost(uint64, tag = "6")]
     pub id: u64,
+    /// The reply to a consumer_call, if the outcome is "done".
+    #[prost(bytes = "bytes", tag = "7")]
+    pub consumer_reply: ::prost::bytes::Bytes,
 }
