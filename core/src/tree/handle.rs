@@ -13,6 +13,7 @@ use super::lifecycle::snapshot::Snapshots;
 use super::metrics::TreeGauges;
 use super::replication::members::Members;
 use super::replication::seed::SeedBook;
+use super::replication::sink_host::SinkReports;
 use super::streams::Streams;
 use super::write::applied_state::AppliedState;
 use super::write::known_origins::KnownOrigins;
@@ -80,6 +81,7 @@ pub(super) struct TreeInner {
     /// For each origin, the last time at which all its writes were found to be stable.
     pub(super) stable_at: Mutex<VersionVector>,
     pub(super) reaper: Reaper,
+    pub(super) sink_reports: SinkReports,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,
     /// Named change readers. Set by the cluster after the tree opens.

@@ -4,6 +4,8 @@
 pub const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
 /// The first key after the range.
 pub const BEHIND_STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfd];
+/// The prefix of the keys that name the owners of sinks. They sort after those of streams and consumers.
+pub const SINK_OWNERS: [u8; 9] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc, b'w'];
 
 /// Returns whether `key` is in the reserved range.
 #[inline]

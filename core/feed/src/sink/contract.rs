@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 
 use super::dead_letters::DeadLetters;
+use super::owner::tenure::SinkTenure;
 use super::stateful::StatefulSink;
 use crate::contract::{ChangeView, LogView};
 use crate::error::SinkError;
@@ -53,6 +54,8 @@ pub struct SinkContext {
     pub restored_end: Option<Lsn>,
     /// The records that the destination rejected. They are missing from it even though later records were delivered.
     pub dead_letters: Option<Arc<DeadLetters>>,
+    /// The ownership under which this site delivers, if the sink has an `owner`.
+    pub tenure: Option<Arc<SinkTenure>>,
 }
 
 impl SinkContext {
@@ -83,6 +86,7 @@ impl SinkContext {
             owes_rows: false,
             restored_end: None,
             dead_letters: None,
+            tenure: None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! [`DeadLetters`]: durable, size-limited storage for the records that a sink's destination rejects.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -9,14 +9,15 @@ use super::dead_letter::DeadLetter;
 use crate::dead_letters::LetterStore;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor};
-use crate::id::{Incarnation, Lsn, SinkName, TreeName};
+use crate::id::{Dot, Incarnation, Lsn, SinkName, TreeName};
 use crate::meta::MetaStore;
 
 /// The dead letters of one sink. The sink skips these records when it reads the log.
 #[derive(Debug)]
 pub struct DeadLetters {
     store: LetterStore,
-    held: Mutex<BTreeSet<(Incarnation, Lsn)>>,
+    /// The position of each record, and its dot unless the dead letter is unreadable.
+    held: Mutex<BTreeMap<(Incarnation, Lsn), Option<Dot>>>,
 }
 
 impl DeadLetters {
@@ -31,10 +32,10 @@ impl DeadLetters {
         most_bytes: u64,
     ) -> Result<Self, Error> {
         let (store, all) = LetterStore::open(meta, format!("dead/{tree}/{sink}/"), most_bytes).await?;
-        let mut held = BTreeSet::new();
-        for (name, _) in all {
+        let mut held = BTreeMap::new();
+        for (name, value) in all {
             let at: Cursor = name.parse().map_err(|_| store.damaged(&name))?;
-            held.insert((at.incarnation, at.lsn));
+            held.insert((at.incarnation, at.lsn), DeadLetter::decode(at, &value).map(|letter| letter.dot));
         }
         Ok(Self { store, held: Mutex::new(held) })
     }
@@ -46,7 +47,7 @@ impl DeadLetters {
     /// stored.
     pub async fn park(&self, letter: &DeadLetter) -> Result<(), Error> {
         self.store.put(vec![(letter.at.to_string(), letter.encode())]).await?;
-        self.held.lock().insert((letter.at.incarnation, letter.at.lsn));
+        self.held.lock().insert((letter.at.incarnation, letter.at.lsn), Some(letter.dot));
         Ok(())
     }
 
@@ -107,9 +108,14 @@ impl DeadLetters {
         let count = names.len();
         if count > 0 {
             self.store.remove(names).await?;
-            self.held.lock().retain(|(of, lsn)| *of != incarnation || *lsn < end);
+            self.held.lock().retain(|(of, lsn), _| *of != incarnation || *lsn < end);
         }
         Ok(count)
+    }
+
+    /// Returns the dots of all dead letters.
+    pub(super) fn dots(&self) -> Vec<Dot> {
+        self.held.lock().values().flatten().copied().collect()
     }
 
     /// Splits a batch around its dead letters. Usually there are none, and the result is the batch itself.
@@ -117,7 +123,7 @@ impl DeadLetters {
         let (incarnation, from, to) = (batch.start().incarnation, batch.start().lsn, batch.end().lsn);
         let parked: Vec<Lsn> = {
             let held = self.held.lock();
-            held.range((incarnation, from)..(incarnation, to)).map(|(_, lsn)| *lsn).collect()
+            held.range((incarnation, from)..(incarnation, to)).map(|((_, lsn), _)| *lsn).collect()
         };
         if parked.is_empty() {
             return vec![batch];
@@ -135,7 +141,7 @@ impl DeadLetters {
     /// The first position from `at` on that is not parked.
     pub(super) fn past_parked(&self, mut at: Cursor) -> Cursor {
         let held = self.held.lock();
-        while held.contains(&(at.incarnation, at.lsn)) {
+        while held.contains_key(&(at.incarnation, at.lsn)) {
             at.lsn = at.lsn.next();
         }
         at

@@ -10,6 +10,8 @@ use tokio::time::Instant;
 
 use super::contract::{Sink, SinkContext};
 use super::fault::RunFault;
+use super::owner::gate::ReplicaGate;
+use super::owner::tenure::SinkTenure;
 use super::pump::worker::PumpWorker;
 use super::resnapshot::OnPositionLost;
 use super::runner::restored_log::RestoredLog;
@@ -39,6 +41,10 @@ pub(super) struct SinkIdentity {
     pub(super) fence: MetaChange,
     /// The log was restored, and the sink has not run since.
     pub(super) restored: Option<RestoredLog>,
+    /// Set if the sink has an owner.
+    pub(super) tenure: Option<Arc<SinkTenure>>,
+    /// Set if the sink waits for `min_replicas`.
+    pub(super) gate: Option<Arc<ReplicaGate>>,
 }
 
 /// The reason why a sink starts over automatically.
@@ -57,6 +63,9 @@ impl PumpWorker {
         if let Some(identity) = &self.identity {
             (context.sink, context.epoch) = (identity.name.to_string(), identity.epoch);
             context.restored_end = identity.restored.as_ref().map(|restored| restored.end);
+        }
+        if let Some(tenure) = self.tenure() {
+            (context.changes, context.tenure) = (tenure.view(), Some(tenure.clone()));
         }
         let StoredSink { instance, state, .. } = self.known.clone();
         let state = Some(state).filter(|state| !state.is_empty());

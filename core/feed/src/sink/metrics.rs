@@ -5,6 +5,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 
 use super::backlog::Backlog;
+use super::owner::SinkSharing;
+use super::owner::ownership::SinkRole;
 use crate::id::{SinkName, TreeName};
 use crate::metrics::{Labels, Metrics};
 
@@ -12,7 +14,7 @@ use crate::metrics::{Labels, Metrics};
 #[derive(Clone, Debug)]
 pub struct SinkMetrics {
     delivered: Family<Labels, Counter>,
-    gauges: [Family<Labels, Gauge>; 4],
+    gauges: [Family<Labels, Gauge>; 7],
 }
 
 /// The series of one sink.
@@ -25,6 +27,9 @@ pub struct SinkSeries {
     lag_bytes: Gauge,
     lag_seconds: Gauge,
     dead_letters: Gauge,
+    owner: Gauge,
+    standbys: Gauge,
+    waiting_seconds: Gauge,
 }
 
 impl SinkMetrics {
@@ -40,6 +45,9 @@ impl SinkMetrics {
                 metrics.gauges("tidewire_lag_bytes", "Bytes of log that a peer has not acknowledged yet"),
                 metrics.gauges("tidewire_lag_seconds", "Age of the oldest record that a peer has not acknowledged yet"),
                 metrics.gauges("tidewire_dead_letters", "Records that a destination refuses, parked as dead letters"),
+                metrics.gauges("tidewire_sink_owner", "1 if this site delivers the sink, and 0 on a standby"),
+                metrics.gauges("tidewire_sink_standbys", "Sites that can take over a sink"),
+                metrics.gauges("tidewire_sink_waiting_seconds", "Time that a sink has waited for other sites"),
             ],
         }
     }
@@ -48,7 +56,7 @@ impl SinkMetrics {
     #[doc(hidden)]
     pub fn sink(&self, tree: &TreeName, sink: &SinkName) -> SinkSeries {
         let labels: Labels = vec![("tree", tree.to_string()), ("sink", sink.to_string())];
-        let [lag_entries, lag_bytes, lag_seconds, dead_letters] =
+        let [lag_entries, lag_bytes, lag_seconds, dead_letters, owner, standbys, waiting_seconds] =
             self.gauges.each_ref().map(|family| family.get_or_create(&labels).clone());
         SinkSeries {
             delivered: self.delivered.get_or_create(&labels).clone(),
@@ -58,6 +66,9 @@ impl SinkMetrics {
             lag_bytes,
             lag_seconds,
             dead_letters,
+            owner,
+            standbys,
+            waiting_seconds,
         }
     }
 }
@@ -70,6 +81,18 @@ impl SinkSeries {
         self.lag_bytes.set(gauge(backlog.bytes));
         self.lag_seconds.set(lag_seconds as i64);
         self.dead_letters.set(gauge(dead_letters));
+    }
+
+    /// Updates the gauges that concern other sites.
+    pub(super) fn show_sharing(&self, sharing: &SinkSharing) {
+        let status = sharing.owned.as_ref().map(|owned| owned.status());
+        let is_standby = status.as_ref().is_some_and(|status| status.role == SinkRole::Standby);
+        let standbys = status.as_ref().map_or(0, |status| status.standbys.len());
+        let for_copies = sharing.gate.as_ref().and_then(|gate| gate.waited());
+        let waited = status.and_then(|status| status.waiting).map(|(_, waited)| waited).or(for_copies);
+        self.owner.set(i64::from(!is_standby));
+        self.standbys.set(i64::try_from(standbys).unwrap_or(i64::MAX));
+        self.waiting_seconds.set(i64::try_from(waited.unwrap_or_default().as_secs()).unwrap_or(i64::MAX));
     }
 
     /// Unregisters the series of a removed sink.

@@ -13,6 +13,7 @@ mod dead_letters;
 mod fault;
 mod identity;
 mod metrics;
+mod owner;
 mod position_check;
 mod pump;
 mod resnapshot;
@@ -31,6 +32,17 @@ pub use dead_letters::DeadLetters;
 pub use metrics::SinkMetrics;
 #[doc(hidden)]
 pub use metrics::SinkSeries;
+#[doc(hidden)]
+pub use owner::SinkSharing;
+#[doc(hidden)]
+pub use owner::host::SinkHost;
+#[doc(hidden)]
+pub use owner::owned_sink::stored_owner_key;
+#[doc(hidden)]
+pub use owner::ownership::SinkReport;
+pub use owner::ownership::{OwnerRecord, OwnerStatus, Ownership, SinkOwner, SinkRole};
+pub use owner::progress::SinkProgress;
+pub use owner::tenure::SinkTenure;
 pub use position_check::{KeptPosition, PositionCheck, StoredPosition};
 pub use pump::fill::{Fill, OnFilled};
 pub use pump::handle::{PumpHandle, PumpState, PumpStatus};

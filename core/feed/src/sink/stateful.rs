@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use super::contract::SinkContext;
+use super::owner::ownership::OwnerRecord;
 use crate::error::SinkError;
 use crate::feed::SnapshotPosition;
 use crate::id::Version;
@@ -42,6 +44,27 @@ pub trait StatefulSink: Send {
     /// Return `Config`, with a reason, if the destination cannot list its keys. The sink then continues with a warning.
     /// Any other error ends the run, and the rows are delivered again.
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError>;
+
+    /// Returns whether the sink implements [`claim`](Self::claim). Otherwise it may repeat changes after a takeover.
+    fn stores_owner(&self) -> bool {
+        false
+    }
+
+    /// Claims the destination for the owner in `ctx.tenure`, and returns the record that it had before.
+    ///
+    /// Read the record first, and return it if its owner is this one or a greater one. Otherwise fence off every other
+    /// process, read the record and compare again, and replace its owner in a transaction. Keep its progress.
+    ///
+    /// This is called between runs, may be cancelled, and is followed by `close`. A sink that implements it must also
+    /// commit [`progress_to_commit`](super::SinkTenure::progress_to_commit) and the owner with its changes, and pass
+    /// them to [`check`](super::SinkTenure::check) and [`resume_from`](super::SinkTenure::resume_from) in `resume`.
+    ///
+    /// # Errors
+    /// After any error, the takeover is retried with backoff.
+    async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        let _ = ctx;
+        Ok(OwnerRecord::default())
+    }
 }
 
 #[cfg(test)]
@@ -49,7 +72,7 @@ mod tests {
     use super::*;
     use crate::error::SinkErrorKind;
     use crate::feed::{Batch, Cursor};
-    use crate::sink::{Sink, SinkContext, SinkFaults};
+    use crate::sink::{Sink, SinkFaults};
 
     struct Named;
 

@@ -87,6 +87,13 @@ impl Parked {
         self.held.values().flatten().map(|held| held.hlc).min()
     }
 
+    /// Returns the records of the dead letters that are waiting for an operator.
+    pub fn waiting_records(&self) -> impl Iterator<Item = (OriginTag, Stretch)> + '_ {
+        self.held.iter().flat_map(|(origin, held)| {
+            held.iter().flat_map(|held| &held.stretches).map(move |stretch| (*origin, *stretch))
+        })
+    }
+
     /// Returns the number of parked dead letters for each origin.
     pub fn counts(&self) -> impl Iterator<Item = (OriginTag, u64)> + '_ {
         self.held.iter().map(|(origin, held)| (*origin, held.len() as u64))

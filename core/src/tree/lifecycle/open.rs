@@ -24,6 +24,7 @@ use crate::tasks::Tasks;
 use crate::tree::consumers::Consumers;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
+use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::streams::Streams;
 use crate::tree::write::applied_state::AppliedState;
@@ -230,6 +231,7 @@ impl Tree {
             members: Mutex::default(),
             stable_at: Mutex::default(),
             reaper: Reaper::default(),
+            sink_reports: SinkReports::default(),
             streams,
             consumers,
             readers: OnceLock::new(),

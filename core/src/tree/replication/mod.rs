@@ -9,6 +9,7 @@ pub(super) mod mem_target;
 pub(super) mod members;
 mod replica;
 pub(super) mod seed;
+pub(super) mod sink_host;
 pub(super) mod stability;
 pub(super) mod stable;
 mod stream_letters;

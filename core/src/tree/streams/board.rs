@@ -264,6 +264,11 @@ impl Streams {
         !receivers.is_empty() && receivers.iter().all(|peer| met.contains_key(peer))
     }
 
+    /// Returns whether a peer is known not to support streams.
+    pub(in crate::tree) fn has_met_older_peer(&self) -> bool {
+        self.met.lock().values().any(|knows_streams| !knows_streams)
+    }
+
     /// Checks that every peer supports streams, and therefore hides their internal keys.
     pub(super) fn check_peers(&self) -> Result<(), Error> {
         let met = self.met.lock();

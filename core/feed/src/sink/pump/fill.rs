@@ -68,6 +68,9 @@ impl PumpWorker {
     ) -> Result<Option<Cursor>, RunFault> {
         let Some(fill) = self.pump.fill.clone() else { return Ok(Some(from)) };
         let due = self.due_rows(&fill, from);
+        if !self.begin_rows(due.snapshot.seed).await {
+            return Ok(None);
+        }
         if from.lsn < due.at.lsn {
             let reader = self.pump.log.feed(from);
             self.feed(sink, reader, Some(due.at.lsn)).await?;
@@ -79,6 +82,7 @@ impl PumpWorker {
         if !complete && !self.deliver_snapshot(sink, due).await? {
             return Ok(None);
         }
+        self.end_rows();
         self.known.resnapshot = false;
         tracing::info!(
             consumer = self.pump.name,
@@ -121,6 +125,8 @@ impl PumpWorker {
         if self.known.resnapshot && !self.known.emptied && !self.remove_stale(sink, at).await? {
             return Ok(false);
         }
+        // The transaction that completes the snapshot must already say so to a successor.
+        self.end_rows();
         if sink.stateful().is_none() {
             return Ok(true);
         }

@@ -14,6 +14,7 @@ mod isolation;
 mod poison;
 pub(super) mod requests;
 mod resend;
+mod sharing;
 mod shutdown;
 pub(super) mod worker;
 

@@ -95,6 +95,7 @@ impl SinkHandle {
     /// Returns `Conflict` if the sink is not delivering or the destination rejects a key, and `Unavailable` after 30 s.
     /// Some keys may have been sent anyway, which is harmless.
     pub async fn resend(&self, keys: KeyRange) -> Result<Resent, Error> {
+        self.check_owner()?;
         let status = self.status();
         if matches!(
             status.state,

@@ -175,6 +175,7 @@ impl PumpWorker {
     /// One run; ready when the pump is stopped, or when it is time to look at the destination again.
     async fn run(&mut self, sink: &mut dyn Sink) -> Result<(), RunFault> {
         self.begin_run();
+        self.begin_shared_run();
         self.demand_history()?;
         let checkpoint = self.durable();
         if self.pump.checkpoint.is_some_and(|before| before != checkpoint) {
@@ -262,10 +263,11 @@ impl PumpWorker {
     pub(super) async fn feed(
         &mut self,
         sink: &mut dyn Sink,
-        mut reader: Box<dyn FeedReader>,
+        reader: Box<dyn FeedReader>,
         until: Option<Lsn>,
     ) -> Result<(), RunFault> {
         let PumpSettings { window_bytes, idle_first, idle_most, .. } = self.pump.settings;
+        let mut reader = self.guarded(reader);
         let mut taken = InFlightBatches::new(reader.cursor(), window_bytes);
         let mut pace = idle_first;
         let mut idle_at = Instant::now() + pace;
@@ -338,6 +340,7 @@ impl PumpWorker {
         taken: &mut InFlightBatches,
     ) -> Result<bool, RunFault> {
         let end = batch.end();
+        self.tenure().into_iter().for_each(|tenure| tenure.pass(&batch));
         let parts = match &self.pump.letters {
             Some((letters, _)) => letters.without_parked(batch),
             None => vec![batch],
@@ -411,6 +414,7 @@ impl PumpWorker {
     fn report(&mut self, cursor: Cursor, progress: bool) {
         self.pump.checkpoint = Some(cursor);
         (self.pump.on_durable)(cursor);
+        self.tenure().into_iter().for_each(|tenure| tenure.advance(cursor));
         if progress && self.backoff.failures() > 0 {
             tracing::info!(consumer = self.pump.name, failures = self.backoff.failures(), "delivering again");
             self.backoff.reset();

@@ -7,7 +7,7 @@ use super::*;
 use crate::contract::{LogView, TreeIdentity};
 use crate::error::SinkError;
 use crate::feed::Batch;
-use crate::id::{Incarnation, SinkInstance};
+use crate::id::{Incarnation, Lsn, SinkInstance};
 use crate::meta::MetaChange;
 use crate::record::Mutation;
 use crate::sink::{MemDestination, MemFeed, MemSink, SinkCall, SinkContext, SinkState, StatefulSink};

@@ -5,8 +5,12 @@ use std::time::Duration;
 
 use super::state::{NAMED_AFTER, Phase, RunnerState};
 use super::status::{SinkState, SinkStatus};
+use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
+use crate::id::ClusterId;
 use crate::sink::dead_letters::DeadLetters;
+use crate::sink::owner::ownership::{OwnerStatus, SinkRole};
+use crate::sink::owner::progress::SinkProgress;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
 
 /// A handle to a running sink. Dropping it does not stop the sink.
@@ -64,6 +68,57 @@ impl SinkHandle {
     /// Returns the records that the destination has rejected.
     pub fn dead_letters(&self) -> &Arc<DeadLetters> {
         &self.board.letters
+    }
+
+    /// Returns the sink's owner and this site's part, or `None` if the sink has no `owner`.
+    pub fn ownership(&self) -> Option<OwnerStatus> {
+        self.board.sharing.owned.as_ref().map(|owned| owned.status())
+    }
+
+    /// Returns the owner's progress as far as this site knows it, or `None` if the sink has no `owner`.
+    pub fn owner_progress(&self) -> Option<SinkProgress> {
+        self.board.sharing.owned.as_ref()?.progress()
+    }
+
+    /// Returns the number of sites that must have a write before it is delivered.
+    pub fn min_replicas(&self) -> usize {
+        self.board.sharing.gate.as_ref().map_or(1, |gate| gate.min_replicas)
+    }
+
+    /// Returns how long the next write has been waiting for `min_replicas`, if it is waiting.
+    pub fn replica_wait(&self) -> Option<Duration> {
+        self.board.sharing.gate.as_ref()?.waited()
+    }
+
+    /// Durably makes this site the owner, and starts the takeover. Returns the former owner, or `None` if this site
+    /// already is the owner.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if the sink has no `owner`, or the owner holds other keys than this site. Also fails if the
+    /// decision cannot be stored.
+    pub async fn take_over(&self) -> Result<Option<ClusterId>, Error> {
+        let Some(owned) = &self.board.sharing.owned else {
+            let message = "the sink has no owner; set `owner` on every site that has it";
+            return Err(Error::new(ErrorKind::Conflict, message));
+        };
+        let former = owned.become_owner().await;
+        if !matches!(former, Ok(None)) {
+            self.board.wake.notify_one();
+        }
+        former
+    }
+
+    /// Checks that a command for the destination may run here.
+    ///
+    /// # Errors
+    /// Returns `Conflict` on a standby.
+    pub fn check_owner(&self) -> Result<(), Error> {
+        let Some(status) = self.ownership().filter(|status| status.role == SinkRole::Standby) else {
+            return Ok(());
+        };
+        let message =
+            format!("this site is a standby; run the command on the sink's owner, {}", status.owner.site);
+        Err(Error::new(ErrorKind::Conflict, message))
     }
 
     /// Pauses the sink until [`resume`](Self::resume) is called. Returns after the sink has finished the batches in

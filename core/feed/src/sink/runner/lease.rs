@@ -72,6 +72,11 @@ impl Leases {
         }
     }
 
+    /// Returns the store that holds the leases.
+    pub(crate) fn meta(&self) -> Arc<dyn MetaStore> {
+        self.meta.clone()
+    }
+
     /// Returns the restored end of the log, if the sink has not run since a restore.
     pub(super) async fn restored_log(
         &self,

@@ -6,27 +6,32 @@
 //! it. The number of the last delivered seed is stored separately, and never before the position that follows the
 //! seed's rows.
 
+mod beginning;
 pub(super) mod handle;
 pub(super) mod lease;
 pub(super) mod restored_log;
 pub(super) mod state;
 pub(super) mod status;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
+use self::beginning::Beginning;
 use self::handle::SinkHandle;
 use self::lease::{Lease, Leases};
-use self::restored_log::RestoredLog;
 use self::state::{Phase, RunnerState};
 use super::backoff::{Backoff, BackoffSettings};
 use super::contract::Sink;
 use super::dead_letters::DeadLetters;
 use super::identity::{PositionLost, SinkIdentity};
 use super::metrics::SinkMetrics;
-use super::pump::fill::Fill;
+use super::owner::SinkSharing;
+use super::owner::standby::{Mandate, Standby};
+use super::owner::tenure::SinkTenure;
+use super::pump::handle::PumpHandle;
 use super::pump::{Pump, PumpLog, PumpSettings};
 use super::resnapshot::OnPositionLost;
 use super::retry_signal::RetrySignal;
@@ -35,7 +40,7 @@ use crate::contract::Start;
 use crate::cursors::{Registry, StoredSink, consumer_of};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::{Lsn, SeedNumber, SinkName, TreeName};
+use crate::id::{ClusterId, SinkName, TreeName};
 use crate::random::Random;
 use crate::tasks::Tasks;
 
@@ -52,6 +57,11 @@ pub struct SinkSettings {
     pub start: Start,
     /// The policy for when the destination has changed or the log does not contain the sink's position. Default: stop.
     pub on_position_lost: OnPositionLost,
+    /// The site that delivers first, for a sink that several sites have. The others are standbys. Default: none, so
+    /// this site delivers on its own.
+    pub owner: Option<ClusterId>,
+    /// The number of sites, including this one, that must have a write before it is delivered. Default 1.
+    pub min_replicas: usize,
 }
 
 impl Default for SinkSettings {
@@ -72,6 +82,8 @@ impl Default for SinkSettings {
             stall_after: Duration::from_secs(30),
             start: Start::Beginning,
             on_position_lost: OnPositionLost::Stop,
+            owner: None,
+            min_replicas: 1,
         }
     }
 }
@@ -100,14 +112,6 @@ pub struct SinkRunner {
     pub metrics: SinkMetrics,
 }
 
-/// The start position of a run and the sink's state there.
-struct Beginning {
-    from: Cursor,
-    fill: Fill,
-    known: StoredSink,
-    restored: Option<RestoredLog>,
-}
-
 struct Running {
     runner: SinkRunner,
     /// The end of the log when the sink was started: `Start::Now`, however long the lease takes.
@@ -115,6 +119,8 @@ struct Running {
     tasks: Tasks,
     board: Arc<RunnerState>,
     backoff: Backoff,
+    /// Set if the sink has an owner.
+    standby: Option<Standby>,
 }
 
 /// Wakes the tasks that wait for the end of this one, however it ends.
@@ -129,13 +135,30 @@ impl Drop for Ended {
 impl SinkRunner {
     /// Spawns a task that runs `sink` until the returned handle or `tasks` stops it. If `paused` is true, it starts
     /// paused.
-    pub fn spawn(self, tasks: &Tasks, mut sink: Box<dyn Sink>, paused: bool) -> SinkHandle {
-        let board = Arc::new(RunnerState::new(&self, sink.as_ref(), paused));
+    ///
+    /// The settings `owner` and `min_replicas` need other sites, and take effect only for a sink of a cluster.
+    pub fn spawn(self, tasks: &Tasks, sink: Box<dyn Sink>, paused: bool) -> SinkHandle {
+        self.spawn_shared(tasks, sink, paused, SinkSharing::default())
+    }
+
+    /// Like [`spawn`](Self::spawn), for a sink that may involve other sites.
+    #[doc(hidden)]
+    pub fn spawn_shared(
+        self,
+        tasks: &Tasks,
+        mut sink: Box<dyn Sink>,
+        paused: bool,
+        sharing: SinkSharing,
+    ) -> SinkHandle {
+        let owned = sharing.owned.clone();
+        let board = Arc::new(RunnerState::new(&self, sink.as_ref(), paused, sharing));
+        let standby = owned.map(|owned| Standby::new(owned, &self, board.clone(), tasks));
         let handle = SinkHandle::new(board.clone());
         let name = format!("sink {} of {}", self.name, self.tree);
         let backoff = Backoff::new(self.settings.pump.backoff.clone());
         let now = self.log.end();
-        let mut running = Running { runner: self, now, tasks: tasks.clone(), board: board.clone(), backoff };
+        let mut running =
+            Running { runner: self, now, tasks: tasks.clone(), board: board.clone(), backoff, standby };
         tasks.spawn(name, async move {
             let _ended = Ended(board);
             running.work(sink.as_mut()).await;
@@ -152,20 +175,31 @@ impl Running {
                 return;
             }
             if self.board.wants_pause() {
+                self.board.sharing.owned.iter().for_each(|owned| owned.report());
                 self.board.enter(Phase::Paused, Some("paused; the log is retained for it".to_owned()));
                 tokio::select! { biased;
                     () = stop.cancelled() => return,
                     () = self.board.wake.notified() => continue,
                 }
             }
+            let mandate = match &mut self.standby {
+                Some(standby) => match standby.wait_for_mandate(sink).await {
+                    Ok(None) => continue,
+                    mandate => mandate,
+                },
+                None => Ok(None),
+            };
             let waiting = self.board.clone();
-            let begun = tokio::select! { biased;
-                () = stop.cancelled() => return,
-                () = waiting.wake.notified() => continue,
-                begun = self.begin() => begun,
+            let begun = match mandate {
+                Ok(mandate) => tokio::select! { biased;
+                    () = stop.cancelled() => return,
+                    () = waiting.wake.notified() => continue,
+                    begun = self.begin() => begun.map(|begun| (begun, mandate)),
+                },
+                Err(error) => Err(error),
             };
             let reason = match begun {
-                Ok((lease, beginning)) => match self.pump(sink, lease, beginning).await {
+                Ok(((lease, beginning), mandate)) => match self.pump(sink, lease, beginning, mandate).await {
                     Ok(()) => continue,
                     Err(reason) => reason,
                 },
@@ -202,79 +236,18 @@ impl Running {
         }
     }
 
-    /// Loads the stored position and state, or determines the first position of a new sink.
-    async fn beginning(&self, lease: &Lease) -> Result<Beginning, Error> {
-        let SinkRunner { tree, name, log, cursors, random, leases, .. } = &self.runner;
-        let (consumer, restored) = (consumer_of(name), leases.restored_log(tree, name).await?);
-        let stored = cursors.register(&consumer).await?;
-        let known = match cursors.sink(&consumer) {
-            Some(known) => known,
-            None => {
-                // Older versions stored only the position, so the destination's state is unknown.
-                let unseen = stored.is_some_and(|stored| stored.lsn > Lsn::ZERO);
-                let known = StoredSink { unseen, ..StoredSink::begun(random) };
-                // Store the instance first, so that an interrupted start keeps the same one.
-                cursors.describe_sink(&consumer, known.clone(), Some(lease.fence())).await?;
-                known
-            }
-        };
-        let (from, fill) = match stored {
-            Some(stored) => (stored, self.fill(None)),
-            None if known.resnapshot => {
-                // Deliver a snapshot of the whole tree and skip all older records.
-                let (seed, end) = (log.seeded(), log.end());
-                (end, Fill { seed, ..self.fill(Some(end.lsn.max(Lsn::ZERO.next()))) })
-            }
-            None => self.first_position(lease).await?,
-        };
-        Ok(Beginning { from, fill, known, restored })
-    }
-
-    /// Returns the first position of a new sink and the snapshot rows that it needs.
-    async fn first_position(&self, lease: &Lease) -> Result<(Cursor, Fill), Error> {
-        let SinkRunner { name, log, cursors, settings, .. } = &self.runner;
-        let consumer = consumer_of(name);
-        // The sink is already registered, so the log cannot be trimmed past the position chosen here.
-        let start = match settings.start {
-            Start::Beginning => {
-                // A seed may have deleted keys that older records set, and the tombstones may be gone. A seeded tree
-                // therefore starts with a snapshot. Read the seed number first, so that a seed that arrives in between
-                // is delivered separately.
-                let seed = log.seeded();
-                let first = if seed > SeedNumber::ZERO { log.end() } else { log.first() };
-                if first.lsn > Lsn::ZERO {
-                    // No position is stored until the sink has the rows that precede it.
-                    return Ok((first, Fill { seed, ..self.fill(Some(first.lsn)) }));
-                }
-                first
-            }
-            Start::Now | Start::At(_) => {
-                let first = log.first();
-                let now = if self.now.lsn < first.lsn { first } else { self.now };
-                cursors.store_filled(&consumer, log.seeded(), lease.fence()).await?;
-                if let Start::At(cursor) = settings.start { cursor } else { now }
-            }
-        };
-        cursors.store(&consumer, start, lease.fence()).await?;
-        Ok((start, self.fill(None)))
-    }
-
-    fn fill(&self, below: Option<Lsn>) -> Fill {
-        let board = self.board.clone();
-        let seed = self.runner.cursors.filled(&consumer_of(&self.runner.name));
-        Fill { seed, below, on_filled: Arc::new(move |seed| board.filled(seed)) }
-    }
-
     /// Lets a pump drive the sink while the lease is held; Ok when it was stopped or paused, or else why it ended.
     async fn pump(
         &mut self,
         sink: &mut dyn Sink,
         mut lease: Lease,
         Beginning { from, fill, known, restored }: Beginning,
+        mandate: Option<Mandate>,
     ) -> Result<(), String> {
         let SinkRunner { name, tree, log, cursors, letters, wall, settings, random, .. } = &self.runner;
         let board = self.board.clone();
         board.lacks(&fill, &known);
+        let tenure = mandate.map(|mandate| mandate.begin(from, known.instance));
         let identity = SinkIdentity {
             name: name.clone(),
             epoch: lease.epoch(),
@@ -284,6 +257,8 @@ impl Running {
             cursors: cursors.clone(),
             fence: lease.fence(),
             restored,
+            tenure: tenure.clone(),
+            gate: board.sharing.gate.clone(),
         };
         let pump = Pump {
             name: format!("sink {name} of {tree}"),
@@ -298,14 +273,15 @@ impl Running {
         };
         let (mut worker, handle) = pump.prepare(&self.tasks);
         (worker.identity, worker.known) = (Some(identity), known);
-        if !self.board.attach(handle, from) {
+        if !self.board.attach(handle.clone(), from) {
             // A pause or a stop came first. The position on the board is that of an earlier run.
             drop(lease.release().await);
             return Ok(());
         }
         self.backoff.reset();
         let ended = tokio::select! { biased;
-            lost = self.keep(&mut lease) => Err(lost),
+            lost = self.keep(&mut lease, tenure.as_deref()) => Err(lost),
+            never = end_with_tenure(tenure.as_deref(), &handle) => match never {},
             lost = worker.drive(sink) => Ok(lost),
         };
         self.board.detach();
@@ -319,9 +295,20 @@ impl Running {
                 return Err(format!("the lease was lost: {lost}"));
             }
         };
+        self.finish(lease, lost, tenure.as_deref()).await
+    }
+
+    /// Stores where a pump has ended, or that it must start over, and releases the lease.
+    async fn finish(
+        &self,
+        lease: Lease,
+        lost: Option<PositionLost>,
+        tenure: Option<&SinkTenure>,
+    ) -> Result<(), String> {
+        let name = &self.runner.name;
         let stored = match &lost {
             Some(lost) => self.begin_anew(&lease, lost).await,
-            None => self.store(&lease).await,
+            None => self.store(&lease, tenure).await,
         };
         stored.unwrap_or_else(|error| {
             tracing::warn!(
@@ -337,12 +324,12 @@ impl Running {
     }
 
     /// Periodically stores the position and renews the lease. Returns when the lease is lost.
-    async fn keep(&self, lease: &mut Lease) -> Error {
+    async fn keep(&self, lease: &mut Lease, tenure: Option<&SinkTenure>) -> Error {
         let mut troubles = Backoff::new(BackoffSettings::default());
         loop {
             sleep(self.runner.settings.checkpoint_every).await;
             let kept = match lease.renew().await {
-                Ok(()) => self.store(lease).await,
+                Ok(()) => self.store(lease, tenure).await,
                 Err(error) => Err(error.into()),
             };
             match kept {
@@ -371,7 +358,16 @@ impl Running {
         cursors.begin_anew(&consumer_of(name), None, anew, Some(lease.fence())).await
     }
 
-    async fn store(&self, lease: &Lease) -> Result<(), Error> {
+    async fn store(&self, lease: &Lease, tenure: Option<&SinkTenure>) -> Result<(), Error> {
+        let progress = tenure.map(|tenure| (tenure, tenure.durable_progress()));
+        self.store_position(lease).await?;
+        match progress {
+            Some((tenure, progress)) => tenure.store(progress).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn store_position(&self, lease: &Lease) -> Result<(), Error> {
         // Read the seed number first, so that the position read next is past that seed's rows.
         let filled = self.board.last_filled();
         let (cursors, consumer) = (&self.runner.cursors, consumer_of(&self.runner.name));
@@ -386,6 +382,15 @@ impl Running {
             None => Ok(()),
         }
     }
+}
+
+/// Stops the pump in order when this site stops being the owner of its sink.
+async fn end_with_tenure(tenure: Option<&SinkTenure>, pump: &PumpHandle) -> Infallible {
+    if let Some(tenure) = tenure {
+        tenure.ended().await;
+        pump.end();
+    }
+    std::future::pending().await
 }
 
 #[cfg(test)]

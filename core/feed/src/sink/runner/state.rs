@@ -18,6 +18,7 @@ use crate::sink::backlog::Backlog;
 use crate::sink::contract::Sink;
 use crate::sink::dead_letters::DeadLetters;
 use crate::sink::metrics::SinkSeries;
+use crate::sink::owner::SinkSharing;
 use crate::sink::pump::PumpLog;
 use crate::sink::pump::fill::Fill;
 use crate::sink::pump::handle::{PumpHandle, PumpState};
@@ -28,11 +29,13 @@ pub(super) const NAMED_AFTER: Duration = Duration::from_secs(5);
 
 /// Where the runner is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
+pub(crate) enum Phase {
     /// Waits for the lease, or for the store of positions.
     Starting,
     /// Its pump is at work.
     Pumping,
+    /// A takeover lacks writes that may never arrive.
+    Blocked,
     /// Does nothing until it is resumed.
     Paused,
     /// Has ended.
@@ -72,13 +75,14 @@ pub(crate) struct RunnerState {
     pub(super) stall_after: Duration,
     pub(super) window_bytes: u64,
     pub(super) phase: Latest<Phase>,
-    pub(super) wake: Notify,
+    pub(crate) wake: Notify,
+    pub(super) sharing: SinkSharing,
     pub(crate) asked: Asked,
     now: Mutex<Now>,
 }
 
 impl RunnerState {
-    pub(super) fn new(runner: &SinkRunner, sink: &dyn Sink, paused: bool) -> Self {
+    pub(super) fn new(runner: &SinkRunner, sink: &dyn Sink, paused: bool, sharing: SinkSharing) -> Self {
         let (consumer, stored) = (consumer_of(&runner.name), runner.cursors.stored());
         Self {
             kind: sink.kind(),
@@ -93,18 +97,32 @@ impl RunnerState {
             window_bytes: runner.settings.pump.window_bytes,
             phase: Latest::new(Phase::Starting),
             wake: Notify::new(),
+            sharing,
             asked: Asked::default(),
             now: Mutex::new(Now { wants_pause: paused, ..Now::default() }),
         }
     }
 
     /// The runner is somewhere else now, and why.
-    pub(super) fn enter(&self, phase: Phase, reason: Option<String>) {
+    pub(crate) fn enter(&self, phase: Phase, reason: Option<String>) {
         self.now.lock().reason = reason;
         self.phase.set(phase);
         if matches!(phase, Phase::Paused | Phase::Stopped) {
             self.asked.give_up();
         }
+    }
+
+    /// Shows that a paused runner is at work again.
+    pub(crate) fn leave_pause(&self) {
+        if self.phase.get() == Phase::Paused {
+            self.enter(Phase::Starting, None);
+        }
+    }
+
+    /// Shows the position of a standby.
+    pub(crate) fn stand_by_at(&self, position: Option<Cursor>) {
+        let mut now = self.now.lock();
+        (now.durable, now.stored) = (position, position);
     }
 
     /// A pump is about to work from a position; false when it must not, because a stop or a pause is wanted.
@@ -121,6 +139,7 @@ impl RunnerState {
 
     pub(super) fn detach(&self) {
         self.now.lock().pump = None;
+        self.sharing.gate.iter().for_each(|gate| gate.rest());
     }
 
     /// The sink has made something durable.
@@ -228,6 +247,7 @@ impl RunnerState {
         let (state, reason) = match (phase, &pump) {
             (Phase::Stopped, _) => (SinkState::Stopped, reason),
             (Phase::Paused, _) => (SinkState::Paused, reason),
+            (Phase::Blocked, _) => (SinkState::Halted, reason),
             (Phase::Starting, _) | (Phase::Pumping, None) => (SinkState::Starting, reason),
             (Phase::Pumping, Some(pump)) => match (pump.state, stalled) {
                 (PumpState::BackingOff, _) => (SinkState::BackingOff, error),
@@ -248,6 +268,7 @@ impl RunnerState {
         let next_try = pump.as_ref().and_then(|pump| pump.next_try).filter(|_| waits);
         let dead_letters = self.letters.count();
         self.series.show(backlog, lag_seconds, dead_letters);
+        self.series.show_sharing(&self.sharing);
         SinkStatus {
             kind: self.kind,
             state,

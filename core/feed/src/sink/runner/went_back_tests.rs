@@ -3,6 +3,7 @@
 use super::tests::{Bench, names};
 use super::*;
 use crate::contract::{LogView, RestoredTree};
+use crate::id::SeedNumber;
 use crate::meta::MetaChange;
 use crate::sink::{MemFeed, SinkState, TransactionalDestination, restored_sinks};
 

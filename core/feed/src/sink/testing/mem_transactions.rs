@@ -10,12 +10,13 @@ use parking_lot::Mutex;
 
 use super::conformance::DeliveredChange;
 use super::mem_sink::keys_there;
-use crate::contract::Change;
+use crate::contract::{Change, ChangeView};
 use crate::error::{SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, SnapshotPosition};
 use crate::id::Version;
 use crate::record::Kind;
 use crate::sink::contract::{Sink, SinkContext};
+use crate::sink::owner::ownership::OwnerRecord;
 use crate::sink::position_check::{KeptPosition, PositionCheck, StoredPosition};
 use crate::sink::stateful::StatefulSink;
 
@@ -37,6 +38,8 @@ pub(super) struct Data {
     pub(super) kept: Option<Kept>,
     /// The stored position before the last transaction.
     pub(super) kept_before: Option<Kept>,
+    /// The owner and its progress, if the sink has one.
+    record: OwnerRecord,
 }
 
 #[derive(Default)]
@@ -44,6 +47,8 @@ struct State {
     data: Data,
     /// The last process that began; those before it may write nothing.
     writer: u64,
+    /// Whether a range delete is stored as one delete for each key that it removed.
+    expands_ranges: bool,
 }
 
 /// The committed data of a [`TransactionalSink`]. Cheap to clone; outlives its sinks.
@@ -57,6 +62,18 @@ impl TransactionalDestination {
     /// Creates an empty destination.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Creates an empty destination that, like a Kafka topic, stores one delete for each key that a range delete removed.
+    pub fn without_ranges() -> Self {
+        let destination = Self::new();
+        destination.0.lock().expands_ranges = true;
+        destination
+    }
+
+    /// Returns how many times a process has fenced off the others.
+    pub fn fencings(&self) -> u64 {
+        self.0.lock().writer
     }
 
     /// Creates a sink for this destination, as a newly started process would.
@@ -141,6 +158,20 @@ fn read_state(state: &[u8]) -> Option<(u64, Cursor)> {
     Some((number.parse().ok()?, committed.parse().ok()?))
 }
 
+/// Returns a delete for each key that a range delete removed. The small pages exercise the paging.
+fn deletes_of(view: &dyn ChangeView, range: &Change) -> Vec<Change> {
+    let mut keys: Vec<Bytes> = Vec::new();
+    loop {
+        let page = view.removed(range, keys.last().map(|key| &key[..]), 2);
+        let is_last = page.len() < 2;
+        keys.extend(page);
+        if is_last {
+            let delete = |key| Change { kind: Kind::Delete, key, end_key: None, ..range.clone() };
+            return keys.into_iter().map(delete).collect();
+        }
+    }
+}
+
 impl TransactionalSink {
     fn run(&mut self) -> &mut TransactionalRun {
         self.run.as_mut().expect("a run begins with resume")
@@ -148,6 +179,9 @@ impl TransactionalSink {
 
     /// Starts a run, assuming that the destination contains `data`.
     pub(super) fn begin(&mut self, ctx: &SinkContext, data: &Data) -> Result<Option<Cursor>, SinkError> {
+        if let (Some(tenure), Some(owner)) = (&ctx.tenure, &data.record.owner) {
+            tenure.check(owner)?;
+        }
         let known = ctx.state.as_deref().and_then(read_state);
         if known.is_some_and(|(number, _)| number != data.number) {
             return Err(SinkError::destination_changed("it was replaced"));
@@ -164,6 +198,9 @@ impl TransactionalSink {
         };
         let own = kept.filter(|(position, _)| position.instance == ctx.instance);
         let committed = own.as_ref().map(|(kept, _)| kept.position).or(committed);
+        if let (Some(tenure), Some(progress), Some(_)) = (&ctx.tenure, &data.record.progress, &own) {
+            tenure.resume_from(progress);
+        }
         let writer = {
             let mut state = self.destination.0.lock();
             state.writer += 1;
@@ -203,6 +240,10 @@ impl TransactionalSink {
             state.data.changes.append(&mut run.open);
             let before = state.data.kept.replace((position, run.snapshot.clone()));
             state.data.kept_before = before;
+            state.data.record = OwnerRecord {
+                owner: run.ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.clone()),
+                progress: run.ctx.tenure.as_ref().map(|tenure| tenure.progress_to_commit(run.reached)),
+            };
             (run.committed, run.is_new) = (Some(run.reached), false);
         }
         run.durable = run.reached;
@@ -225,7 +266,14 @@ impl Sink for TransactionalSink {
         let destination = self.destination.clone();
         let run = self.run();
         run.recognise(&destination.0.lock().data)?;
-        run.open.extend(run.ctx.changes.decode(&batch, batch.start().lsn));
+        let (view, expands_ranges) = (run.ctx.changes.as_ref(), destination.0.lock().expands_ranges);
+        for change in view.decode(&batch, batch.start().lsn) {
+            if expands_ranges && change.kind == Kind::DeleteRange {
+                run.open.extend(deletes_of(view, &change));
+            } else {
+                run.open.push(change);
+            }
+        }
         run.within_group = batch.ends_within_group();
         if !run.within_group {
             run.reached = batch.end();
@@ -279,5 +327,20 @@ impl StatefulSink for TransactionalSink {
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         Ok(keys_there(self.destination.changes(), after.as_deref()))
+    }
+
+    fn stores_owner(&self) -> bool {
+        true
+    }
+
+    async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        let owner = ctx.tenure.as_ref().map(|tenure| tenure.ownership().owner.clone());
+        let mut state = self.destination.0.lock();
+        let record = state.data.record.clone();
+        if record.owner < owner {
+            state.writer += 1;
+            state.data.record.owner = owner;
+        }
+        Ok(record)
     }
 }

@@ -1,0 +1,122 @@
+//! [`ReplicaGate`]: holds back each write until `min_replicas` sites have it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::host::SinkHost;
+use crate::causal::{VersionVector, Watermarks};
+use crate::feed::{Batch, Cursor, FeedError, FeedReader};
+use crate::id::{Hlc, OriginTag};
+use crate::record::Group;
+
+/// The wait of one sink for copies of the writes that it is about to deliver.
+pub(crate) struct ReplicaGate {
+    host: Arc<dyn SinkHost>,
+    pub(crate) min_replicas: usize,
+    waiting_since: Mutex<Option<Instant>>,
+}
+
+impl ReplicaGate {
+    pub(super) fn new(host: Arc<dyn SinkHost>, min_replicas: usize) -> Self {
+        Self { host, min_replicas, waiting_since: Mutex::default() }
+    }
+
+    /// Returns how long the next write has been held back.
+    pub(crate) fn waited(&self) -> Option<Duration> {
+        self.waiting_since.lock().map(|since| since.elapsed())
+    }
+
+    /// Forgets the wait of a pump that has ended.
+    pub(crate) fn rest(&self) {
+        *self.waiting_since.lock() = None;
+    }
+
+    /// Returns a reader that returns only the writes that enough sites have.
+    pub(crate) fn guard(self: &Arc<Self>, reader: Box<dyn FeedReader>) -> Box<dyn FeedReader> {
+        Box::new(GuardedReader { gate: self.clone(), reader, held: None })
+    }
+
+    /// Waits until enough sites have every write below `watermarks`.
+    pub(crate) async fn wait_for_all(&self, watermarks: &Watermarks) {
+        let marks = watermarks
+            .iter()
+            .flat_map(|(origin, marks)| marks.iter().map(move |(_, mark)| (origin, mark.hlc)));
+        let held: VersionVector = marks.collect();
+        self.wait_until(&held, |replicated| replicated.covers(&held)).await;
+    }
+
+    /// Waits until the replicated part of `held` is enough, and returns it.
+    async fn wait_until(
+        &self,
+        held: &VersionVector,
+        suffices: impl Fn(&VersionVector) -> bool,
+    ) -> VersionVector {
+        loop {
+            let acknowledgement = self.host.next_acknowledgement();
+            let replicated = self.host.replicated_part(self.min_replicas, held);
+            if suffices(&replicated) {
+                self.rest();
+                return replicated;
+            }
+            self.waiting_since.lock().get_or_insert_with(Instant::now);
+            acknowledgement.await;
+        }
+    }
+}
+
+/// Returns the origin and the last timestamp of each block of a group.
+fn last_writes(group: &Group) -> impl Iterator<Item = (OriginTag, Hlc)> + '_ {
+    group.blocks().iter().map(|framed| (framed.block.origin(), framed.block.last_hlc()))
+}
+
+fn is_replicated(group: &Group, replicated: &VersionVector) -> bool {
+    last_writes(group).all(|(origin, hlc)| hlc <= replicated.get(origin))
+}
+
+struct GuardedReader {
+    gate: Arc<ReplicaGate>,
+    reader: Box<dyn FeedReader>,
+    /// The groups that were read but not returned yet.
+    held: Option<Batch>,
+}
+
+#[async_trait]
+impl FeedReader for GuardedReader {
+    async fn next(&mut self) -> Result<Batch, FeedError> {
+        let batch = match self.held.clone() {
+            Some(batch) => batch,
+            None => {
+                let batch = self.reader.next().await?;
+                self.held.insert(batch).clone()
+            }
+        };
+        let groups = batch.groups();
+        let mut held = VersionVector::default();
+        for group in groups {
+            last_writes(group).for_each(|(origin, hlc)| _ = held.raise(origin, hlc));
+        }
+        let has_first =
+            |replicated: &VersionVector| groups.first().is_none_or(|group| is_replicated(group, replicated));
+        let replicated = self.gate.wait_until(&held, has_first).await;
+        let ready = groups.iter().take_while(|group| is_replicated(group, &replicated)).count();
+        if ready == groups.len() {
+            self.held = None;
+            return Ok(batch);
+        }
+        let split = batch.cursor_after(ready).lsn;
+        self.held = Some(batch.slice(split, batch.end().lsn));
+        Ok(batch.slice(batch.start().lsn, split))
+    }
+
+    async fn idle(&mut self) -> Result<Option<Batch>, FeedError> {
+        if self.held.is_some() { Ok(None) } else { self.reader.idle().await }
+    }
+
+    fn cursor(&self) -> Cursor {
+        self.held.as_ref().map_or_else(|| self.reader.cursor(), Batch::start)
+    }
+}

@@ -1,0 +1,53 @@
+//! [`SinkHost`]: what a sink with an owner or with `min_replicas` needs from its tree, in addition to the log.
+
+use async_trait::async_trait;
+use futures::future::BoxFuture;
+
+use super::ownership::{Ownership, SinkReport};
+use crate::causal::VersionVector;
+use crate::contract::Change;
+use crate::dead_letters::Stretch;
+use crate::error::Error;
+use crate::id::{ClusterId, OriginTag, SinkName};
+
+/// Connects a sink to the other sites of its tree. A tree implements this trait.
+#[doc(hidden)]
+#[async_trait]
+pub trait SinkHost: Send + Sync + 'static {
+    /// Returns what the other sites last reported about their sinks.
+    fn heard_sinks(&self) -> Vec<(ClusterId, SinkReport)>;
+
+    /// Replaces or withdraws what this site reports about a sink.
+    fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>);
+
+    /// Returns a future that completes when the report of another site changes after this call.
+    fn next_report(&self) -> BoxFuture<'static, ()>;
+
+    /// Like [`next_report`](Self::next_report), but also completes on each acknowledgement from a peer.
+    fn next_acknowledgement(&self) -> BoxFuture<'static, ()>;
+
+    /// Returns the part of `held`, which this site has, that at least `sites` sites have.
+    fn replicated_part(&self, sites: usize, held: &VersionVector) -> VersionVector;
+
+    /// Returns the other sites from which writes may still arrive.
+    fn other_writers(&self) -> Vec<OriginTag>;
+
+    /// Reads the replicated key that names the owner of a sink.
+    fn owner_key(&self, sink: &SinkName) -> Option<Ownership>;
+
+    /// Writes or deletes that key. Does nothing on a site that cannot hold internal keys.
+    ///
+    /// # Errors
+    /// Fails like any other write.
+    async fn write_owner_key(&self, sink: &SinkName, ownership: Option<&Ownership>) -> Result<(), Error>;
+
+    /// Returns the records that are dead letters of the tree.
+    fn parked_records(&self) -> Vec<(OriginTag, Stretch)>;
+
+    /// Returns whether a record after the range delete `range` has written a key in it.
+    fn is_rewritten(&self, range: &Change) -> bool;
+
+    /// Returns whether `key` has a newer write than the range delete `range`, or an earlier record in the log is a
+    /// newer range delete of it.
+    fn outlives(&self, key: &[u8], range: &Change) -> bool;
+}

@@ -1,0 +1,156 @@
+//! [`Inherited`]: hides from a successor the changes that the former owner has delivered or made obsolete.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use bytes::Bytes;
+
+use super::host::SinkHost;
+use super::progress::SinkProgress;
+use crate::contract::{Change, decode_block};
+use crate::feed::{Batch, Cursor, FeedError};
+use crate::id::{Incarnation, Lsn, Version};
+use crate::record::Kind;
+use crate::sink::pump::PumpLog;
+
+/// The most memory for covered keys. A takeover that needs more delivers snapshot rows instead.
+const MAX_BYTES: usize = 64 << 20;
+/// The memory of one covered key in addition to its bytes.
+const KEY_OVERHEAD: usize = 96;
+/// The most covered range deletes. Every change is compared with each of them.
+const MAX_RANGES: usize = 1_000;
+
+/// The progress that a site took over, and the covered writes that follow an uncovered one in its log.
+///
+/// For example, the former owner received `k = 2` and delivered it. The successor received the older, concurrent
+/// `k = 1` first, so both took effect there. It must skip `k = 1` although no site has delivered it.
+pub(super) struct Inherited {
+    progress: SinkProgress,
+    /// No covered write is at or after this position.
+    until: Lsn,
+    /// The newest of those covered writes for each key.
+    keys: BTreeMap<Bytes, (Version, Kind)>,
+    ranges: Vec<(Bytes, Bytes, Version)>,
+    bytes: usize,
+}
+
+impl Inherited {
+    /// Creates a filter that knows no covered writes yet.
+    pub(super) fn new(progress: SinkProgress, until: Lsn) -> Self {
+        Self { progress, until, keys: BTreeMap::new(), ranges: Vec::new(), bytes: 0 }
+    }
+
+    /// Reads the covered writes from `from` on. Returns false if there are too many to remember.
+    pub(super) async fn read(&mut self, log: &dyn PumpLog, from: Cursor) -> Result<bool, FeedError> {
+        let (mut reader, mut has_met_uncovered) = (log.feed(from), false);
+        while reader.cursor().lsn < self.until.min(log.end().lsn) {
+            let batch = reader.next().await?;
+            // A write that lost here may have won on the former owner, so this includes the losers.
+            let mut writes = Vec::new();
+            for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
+                decode_block(framed, Incarnation::ZERO, &batch, from.lsn, |_| true, &mut writes);
+            }
+            for write in &writes {
+                if !self.is_covered(write) {
+                    has_met_uncovered = true;
+                } else if has_met_uncovered {
+                    self.remember(write);
+                }
+            }
+            if self.bytes > MAX_BYTES || self.ranges.len() > MAX_RANGES {
+                return Ok(false);
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(true)
+    }
+
+    fn remember(&mut self, write: &Change) {
+        if let Some(end) = &write.end_key {
+            self.ranges.push((
+                Bytes::copy_from_slice(&write.key),
+                Bytes::copy_from_slice(end),
+                write.version,
+            ));
+        } else if let Some(newest) = self.keys.get_mut(&write.key) {
+            if newest.0 < write.version {
+                *newest = (write.version, write.kind);
+            }
+        } else {
+            self.bytes += write.key.len() + KEY_OVERHEAD;
+            self.keys.insert(Bytes::copy_from_slice(&write.key), (write.version, write.kind));
+        }
+    }
+
+    /// Removes the changes of `batch` that must not be delivered.
+    pub(super) fn filter(&self, batch: &Batch, changes: &mut Vec<Change>) {
+        if batch.snapshot().is_some() {
+            // A delete that came with a seed can have the version of the covered value that it removes.
+            changes.retain(|row| row.kind != Kind::Set || !self.progress.covers_version(row.version));
+        } else if batch.start().lsn < self.until && batch.rows().is_empty() {
+            changes.retain(|change| !self.is_covered(change));
+            let obsolete: Vec<Change> = changes.extract_if(.., |change| self.is_obsolete(change)).collect();
+            renumber_parts(changes, &obsolete);
+        }
+    }
+
+    fn is_covered(&self, change: &Change) -> bool {
+        change.dot.is_some_and(|dot| self.progress.covers(dot))
+    }
+
+    /// Returns whether a covered write is newer for every key that `change` affects.
+    fn is_obsolete(&self, change: &Change) -> bool {
+        let Some(end) = &change.end_key else { return self.has_newer(&change.key, change.version) };
+        self.ranges
+            .iter()
+            .any(|(from, to, version)| *version > change.version && *from <= change.key && end <= to)
+    }
+
+    fn has_newer(&self, key: &[u8], than: Version) -> bool {
+        self.keys.get(key).is_some_and(|(version, _)| *version > than)
+            || self
+                .ranges
+                .iter()
+                .any(|(from, to, version)| *version > than && &from[..] <= key && key < &to[..])
+    }
+
+    /// Corrects one page of the keys that the range delete `range` removed here, so that it fits the destination.
+    /// `page` has all such keys after `after` and up to `last`.
+    pub(super) fn correct_removed(
+        &self,
+        host: &dyn SinkHost,
+        range: &Change,
+        (after, last): (Option<&[u8]>, Option<&[u8]>),
+        page: Vec<Bytes>,
+    ) -> Vec<Bytes> {
+        let Some(end) = range.end_key.as_deref().filter(|_| range.lsn < self.until) else { return page };
+        let mut removed: BTreeSet<Bytes> = page.into_iter().collect();
+        // A covered value that arrived after the range delete never took effect here, but the destination has it.
+        let from = after
+            .filter(|after| *after >= &range.key[..])
+            .map_or(Bound::Included(&range.key[..]), Bound::Excluded);
+        let covered = self.keys.range::<[u8], _>((from, Bound::Unbounded));
+        let within =
+            covered.take_while(|(key, _)| &key[..] < end && last.is_none_or(|last| &key[..] <= last));
+        let delivered = within.filter(|(key, (_, kind))| *kind == Kind::Set && !host.outlives(key, range));
+        removed.extend(delivered.map(|(key, _)| key.clone()));
+        removed.into_iter().filter(|key| !self.has_newer(key, range.version)).collect()
+    }
+}
+
+/// Numbers the changes of each atomic batch as if its `obsolete` changes had lost on arrival.
+fn renumber_parts(changes: &mut [Change], obsolete: &[Change]) {
+    let mut gaps: BTreeMap<Version, Vec<u32>> = BTreeMap::new();
+    for change in obsolete {
+        if let Some(part) = change.part {
+            gaps.entry(change.version).or_default().push(part.index);
+        }
+    }
+    for change in changes {
+        if let (Some(part), Some(gaps)) = (&mut change.part, gaps.get(&change.version)) {
+            let before = gaps.partition_point(|gap| *gap < part.index);
+            part.index -= u32::try_from(before).unwrap_or_default();
+            part.total -= u32::try_from(gaps.len()).unwrap_or_default();
+        }
+    }
+}

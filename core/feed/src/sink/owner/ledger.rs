@@ -1,0 +1,139 @@
+//! [`ProgressLedger`]: translates positions in the owner's log into watermarks. Does no I/O.
+
+use std::collections::VecDeque;
+
+use super::progress::{SinkProgress, Span};
+use crate::contract::Standing;
+use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
+
+/// Writes that were passed to the sink and are not durable yet.
+pub(super) struct Step {
+    /// The end of their group in the log.
+    pub(super) end: Lsn,
+    pub(super) span: Span,
+    pub(super) incarnation: Incarnation,
+    pub(super) hlc: Hlc,
+}
+
+/// The progress at the durable position, and everything needed to compute it for later positions.
+pub(super) struct ProgressLedger {
+    durable: Lsn,
+    progress: SinkProgress,
+    /// Bounded by the pump's window.
+    steps: VecDeque<Step>,
+    /// The positions of the transactions that are being committed.
+    commits: VecDeque<Lsn>,
+    /// The end of the log when the run started, or when snapshot rows became due. A sink that reaches it with all its
+    /// rows has passed everything that the site had then, including the writes that are not in the log.
+    ahead: Option<Standing>,
+    owes_rows: bool,
+    /// The last seed that `ahead` includes.
+    seed: SeedNumber,
+    /// Range deletes that are incomplete at the destination until the sink reaches a later position.
+    postponed: Vec<(Span, Lsn)>,
+}
+
+impl ProgressLedger {
+    pub(super) fn new(durable: Lsn, progress: SinkProgress) -> Self {
+        Self {
+            durable,
+            progress,
+            steps: VecDeque::new(),
+            commits: VecDeque::new(),
+            ahead: None,
+            owes_rows: true,
+            seed: SeedNumber::ZERO,
+            postponed: Vec::new(),
+        }
+    }
+
+    pub(super) fn durable(&self) -> Lsn {
+        self.durable
+    }
+
+    /// Starts a run, which repeats everything that is not durable.
+    pub(super) fn begin_run(&mut self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+        self.steps.clear();
+        self.commits.clear();
+        self.look_ahead(standing, seed, owes_rows);
+    }
+
+    /// Continues from the progress that the destination has, if that is later than the known one.
+    pub(super) fn resume_from(&mut self, stored: &SinkProgress) {
+        if stored.author == self.progress.author && stored.commit > self.progress.commit {
+            self.progress = SinkProgress { interest: self.progress.interest, ..stored.clone() };
+        }
+    }
+
+    /// Announces snapshot rows, which may contain any write that the site has at `standing`.
+    pub(super) fn begin_rows(&mut self, standing: Standing, seed: SeedNumber) {
+        let watermarks = standing.progress.watermarks.clone();
+        self.look_ahead(standing, seed, true);
+        self.progress.pass_all(&watermarks);
+        self.progress.is_incomplete = true;
+    }
+
+    /// Records that all snapshot rows are durable.
+    pub(super) fn end_rows(&mut self) {
+        self.owes_rows = false;
+    }
+
+    fn look_ahead(&mut self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+        self.progress = self.passed_at(self.durable);
+        (self.ahead, self.seed, self.owes_rows) = (Some(standing), seed, owes_rows);
+    }
+
+    pub(super) fn push(&mut self, step: Step) {
+        self.steps.push_back(step);
+    }
+
+    /// Keeps a range delete unsettled until the sink has reached `until`.
+    pub(super) fn postpone(&mut self, span: Span, until: Lsn) {
+        self.postponed.retain(|(known, _)| *known != span);
+        self.postponed.push((span, until));
+    }
+
+    /// Notes a transaction that ends at `position`, and returns the value of `commit` for it.
+    pub(super) fn begin_commit(&mut self, position: Lsn) -> u64 {
+        if self.commits.back() != Some(&position) {
+            self.commits.push_back(position);
+        }
+        position.next().get()
+    }
+
+    /// Records that everything before `position` is durable.
+    pub(super) fn advance(&mut self, position: Lsn) {
+        self.durable = position;
+        while let Some(step) = self.steps.pop_front_if(|step| step.end <= position) {
+            self.progress.pass(step.span, step.incarnation, step.hlc);
+        }
+        while let Some(commit) = self.commits.pop_front_if(|commit| *commit <= position) {
+            self.progress.commit = commit.next().get();
+        }
+        self.postponed.retain(|(_, until)| *until > position);
+    }
+
+    /// Returns the progress at `position`. `seeded` is the last seed that the tree has imported.
+    pub(super) fn at(&self, position: Lsn, seeded: SeedNumber) -> SinkProgress {
+        let mut progress = self.passed_at(position);
+        progress.is_incomplete |= self.owes_rows || seeded > self.seed;
+        for (span, _) in self.postponed.iter().filter(|(_, until)| *until > position) {
+            progress.unsettle(*span);
+        }
+        progress
+    }
+
+    fn passed_at(&self, position: Lsn) -> SinkProgress {
+        let mut progress = self.progress.clone();
+        for step in self.steps.iter().take_while(|step| step.end <= position) {
+            progress.pass(step.span, step.incarnation, step.hlc);
+        }
+        if let Some(ahead) = self.ahead.as_ref().filter(|ahead| ahead.end.lsn <= position && !self.owes_rows)
+        {
+            progress.pass_all(&ahead.progress.watermarks);
+            progress.unsettled.clear();
+            progress.is_incomplete = false;
+        }
+        progress
+    }
+}

@@ -1,0 +1,56 @@
+//! Sinks that are configured on several sites: one site, the *owner*, delivers, and the *standbys* can take over.
+//!
+//! A position in one site's log means nothing on another site, so the owner also tracks its watermarks
+//! ([`SinkProgress`]). It sends them to the standbys with its reports, and an exactly-once sink commits them together
+//! with the data. A successor resumes by four rules:
+//!
+//! 1. It waits until it has every write that the watermarks cover (`takeover`).
+//! 2. It skips the writes that they cover (`inherited`).
+//! 3. It skips a write if a covered write of the same key is newer, because the two sites may have received them in a
+//!    different order (`inherited`).
+//! 4. The watermarks only rise, even while the successor is still reading covered writes (`progress`).
+//!
+//! If the successor's log does not hold every write that remains, it delivers snapshot rows instead.
+
+pub(super) mod gate;
+pub(super) mod host;
+mod inherited;
+mod ledger;
+pub(super) mod owned_sink;
+pub(super) mod ownership;
+pub(super) mod progress;
+pub(super) mod standby;
+mod stored;
+mod takeover;
+pub(super) mod tenure;
+
+use std::sync::Arc;
+
+use self::gate::ReplicaGate;
+use self::host::SinkHost;
+use self::owned_sink::OwnedSink;
+use super::runner::SinkRunner;
+use crate::error::Error;
+
+/// The parts of a sink that involve other sites: its owner, and the wait for `min_replicas`.
+#[derive(Clone, Default)]
+pub struct SinkSharing {
+    pub(super) owned: Option<Arc<OwnedSink>>,
+    pub(super) gate: Option<Arc<ReplicaGate>>,
+}
+
+impl SinkSharing {
+    /// Prepares what the runner's settings ask for. Pass the result to [`SinkRunner::spawn_shared`].
+    ///
+    /// # Errors
+    /// Fails if the sink has an owner and its stored state cannot be read.
+    pub async fn open(runner: &SinkRunner, host: Arc<dyn SinkHost>) -> Result<Self, Error> {
+        let min_replicas = runner.settings.min_replicas;
+        let gate = (min_replicas > 1).then(|| Arc::new(ReplicaGate::new(host.clone(), min_replicas)));
+        let owned = match &runner.settings.owner {
+            Some(owner) => Some(Arc::new(OwnedSink::open(runner, owner.clone(), host).await?)),
+            None => None,
+        };
+        Ok(Self { owned, gate })
+    }
+}

@@ -1,0 +1,347 @@
+//! [`SinkProgress`]: the position of a sink in a form that is valid on every site. Does no I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+
+use super::ownership::{SinkOwner, parse_owner};
+use crate::causal::Watermarks;
+use crate::error::{Error, ErrorKind};
+use crate::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, Version};
+use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
+use crate::record::{Group, Interest};
+
+/// The most unsettled spans that are listed. With more, the progress counts as incomplete.
+pub(super) const MAX_UNSETTLED: usize = 1_000;
+
+/// Consecutive writes of one origin in one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Span {
+    pub(super) origin: OriginTag,
+    pub(super) partition: PartitionId,
+    pub(super) first: Offset,
+    pub(super) end: Offset,
+}
+
+impl Span {
+    pub(super) fn of_dot(Dot { origin, partition, offset, .. }: Dot) -> Self {
+        Self { origin, partition, first: offset, end: offset.next() }
+    }
+
+    /// Returns the spans of a group, each with the timestamp of the last write in its block.
+    pub(super) fn of_group(group: &Group) -> impl Iterator<Item = (Self, Hlc)> + '_ {
+        group.blocks().iter().flat_map(|framed| {
+            let (origin, hlc) = (framed.block.origin(), framed.block.last_hlc());
+            let runs = framed.block.runs();
+            runs.map(move |run| {
+                (Self { origin, partition: run.partition, first: run.first, end: run.end() }, hlc)
+            })
+        })
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        (self.origin, self.partition) == (other.origin, other.partition)
+            && self.first < other.end
+            && other.first < self.end
+    }
+}
+
+/// The writes of one origin that a sink has passed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Passed {
+    incarnation: Incarnation,
+    /// The timestamp of the last one.
+    newest: Hlc,
+    /// Their number in each partition.
+    offsets: Vec<Offset>,
+}
+
+/// How far a sink has come: for each origin and partition, the number of writes that it has passed.
+///
+/// It converts to and from one line of text, so a destination can store it. Treat that text as opaque.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SinkProgress {
+    /// The owner that made this progress.
+    pub(super) author: SinkOwner,
+    /// Stays the same across takeovers, and changes when the sink is reset.
+    pub(super) series: u64,
+    /// One more than the author's log position in its last transaction, or 0. Reveals a destination that lost data.
+    pub(super) commit: u64,
+    /// A checksum of the author's interest.
+    pub(super) interest: u64,
+    /// Whether the watermarks are not exact, for example while snapshot rows are delivered. A successor then delivers
+    /// the whole tree.
+    pub(super) is_incomplete: bool,
+    pub(super) origins: BTreeMap<OriginTag, Passed>,
+    /// Writes below the watermarks that a successor must deliver, such as dead letters.
+    pub(super) unsettled: BTreeSet<Span>,
+}
+
+impl SinkProgress {
+    /// Creates the progress of a sink that has passed nothing.
+    pub(super) fn new(author: SinkOwner, series: u64) -> Self {
+        let (origins, unsettled) = (BTreeMap::new(), BTreeSet::new());
+        Self { author, series, commit: 0, interest: 0, is_incomplete: false, origins, unsettled }
+    }
+
+    /// Returns whether the sink has passed a write. A dead letter does not count as passed.
+    pub fn covers(&self, dot: Dot) -> bool {
+        self.covers_span(&Span::of_dot(dot))
+    }
+
+    pub(super) fn covers_span(&self, span: &Span) -> bool {
+        span.end <= self.passed(span.origin, span.partition)
+            && !self.unsettled.iter().any(|unsettled| unsettled.overlaps(span))
+    }
+
+    pub(super) fn covers_group(&self, group: &Group) -> bool {
+        Span::of_group(group).all(|(span, _)| self.covers_span(&span))
+    }
+
+    /// Returns whether the write with this version is certainly covered. An origin's writes are passed in order.
+    pub(super) fn covers_version(&self, version: Version) -> bool {
+        let is_passed = self.origins.get(&version.origin).is_some_and(|passed| version.hlc <= passed.newest);
+        is_passed && self.is_settled()
+    }
+
+    /// Returns whether every write of a site with the watermarks `held` is covered.
+    pub(super) fn covers_all(&self, held: &Watermarks) -> bool {
+        self.is_settled() && self.origins_behind(held).next().is_none()
+    }
+
+    /// Returns whether the watermarks are at least as high as those of `other`.
+    pub(super) fn reaches(&self, other: &Self) -> bool {
+        other.origins.iter().all(|(origin, passed)| {
+            let mut offsets = (0..).map(PartitionId::new).zip(&passed.offsets);
+            offsets.all(|(partition, next)| *next <= self.passed(*origin, partition))
+        })
+    }
+
+    /// Returns whether a write that `held` has and the sink has not passed may be as old as `hlc`.
+    pub(super) fn may_lack_older(&self, held: &Watermarks, hlc: Hlc) -> bool {
+        let newest = |origin| self.origins.get(&origin).map_or(Hlc::ZERO, |passed| passed.newest);
+        hlc > Hlc::ZERO
+            && (!self.is_settled() || self.origins_behind(held).any(|origin| newest(origin) < hlc))
+    }
+
+    /// Returns each origin of which the sink has passed writes that `held` lacks, with the number of those writes.
+    pub(super) fn missing_in(&self, held: &Watermarks) -> Vec<(OriginTag, u64)> {
+        let missing = self.origins.iter().map(|(origin, passed)| {
+            let marks = held.origin(*origin).filter(|marks| marks.incarnation() == passed.incarnation);
+            let has = |partition| marks.map_or(0, |marks| marks.get(partition).next.get());
+            let offsets = (0..).map(PartitionId::new).zip(&passed.offsets);
+            let lacks = offsets.map(|(partition, next)| next.get().saturating_sub(has(partition)));
+            (*origin, lacks.fold(0, u64::saturating_add))
+        });
+        missing.filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// Returns whether the watermarks count writes in another log of some origin than `held` does.
+    pub(super) fn is_foreign_to(&self, held: &Watermarks) -> bool {
+        self.origins.iter().any(|(origin, passed)| {
+            held.origin(*origin).is_some_and(|marks| marks.incarnation() != passed.incarnation)
+        })
+    }
+
+    /// Records that the sink has passed a span, whose last write has at most the timestamp `hlc`.
+    pub(super) fn pass(&mut self, span: Span, incarnation: Incarnation, hlc: Hlc) {
+        self.unsettled.retain(|unsettled| !unsettled.overlaps(&span));
+        self.raise((span.origin, incarnation), span.partition, span.end, hlc);
+    }
+
+    /// Records that the sink has passed every write of a site with the watermarks `held`.
+    pub(super) fn pass_all(&mut self, held: &Watermarks) {
+        for (origin, marks) in held.iter() {
+            for (partition, mark) in marks.iter() {
+                self.raise((origin, marks.incarnation()), partition, mark.next, mark.hlc);
+            }
+        }
+    }
+
+    /// Lists a span as unsettled, if it is below the watermarks.
+    pub(super) fn unsettle(&mut self, span: Span) {
+        if span.first >= self.passed(span.origin, span.partition) {
+            return;
+        }
+        if self.unsettled.len() < MAX_UNSETTLED {
+            self.unsettled.insert(span);
+        } else {
+            self.is_incomplete = true;
+        }
+    }
+
+    /// A watermark never falls. A successor reads writes that the former owner had passed, and if it counted them
+    /// again, the next successor would repeat the ones that follow.
+    fn raise(
+        &mut self,
+        (origin, incarnation): (OriginTag, Incarnation),
+        partition: PartitionId,
+        next: Offset,
+        hlc: Hlc,
+    ) {
+        let new = || Passed { incarnation, newest: Hlc::ZERO, offsets: Vec::new() };
+        let passed = self.origins.entry(origin).or_insert_with(new);
+        if passed.offsets.len() <= partition.index() {
+            passed.offsets.resize(partition.index() + 1, Offset::ZERO);
+        }
+        let offset = &mut passed.offsets[partition.index()];
+        *offset = next.max(*offset);
+        passed.newest = hlc.max(passed.newest);
+    }
+
+    fn passed(&self, origin: OriginTag, partition: PartitionId) -> Offset {
+        let offsets = self.origins.get(&origin).map(|passed| &passed.offsets);
+        offsets.and_then(|offsets| offsets.get(partition.index())).copied().unwrap_or_default()
+    }
+
+    fn is_settled(&self) -> bool {
+        !self.is_incomplete && self.unsettled.is_empty()
+    }
+
+    /// Returns the origins of which `held` has writes above the watermarks.
+    fn origins_behind<'a>(&'a self, held: &'a Watermarks) -> impl Iterator<Item = OriginTag> + 'a {
+        held.iter().filter_map(|(origin, marks)| {
+            marks.iter().any(|(partition, mark)| mark.next > self.passed(origin, partition)).then_some(origin)
+        })
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let hex = |word: &str| u64::from_str_radix(word, 16).ok();
+        let offset = |word: &str| word.parse().ok().map(Offset::new);
+        let mut words = text.strip_prefix("1 ")?.split(' ');
+        let mut progress = Self::new(parse_owner(&mut words)?, hex(words.next()?)?);
+        progress.commit = words.next()?.parse().ok()?;
+        progress.interest = hex(words.next()?)?;
+        progress.is_incomplete = words.next()?.parse().ok()?;
+        for word in words {
+            let fields: Vec<&str> = word.splitn(6, ':').collect();
+            match fields[..] {
+                ["w", origin, incarnation, newest, offsets]
+                    if progress.origins.len() < MAX_KNOWN_CLUSTERS =>
+                {
+                    let most = usize::from(MAX_PARTITIONS);
+                    let passed = Passed {
+                        incarnation: Incarnation::new(hex(incarnation)?),
+                        newest: Hlc::new(newest.parse().ok()?),
+                        offsets: offsets.splitn(most, ',').map(offset).collect::<Option<_>>()?,
+                    };
+                    progress.origins.insert(OriginTag::new(hex(origin)?), passed);
+                }
+                ["u", origin, partition, first, end] if progress.unsettled.len() < MAX_UNSETTLED => {
+                    progress.unsettled.insert(Span {
+                        origin: OriginTag::new(hex(origin)?),
+                        partition: PartitionId::new(partition.parse().ok()?),
+                        first: offset(first)?,
+                        end: offset(end)?,
+                    });
+                }
+                _ => return None,
+            }
+        }
+        Some(progress)
+    }
+}
+
+/// Returns a checksum of an interest (FNV-1a), by which two sites notice that they hold different keys.
+pub(super) fn interest_checksum(interest: &Interest) -> u64 {
+    let bytes =
+        interest.prefixes().iter().flat_map(|prefix| prefix.iter().map(|byte| u64::from(*byte)).chain([256]));
+    bytes.fold(0xcbf2_9ce4_8422_2325, |sum: u64, byte| (sum ^ byte).wrapping_mul(0x0100_0000_01b3))
+}
+
+impl fmt::Display for SinkProgress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { author: SinkOwner { epoch, site }, series, commit, interest, is_incomplete, .. } = self;
+        write!(f, "1 {epoch} {site} {series:x} {commit} {interest:x} {is_incomplete}")?;
+        for (origin, Passed { incarnation, newest, offsets }) in &self.origins {
+            let offsets: Vec<String> = offsets.iter().map(|offset| offset.get().to_string()).collect();
+            write!(
+                f,
+                " w:{:x}:{:x}:{}:{}",
+                origin.get(),
+                incarnation.get(),
+                newest.get(),
+                offsets.join(",")
+            )?;
+        }
+        for Span { origin, partition, first, end } in &self.unsettled {
+            write!(f, " u:{:x}:{}:{}:{}", origin.get(), partition.get(), first.get(), end.get())?;
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for SinkProgress {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        Self::parse(text)
+            .ok_or_else(|| Error::new(ErrorKind::Corrupt, "the watermarks of a sink cannot be read"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::ClusterId;
+
+    const ORIGIN: OriginTag = OriginTag::new(0xab);
+    const LOG: Incarnation = Incarnation::new(7);
+
+    fn span(partition: u16, first: u64, end: u64) -> Span {
+        let (first, end) = (Offset::new(first), Offset::new(end));
+        Span { origin: ORIGIN, partition: PartitionId::new(partition), first, end }
+    }
+
+    fn sample() -> SinkProgress {
+        let owner = SinkOwner { epoch: 2, site: ClusterId::new("eu-west").unwrap() };
+        let mut progress = SinkProgress::new(owner, 0x1f);
+        progress.pass(span(1, 0, 9), LOG, Hlc::new(50));
+        progress.unsettle(span(1, 4, 5));
+        progress
+    }
+
+    #[test]
+    fn the_text_form_is_stable_and_anything_else_is_refused() {
+        let text = "1 2 eu-west 1f 0 0 false w:ab:7:50:0,9 u:ab:1:4:5";
+        assert_eq!(sample().to_string(), text);
+        assert_eq!(text.parse::<SinkProgress>().unwrap(), sample());
+        let too_wide = format!("1 2 a 1f 0 0 false w:ab:7:50:{}", ["1"; 65].join(","));
+        let bad = ["", "2 2 a 1f 0 0 false", "1 2 A 1f 0 0 false", "1 2 a 1f 0 0 false w:ab", &too_wide];
+        for text in bad {
+            assert!(text.parse::<SinkProgress>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_unsettled_write_is_covered_once_it_is_passed_again_and_no_watermark_falls() {
+        let mut progress = sample();
+        let covered =
+            |progress: &SinkProgress| [3, 4, 8, 9].map(|at| progress.covers_span(&span(1, at, at + 1)));
+        assert_eq!(covered(&progress), [true, false, true, false]);
+        progress.pass(span(1, 4, 6), LOG, Hlc::new(20));
+        assert_eq!(covered(&progress), [true, true, true, false]);
+        assert!(progress.covers_version(Version { hlc: Hlc::new(50), origin: ORIGIN }));
+    }
+
+    #[test]
+    fn too_many_unsettled_writes_make_the_progress_incomplete() {
+        let mut progress = sample();
+        progress.pass(span(0, 0, 5_000), LOG, Hlc::new(60));
+        (0..2_000).for_each(|at| progress.unsettle(span(0, at, at + 1)));
+        assert!(progress.is_incomplete && progress.unsettled.len() == MAX_UNSETTLED);
+    }
+
+    #[test]
+    fn writes_of_another_log_of_the_origin_count_as_missing() {
+        let held = |log| {
+            let mut held = Watermarks::default();
+            held.origin_mut(ORIGIN, log, 2).advance(PartitionId::new(1), Offset::new(7), Hlc::new(40));
+            held
+        };
+        assert_eq!(sample().missing_in(&held(LOG)), [(ORIGIN, 2)]);
+        let recreated = held(Incarnation::new(8));
+        assert_eq!(sample().missing_in(&recreated), [(ORIGIN, 9)]);
+        assert!(sample().is_foreign_to(&recreated) && !sample().is_foreign_to(&held(LOG)));
+    }
+}

@@ -1,0 +1,319 @@
+//! [`Standby`]: what the runner of a sink with an owner does while it is not delivering.
+//!
+//! A standby stores the owner's progress, and keeps its own position at the first write that the progress does not
+//! cover. That position retains the log and the tombstones in the same way as the position of any other sink.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use super::inherited::Inherited;
+use super::owned_sink::{OwnedSink, REPORT_PAUSE};
+use super::ownership::{Ownership, SinkOwner, SinkRole};
+use super::progress::SinkProgress;
+use super::stored::StoredOwner;
+use super::tenure::SinkTenure;
+use crate::contract::Standing;
+use crate::cursors::{StoredSink, consumer_of};
+use crate::error::{Error, ErrorKind};
+use crate::feed::{Cursor, FeedError};
+use crate::id::{Lsn, SeedNumber, SinkInstance};
+use crate::random::Random;
+use crate::record::Group;
+use crate::sink::contract::Sink;
+use crate::sink::runner::state::{Phase, RunnerState};
+use crate::sink::runner::{SinkRunner, SinkSettings};
+use crate::tasks::Tasks;
+
+/// How long a site waits to hear from another one, where the destination cannot tell who the owner is.
+pub(super) const HEARING_PATIENCE: Duration = Duration::from_secs(5);
+
+/// The right to start delivering.
+pub(crate) struct Mandate {
+    owned: Arc<OwnedSink>,
+    ownership: Ownership,
+    inherited: Option<Inherited>,
+}
+
+impl Mandate {
+    /// Starts the tenure of the sink's instance `instance` at the position `from`.
+    pub(crate) fn begin(self, from: Cursor, instance: SinkInstance) -> Arc<SinkTenure> {
+        let Self { owned, ownership, inherited } = self;
+        let mut state = owned.state.lock();
+        state.follow_instance(instance);
+        let progress = state.progress.clone().unwrap_or_else(|| {
+            let mut progress = SinkProgress::new(ownership.owner.clone(), instance.get());
+            // The watermarks of an earlier part of the log are unknown until the sink reaches its current end.
+            progress.is_incomplete = from.lsn > Lsn::ZERO;
+            progress
+        });
+        drop(state);
+        SinkTenure::new(owned, ownership, (from.lsn, progress), inherited)
+    }
+}
+
+/// Follows the owner of a sink, and takes over from it when an operator says so.
+pub(crate) struct Standby {
+    pub(super) owned: Arc<OwnedSink>,
+    pub(super) board: Arc<RunnerState>,
+    pub(super) settings: SinkSettings,
+    pub(super) tasks: Tasks,
+    pub(super) random: Random,
+    stop: CancellationToken,
+    /// Whether this process has had a chance to hear of a takeover that happened while it was down.
+    pub(super) is_informed: bool,
+    /// Whether the destination stores the owner, and fences the others.
+    pub(super) is_fenced: bool,
+    /// A seed and a moment after it. A standby without a position starts there once the owner has passed that moment.
+    baseline: Option<(SeedNumber, Standing)>,
+    /// The first group that the owner had not passed when the log was last read.
+    uncovered: Option<Arc<Group>>,
+}
+
+impl Standby {
+    pub(crate) fn new(
+        owned: Arc<OwnedSink>,
+        runner: &SinkRunner,
+        board: Arc<RunnerState>,
+        tasks: &Tasks,
+    ) -> Self {
+        Self {
+            owned,
+            board,
+            settings: runner.settings.clone(),
+            tasks: tasks.clone(),
+            random: runner.random.clone(),
+            stop: tasks.stop_token(),
+            is_informed: false,
+            is_fenced: false,
+            baseline: None,
+            uncovered: None,
+        }
+    }
+
+    /// Waits until this site may deliver. Returns `None` if the runner is woken before that, for example by a pause.
+    pub(crate) async fn wait_for_mandate(&mut self, sink: &mut dyn Sink) -> Result<Option<Mandate>, Error> {
+        self.board.leave_pause();
+        self.is_fenced = sink.stateful().is_some_and(|sink| sink.stores_owner());
+        loop {
+            self.owned.report();
+            let ownership = self.owned.ownership();
+            let continues = match self.owned.role(&ownership.owner) {
+                SinkRole::Standby => self.follow(&ownership.owner).await?,
+                SinkRole::TakingOver => self.take_over(sink, ownership).await?,
+                SinkRole::Owner if !self.is_informed => self.hear_from_others().await,
+                SinkRole::Owner if ownership.owner.epoch == 0 => self.become_first_owner(ownership).await?,
+                SinkRole::Owner => return self.mandate(ownership).await,
+            };
+            if !continues {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Returns the output of a future, or `None` if the runner is woken or stopped first.
+    pub(super) async fn unless_woken<T>(&self, future: impl Future<Output = T>) -> Option<T> {
+        tokio::select! { biased;
+            () = self.stop.cancelled() => None,
+            () = self.board.wake.notified() => None,
+            output = future => Some(output),
+        }
+    }
+
+    /// Waits until the reports satisfy a condition, but not for long. Returns false if the runner is woken.
+    pub(super) async fn wait_for_reports(&self, suffice: impl Fn(&OwnedSink) -> bool) -> bool {
+        let heard = async {
+            loop {
+                let report = self.owned.host.next_report();
+                if suffice(&self.owned) {
+                    return;
+                }
+                report.await;
+            }
+        };
+        self.unless_woken(timeout(HEARING_PATIENCE, heard)).await.is_some()
+    }
+
+    /// Gives the standbys time to say that one of them has taken over. Otherwise a former owner that returns would
+    /// overwrite newer changes at the destination with its backlog.
+    async fn hear_from_others(&mut self) -> bool {
+        let is_needless = self.is_fenced || self.owned.host.other_writers().is_empty();
+        self.is_informed = is_needless || self.wait_for_reports(|owned| !owned.heard().is_empty()).await;
+        self.is_informed
+    }
+
+    async fn become_first_owner(&self, configured: Ownership) -> Result<bool, Error> {
+        let owner = SinkOwner { epoch: 1, ..configured.owner.clone() };
+        let has_run = self.owned.instance() != SinkInstance::ZERO || self.owned.stored_position().is_some();
+        {
+            let mut state = self.owned.state.lock();
+            state.learn(Ownership { owner: owner.clone(), predates_owner: has_run, ..configured });
+            state.active = Some(owner);
+        }
+        self.owned.save().await.map(|()| true)
+    }
+
+    async fn mandate(&self, ownership: Ownership) -> Result<Option<Mandate>, Error> {
+        let owned = self.owned.clone();
+        *owned.waiting.lock() = None;
+        self.board.enter(Phase::Starting, None);
+        owned.save().await?;
+        let stored = owned.state.lock().clone();
+        let inherited = stored.inherited.filter(|_| stored.instance == owned.instance());
+        let mut inherited = inherited.map(|(until, progress)| Inherited::new(progress, until));
+        if let (Some(inherited), Some(from)) = (&mut inherited, owned.stored_position()) {
+            match self.unless_woken(inherited.read(owned.log.as_ref(), from)).await {
+                None => return Ok(None),
+                // The takeover has checked the size. The pump reports a position that the log does not have.
+                Some(Ok(_) | Err(FeedError::FellOff { .. } | FeedError::Foreign { .. })) => {}
+                Some(Err(error)) => return Err(unreadable(error)),
+            }
+        }
+        Ok(Some(Mandate { owned, ownership, inherited }))
+    }
+
+    /// Catches up with the owner's progress, then waits for a change. Returns false if the runner is woken.
+    async fn follow(&mut self, owner: &SinkOwner) -> Result<bool, Error> {
+        let owned = self.owned.clone();
+        self.is_informed = true;
+        self.board.enter(Phase::Starting, None);
+        let report = owned.host.next_report();
+        let is_new = self.adopt_reported().await?;
+        let (before, progress) = (self.position(), owned.progress());
+        let standing = owned.log.standing();
+        let mut obstacle = None;
+        match &progress {
+            Some(progress) if owned.holds_other_keys(progress) => {
+                obstacle = Some(owned.other_keys(&owner.site))
+            }
+            Some(progress)
+                if !progress.is_incomplete && !progress.is_foreign_to(&standing.progress.watermarks) =>
+            {
+                self.advance(progress, standing.end).await?;
+            }
+            _ => {}
+        }
+        owned.save().await?;
+        let position = self.position();
+        self.board.stand_by_at(position);
+        let at_end = position.filter(|position| position.lsn >= standing.end.lsn);
+        let has_moved = is_new || position != before;
+        self.show_wait(owner, obstacle, at_end.is_none(), has_moved);
+        let change = async {
+            let grown = async {
+                match at_end {
+                    Some(end) => drop(owned.log.feed(end).next().await),
+                    None => std::future::pending().await,
+                }
+            };
+            tokio::select! { biased;
+                () = report => {}
+                () = grown => {}
+            }
+        };
+        let pause = if has_moved { self.settings.checkpoint_every } else { REPORT_PAUSE };
+        Ok(self.unless_woken(futures::future::join(sleep(pause), change)).await.is_some())
+    }
+
+    fn show_wait(&self, owner: &SinkOwner, obstacle: Option<String>, is_behind: bool, has_moved: bool) {
+        let OwnedSink { name, tree, .. } = &*self.owned;
+        let (site, has_moved) = (&owner.site, has_moved && obstacle.is_none());
+        let silence = || {
+            format!(
+                "the owner {site} has not reported that it delivered the latest writes; run `tidewire sinks list` on \
+                 {site}, or `tidewire sinks takeover {name} --tree {tree}` here if it is lost"
+            )
+        };
+        let mut waiting = self.owned.waiting.lock();
+        let since = waiting.take().filter(|_| !has_moved).map_or_else(Instant::now, |(_, since)| since);
+        *waiting = obstacle.or_else(|| is_behind.then(silence)).map(|reason| (reason, since));
+    }
+
+    /// Takes on the latest progress that an owner has reported. Returns whether it is new.
+    pub(super) async fn adopt_reported(&mut self) -> Result<bool, Error> {
+        let heard = self.owned.heard().into_iter();
+        let own_progress = heard
+            .filter_map(|(site, report)| report.progress.filter(|progress| progress.author.site == site));
+        let Some(reported) = own_progress.max_by(|a, b| a.author.cmp(&b.author)) else { return Ok(false) };
+        if self.owned.progress().is_some_and(|known| known.author > reported.author || known == *reported) {
+            return Ok(false);
+        }
+        let progress = SinkProgress::clone(&reported);
+        if self.keeps_position(&progress) {
+            let mut state = self.owned.state.lock();
+            (state.progress, state.active, state.inherited) = (Some(progress), None, None);
+            return Ok(true);
+        }
+        let adopt = |state: &mut StoredOwner| {
+            (state.progress, state.active, state.inherited) = (Some(progress), None, None);
+        };
+        self.owned.restart_at(None, StoredSink::begun(&self.random), adopt).await?;
+        // The dead letters of a former owner are now the successor's.
+        if self.owned.letters.count() > 0 {
+            self.owned.letters.clear().await?;
+        }
+        Ok(true)
+    }
+
+    /// Returns whether everything before this site's position is also delivered according to `progress`.
+    pub(super) fn keeps_position(&self, progress: &SinkProgress) -> bool {
+        let (instance, has_letters) = (self.owned.instance(), self.owned.letters.count() > 0);
+        let state = self.owned.state.lock();
+        // Without fencing, an owner with lower watermarks repeats old changes. The newer ones must then follow again.
+        let continues = |known: &SinkProgress| {
+            known.series == progress.series && (self.is_fenced || progress.reaches(known))
+        };
+        state.progress.as_ref().is_some_and(continues) && state.instance == instance && !has_letters
+    }
+
+    /// Returns the position from which the log has every write that the owner has not passed, if there is one.
+    pub(super) fn position(&self) -> Option<Cursor> {
+        let OwnedSink { log, cursors, name, .. } = &*self.owned;
+        let (first, end) = (log.first(), log.end());
+        let position = self.owned.stored_position().unwrap_or(Cursor { lsn: Lsn::ZERO, ..first });
+        let is_in_log =
+            position.incarnation == end.incarnation && (first.lsn..=end.lsn).contains(&position.lsn);
+        (is_in_log && cursors.filled(&consumer_of(name)) >= log.seeded()).then_some(position)
+    }
+
+    /// Moves the position past the writes that `progress` covers, up to `end`.
+    async fn advance(&mut self, progress: &SinkProgress, end: Cursor) -> Result<(), Error> {
+        let Some(from) = self.position() else { return self.find_position(progress).await };
+        self.baseline = None;
+        self.uncovered.take_if(|group| group.first_lsn() != from.lsn || progress.covers_group(group));
+        let (mut reader, mut position) = (self.owned.log.feed(from), from);
+        while position.lsn < end.lsn && self.uncovered.is_none() && !self.stop.is_cancelled() {
+            let batch = match reader.next().await {
+                Ok(batch) => batch,
+                Err(FeedError::Failed(error)) => return Err(error),
+                // The position is lost, which the next round notices.
+                Err(_) => return Ok(()),
+            };
+            let covered = batch.groups().iter().take_while(|group| progress.covers_group(group)).count();
+            self.uncovered = batch.groups().get(covered).cloned();
+            position = batch.cursor_after(covered);
+            tokio::task::yield_now().await;
+        }
+        if position == from { Ok(()) } else { self.owned.save_at(position).await }
+    }
+
+    /// Gives a position to a standby whose log does not hold everything, because it was trimmed or seeded.
+    async fn find_position(&mut self, progress: &SinkProgress) -> Result<(), Error> {
+        let log = &self.owned.log;
+        let (seed, standing) = self.baseline.take().unwrap_or_else(|| (log.seeded(), log.standing()));
+        if !progress.covers_all(&standing.progress.watermarks) {
+            self.baseline = Some((seed, standing));
+        } else if standing.end.lsn >= log.first().lsn {
+            self.owned
+                .restart_at(Some((standing.end, seed)), StoredSink::begun(&self.random), |_| ())
+                .await?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn unreadable(error: FeedError) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("cannot read the log: {error}"))
+}

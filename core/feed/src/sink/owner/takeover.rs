@@ -1,0 +1,218 @@
+//! The takeover of a sink: fences the former owner, waits for the writes that it delivered, and chooses a position.
+
+use tokio::time::{Instant, sleep, timeout};
+
+use super::inherited::Inherited;
+use super::owned_sink::{OwnedSink, REPORT_PAUSE};
+use super::ownership::{OwnerRecord, Ownership, SinkOwner};
+use super::progress::SinkProgress;
+use super::standby::{Standby, unreadable};
+use super::stored::StoredOwner;
+use super::tenure::SinkTenure;
+use crate::contract::Standing;
+use crate::cursors::StoredSink;
+use crate::error::{Error, ErrorKind};
+use crate::feed::{Cursor, FeedError};
+use crate::id::{Hlc, Lsn, OriginTag, SeedNumber};
+use crate::sink::contract::{Sink, SinkContext};
+use crate::sink::runner::state::Phase;
+
+impl Standby {
+    /// Prepares this site to deliver as `ownership`. Returns false if the runner is woken; the next call starts over.
+    pub(super) async fn take_over(
+        &mut self,
+        sink: &mut dyn Sink,
+        ownership: Ownership,
+    ) -> Result<bool, Error> {
+        let (owned, owner) = (self.owned.clone(), ownership.owner.clone());
+        (self.is_informed, *owned.waiting.lock()) = (true, None);
+        let record = if self.is_fenced {
+            let Some(record) = self.claim(sink, &ownership).await? else { return Ok(false) };
+            if let Some(rival) = record.owner.as_ref().filter(|rival| **rival > owner) {
+                owned.meet_rival(&ownership, rival);
+                return Ok(true);
+            }
+            Some(record)
+        } else {
+            // Nothing fences the former owner, so give it time to stop and to report how far it came.
+            let has_stopped = |owned: &OwnedSink| {
+                owned.heard().iter().all(|(site, report)| report.ownership.owner.site != *site)
+            };
+            if !self.wait_for_reports(has_stopped).await {
+                return Ok(false);
+            }
+            None
+        };
+        self.board.enter(Phase::Starting, None);
+        owned.write_key(&ownership).await;
+        let instance = owned.instance();
+        if owned.state.lock().instance != instance {
+            // An operator has reset the sink, which gave it a position of its own.
+            owned.state.lock().active = Some(owner);
+            return owned.save().await.map(|()| true);
+        }
+        self.wait_and_inherit(&owner, record.as_ref()).await
+    }
+
+    /// Claims the destination, and returns the record that it had. Returns `None` if the runner is woken.
+    async fn claim(&self, sink: &mut dyn Sink, ownership: &Ownership) -> Result<Option<OwnerRecord>, Error> {
+        let OwnedSink { name, log, .. } = &*self.owned;
+        let nothing = (Lsn::ZERO, SinkProgress::new(ownership.owner.clone(), 0));
+        let tenure = SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None);
+        let start = Cursor { lsn: Lsn::ZERO, ..log.first() };
+        let (tasks, random) = (self.tasks.clone(), self.random.clone());
+        let context = SinkContext::new(name.as_str(), log.clone(), log.clone(), start, tasks, random);
+        let context = SinkContext { tenure: Some(tenure), ..context };
+        let reason = "the destination has not confirmed the new owner yet; check that it is reachable";
+        *self.owned.waiting.lock() = Some((reason.to_owned(), Instant::now()));
+        let claimed = match sink.stateful() {
+            Some(destination) => self.unless_woken(destination.claim(&context)).await,
+            None => None,
+        };
+        *self.owned.waiting.lock() = None;
+        if timeout(self.settings.pump.stop_budget, sink.close()).await.is_err() {
+            tracing::warn!(sink = %name, "sink not closed in time");
+        }
+        let failed =
+            |error| Error::new(ErrorKind::Unavailable, format!("cannot claim the destination: {error}"));
+        claimed.transpose().map_err(failed)
+    }
+
+    /// Waits until this site has every write that the former owner has passed, then takes over its progress.
+    async fn wait_and_inherit(
+        &mut self,
+        owner: &SinkOwner,
+        record: Option<&OwnerRecord>,
+    ) -> Result<bool, Error> {
+        let owned = self.owned.clone();
+        let (mut missed_before, mut since) = (Vec::new(), Instant::now());
+        while owned.ownership().owner == *owner {
+            self.adopt_reported().await?;
+            let progress = choose_progress(record, owned.progress());
+            let standing = owned.log.standing();
+            let held = &standing.progress.watermarks;
+            let missing = progress.as_ref().map(|progress| progress.missing_in(held)).unwrap_or_default();
+            let Some(&(origin, count)) = missing.first() else {
+                return self.inherit(owner, progress, standing).await.map(|()| true);
+            };
+            if missing != missed_before {
+                (missed_before, since) = (missing, Instant::now());
+            }
+            let is_foreign = progress.as_ref().is_some_and(|progress| progress.is_foreign_to(held));
+            let may_arrive = !is_foreign && owned.host.other_writers().contains(&origin);
+            let reason = self.describe_missing(origin, count, may_arrive);
+            *owned.waiting.lock() = Some((reason.clone(), since));
+            if may_arrive && since.elapsed() < self.settings.stall_after {
+                self.board.enter(Phase::Starting, None);
+            } else {
+                self.board.enter(Phase::Blocked, Some(reason));
+            }
+            let pause = if since.elapsed() < self.settings.stall_after {
+                REPORT_PAUSE
+            } else {
+                self.settings.checkpoint_every
+            };
+            if self.unless_woken(sleep(pause)).await.is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn describe_missing(&self, origin: OriginTag, count: u64, may_arrive: bool) -> String {
+        let OwnedSink { name, tree, log, .. } = &*self.owned;
+        let (origin, writes) = (log.origin_name(origin), if count == 1 { "write" } else { "writes" });
+        let advice = if may_arrive { "the sink resumes when they arrive; if no site has them, " } else { "" };
+        format!(
+            "the former owner delivered {count} {writes} from {origin} that this site does not have; {advice}\
+             `tidewire sinks reset {name} --to beginning --tree {tree}` makes the destination equal to the tree again"
+        )
+    }
+
+    /// Stores the position from which this site delivers. It has every write that `progress` covers at `standing`.
+    async fn inherit(
+        &mut self,
+        owner: &SinkOwner,
+        progress: Option<SinkProgress>,
+        standing: Standing,
+    ) -> Result<(), Error> {
+        let (until, held, reaped) =
+            (standing.end.lsn, &standing.progress.watermarks, standing.progress.reaped);
+        let exact = progress
+            .clone()
+            .filter(|progress| !progress.is_incomplete && !self.owned.holds_other_keys(progress));
+        let from = match &exact {
+            Some(exact) => self.resumable_position(exact, until).await?,
+            None => None,
+        };
+        // Snapshot rows include the deletes that the destination lacks, unless their tombstones may be gone.
+        let has_stale_keys = match (&exact, &progress) {
+            (Some(exact), _) => exact.may_lack_older(held, reaped),
+            (None, progress) => progress.is_some() || reaped > Hlc::ZERO,
+        };
+        let sink = match from {
+            Some(_) => StoredSink::begun(&self.random),
+            None => StoredSink { emptied: !has_stale_keys, ..StoredSink::anew(&self.random) },
+        };
+        let progress = progress.map(|mut progress| {
+            (progress.author, progress.commit) = (owner.clone(), 0);
+            progress.is_incomplete = from.is_none();
+            progress
+        });
+        let activate = |state: &mut StoredOwner| {
+            (state.active, state.progress) = (Some(owner.clone()), progress);
+            state.inherited = exact.map(|exact| (until, exact));
+        };
+        if self.owned.letters.count() > 0 {
+            // They are from an earlier tenure of this site, and would keep it from delivering those writes again.
+            self.owned.letters.clear().await?;
+        }
+        self.owned.restart_at(from, sink, activate).await?;
+        let OwnedSink { name, tree, .. } = &*self.owned;
+        let from = if from.is_some() { "the log" } else { "a snapshot" };
+        tracing::info!(sink = %name, %tree, epoch = owner.epoch, from, "sink taken over");
+        Ok(())
+    }
+
+    /// Returns where to resume, if the log has every write that `progress` does not cover.
+    async fn resumable_position(
+        &self,
+        progress: &SinkProgress,
+        until: Lsn,
+    ) -> Result<Option<(Cursor, SeedNumber)>, Error> {
+        let log = self.owned.log.as_ref();
+        let seed = log.seeded();
+        let whole_log = Some(log.first()).filter(|first| first.lsn == Lsn::ZERO && seed == SeedNumber::ZERO);
+        let Some(from) = self.position().filter(|_| self.keeps_position(progress)).or(whole_log) else {
+            return Ok(None);
+        };
+        match Inherited::new(progress.clone(), until).read(log, from).await {
+            Ok(fits) => Ok(fits.then_some((from, seed))),
+            Err(error @ FeedError::Failed(_)) => Err(unreadable(error)),
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+/// Returns the progress to take over, from the destination's record, if it has one, and the owner's last report.
+fn choose_progress(record: Option<&OwnerRecord>, reported: Option<SinkProgress>) -> Option<SinkProgress> {
+    let (Some(record), Some(reported)) = (record, &reported) else {
+        return record.and_then(|record| record.progress.clone()).or(reported);
+    };
+    let stamp = |progress: &SinkProgress| (progress.author.clone(), progress.commit);
+    let Some(committed) = &record.progress else {
+        // Either no owner has committed anything yet, or the destination has lost its record.
+        let mut progress = reported.clone();
+        progress.is_incomplete |= reported.commit > 0;
+        return Some(progress);
+    };
+    let mut progress = committed.clone();
+    if reported.commit > 0 && stamp(reported) > stamp(committed) {
+        // The destination has lost transactions.
+        progress.is_incomplete = true;
+    } else if committed.is_incomplete && stamp(reported) == stamp(committed) && reported.reaches(committed) {
+        // The owner completed its watermarks in a part of the log that needed no transaction.
+        progress = reported.clone();
+    }
+    Some(progress)
+}

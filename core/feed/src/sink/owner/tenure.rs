@@ -1,0 +1,222 @@
+//! [`SinkTenure`]: the time during which this site owns a sink, as the pump and the sink see it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::inherited::Inherited;
+use super::ledger::{ProgressLedger, Step};
+use super::owned_sink::OwnedSink;
+use super::ownership::{Ownership, SinkOwner};
+use super::progress::{SinkProgress, Span, interest_checksum};
+use crate::contract::{Change, ChangeView, Standing};
+use crate::error::{Error, SinkError, SinkErrorKind};
+use crate::feed::{Batch, Cursor, KeyRange, StateRows};
+use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber};
+
+/// The ownership under which a run delivers, in [`SinkContext::tenure`](crate::sink::SinkContext::tenure).
+///
+/// Most sinks ignore it, and may then repeat changes after a takeover. To deliver exactly once across a takeover, see
+/// [`StatefulSink::claim`](crate::sink::StatefulSink::claim).
+pub struct SinkTenure {
+    owned: Arc<OwnedSink>,
+    ownership: Ownership,
+    inherited: Option<Inherited>,
+    ledger: Mutex<ProgressLedger>,
+    /// The incarnation of each origin's log.
+    incarnations: Mutex<BTreeMap<OriginTag, Incarnation>>,
+}
+
+impl std::fmt::Debug for SinkTenure {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SinkTenure").field("ownership", &self.ownership).finish_non_exhaustive()
+    }
+}
+
+impl SinkTenure {
+    /// Creates the tenure of a sink that has made `progress` at the position `from`.
+    pub(super) fn new(
+        owned: Arc<OwnedSink>,
+        ownership: Ownership,
+        (from, progress): (Lsn, SinkProgress),
+        inherited: Option<Inherited>,
+    ) -> Arc<Self> {
+        let ledger = Mutex::new(ProgressLedger::new(from, progress));
+        Arc::new(Self { owned, ownership, inherited, ledger, incarnations: Mutex::default() })
+    }
+
+    /// Returns this site as the owner, and the facts from which to derive names at the destination.
+    pub fn ownership(&self) -> &Ownership {
+        &self.ownership
+    }
+
+    /// Checks the owner that the destination stores. Call it in `resume`, before fencing anyone.
+    ///
+    /// # Errors
+    /// Fails if that is another owner. Return the error; this site then becomes a standby.
+    pub fn check(&self, stored: &SinkOwner) -> Result<(), SinkError> {
+        if *stored == self.ownership.owner {
+            return Ok(());
+        }
+        self.owned.meet_rival(&self.ownership, stored);
+        let SinkOwner { epoch, site } = stored;
+        let message = format!("the destination belongs to {site}, the sink's owner in epoch {epoch}");
+        Err(SinkError::new(SinkErrorKind::Transient, message))
+    }
+
+    /// Passes on the progress that the destination stores. Call it in `resume`, if you return the stored position.
+    pub fn resume_from(&self, stored: &SinkProgress) {
+        self.ledger.lock().resume_from(stored);
+    }
+
+    /// Returns the progress to commit in the transaction that ends at `position`.
+    pub fn progress_to_commit(&self, position: Cursor) -> SinkProgress {
+        let commit = self.ledger.lock().begin_commit(position.lsn);
+        SinkProgress { commit, ..self.progress_at(position.lsn) }
+    }
+
+    fn progress_at(&self, position: Lsn) -> SinkProgress {
+        let OwnedSink { log, host, letters, .. } = &*self.owned;
+        // Read the dead letters first. One that is replayed in between then shows up as a new seed.
+        let (parked, rejected) = (host.parked_records(), letters.dots());
+        let seeded = log.seeded();
+        let mut progress = self.ledger.lock().at(position, seeded);
+        progress.interest = interest_checksum(&log.interest());
+        for (origin, stretch) in parked {
+            progress.unsettle(Span {
+                origin,
+                partition: stretch.partition,
+                first: stretch.first,
+                end: stretch.end(),
+            });
+        }
+        rejected.into_iter().for_each(|dot| progress.unsettle(Span::of_dot(dot)));
+        progress
+    }
+
+    /// Returns the progress at the durable position.
+    pub(crate) fn durable_progress(&self) -> SinkProgress {
+        let durable = self.ledger.lock().durable();
+        self.progress_at(durable)
+    }
+
+    /// Stores the progress, and reports it to the standbys. The stored position must have reached it, so that the sink
+    /// never repeats a change that a successor would skip.
+    pub(crate) async fn store(&self, progress: SinkProgress) -> Result<(), Error> {
+        self.owned.store_progress(progress).await
+    }
+
+    /// Completes when this site must stop delivering.
+    pub(crate) async fn ended(&self) {
+        self.owned.watch_ownership(&self.ownership).await;
+    }
+
+    /// Starts a run. `standing` must be read before `seed`, and `seed` before `owes_rows`.
+    pub(crate) fn begin_run(&self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
+        self.ledger.lock().begin_run(standing, seed, owes_rows);
+    }
+
+    /// Announces snapshot rows, which may contain any write that the site has at `standing`.
+    pub(crate) fn begin_rows(&self, standing: Standing, seed: SeedNumber) {
+        self.ledger.lock().begin_rows(standing, seed);
+    }
+
+    /// Records that all snapshot rows are durable.
+    pub(crate) fn end_rows(&self) {
+        self.ledger.lock().end_rows();
+    }
+
+    /// Notes the writes of a batch that is about to be passed to the sink.
+    pub(crate) fn pass(&self, batch: &Batch) {
+        let (mut ledger, mut incarnations) = (self.ledger.lock(), self.incarnations.lock());
+        for group in batch.groups() {
+            for (span, hlc) in Span::of_group(group) {
+                let incarnation =
+                    *incarnations.entry(span.origin).or_insert_with(|| self.incarnation_of(span.origin));
+                ledger.push(Step { end: group.next_lsn(), span, incarnation, hlc });
+            }
+        }
+    }
+
+    fn incarnation_of(&self, origin: OriginTag) -> Incarnation {
+        let other = self.owned.log.origins().into_iter().find(|(name, _)| name.tag() == origin);
+        other.map_or_else(|| self.owned.log.identity().incarnation, |(_, incarnation)| incarnation)
+    }
+
+    /// Records that everything before `position` is durable.
+    pub(crate) fn advance(&self, position: Cursor) {
+        self.ledger.lock().advance(position.lsn);
+    }
+
+    /// Returns the changes as this owner must deliver them.
+    pub(crate) fn view(self: &Arc<Self>) -> Arc<dyn ChangeView> {
+        Arc::new(TenureView(self.clone()))
+    }
+}
+
+/// The changes of the tree, without those that a former owner has delivered or made obsolete.
+struct TenureView(Arc<SinkTenure>);
+
+impl ChangeView for TenureView {
+    fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
+        let mut changes = self.0.owned.log.decode(batch, from);
+        if let Some(inherited) = &self.0.inherited {
+            inherited.filter(batch, &mut changes);
+        }
+        changes
+    }
+
+    fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
+        let OwnedSink { log, host, .. } = &*self.0.owned;
+        let (mut found, mut after) = (Vec::new(), after.map(Bytes::copy_from_slice));
+        loop {
+            let mut page = log.removed(change, after.as_deref(), limit);
+            let last = page.last().filter(|_| page.len() == limit).cloned();
+            // The list leaves out keys that were written again, because those writes follow. If this site is lost
+            // before they do, the successor has to repeat the range delete.
+            if let Some(dot) = change.dot.filter(|_| last.is_none() && host.is_rewritten(change)) {
+                self.0.ledger.lock().postpone(Span::of_dot(dot), log.end().lsn);
+            }
+            if let Some(inherited) = &self.0.inherited {
+                page = inherited.correct_removed(
+                    host.as_ref(),
+                    change,
+                    (after.as_deref(), last.as_deref()),
+                    page,
+                );
+            }
+            found.extend(page);
+            if last.is_none() || found.len() >= limit {
+                found.truncate(limit);
+                return found;
+            }
+            after = last;
+        }
+    }
+
+    fn is_forgotten(&self, change: &Change) -> bool {
+        self.0.owned.log.is_forgotten(change)
+    }
+
+    fn seeded(&self) -> SeedNumber {
+        self.0.owned.log.seeded()
+    }
+
+    fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
+        self.0.owned.log.rows(below, after)
+    }
+
+    fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
+        self.0.owned.log.rows_of(keys, below)
+    }
+
+    fn knows(&self, key: &[u8]) -> bool {
+        self.0.owned.log.knows(key)
+    }
+
+    fn origin_name(&self, origin: OriginTag) -> String {
+        self.0.owned.log.origin_name(origin)
+    }
+}

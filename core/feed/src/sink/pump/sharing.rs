@@ -1,0 +1,58 @@
+//! The steps of a pump that only a sink with an `owner` or with `min_replicas` takes.
+
+use std::sync::Arc;
+
+use super::worker::PumpWorker;
+use crate::feed::FeedReader;
+use crate::id::SeedNumber;
+use crate::sink::owner::gate::ReplicaGate;
+use crate::sink::owner::tenure::SinkTenure;
+
+impl PumpWorker {
+    /// Returns the ownership under which the sink delivers, if it has an owner.
+    pub(crate) fn tenure(&self) -> Option<&Arc<SinkTenure>> {
+        self.identity.as_ref()?.tenure.as_ref()
+    }
+
+    fn gate(&self) -> Option<&Arc<ReplicaGate>> {
+        self.identity.as_ref()?.gate.as_ref()
+    }
+
+    /// Tells the tenure that a run starts.
+    pub(super) fn begin_shared_run(&self) {
+        if let Some(tenure) = self.tenure() {
+            let (standing, seed) = (self.pump.log.standing(), self.pump.log.seeded());
+            tenure.begin_run(standing, seed, self.owes_rows());
+        }
+    }
+
+    /// Makes a reader wait for `min_replicas`.
+    pub(super) fn guarded(&self, reader: Box<dyn FeedReader>) -> Box<dyn FeedReader> {
+        match self.gate() {
+            Some(gate) => gate.guard(reader),
+            None => reader,
+        }
+    }
+
+    /// Prepares for the snapshot rows up to `seed`, which may contain any write that the site has now. Returns false
+    /// if the pump was stopped.
+    pub(super) async fn begin_rows(&self, seed: SeedNumber) -> bool {
+        let standing = self.pump.log.standing();
+        if let Some(gate) = self.gate()
+            && self.unless_stopped(gate.wait_for_all(&standing.progress.watermarks)).await.is_none()
+        {
+            return false;
+        }
+        if let Some(tenure) = self.tenure() {
+            tenure.begin_rows(standing, seed);
+        }
+        true
+    }
+
+    /// Tells the tenure that all snapshot rows are durable.
+    pub(super) fn end_rows(&self) {
+        if let Some(tenure) = self.tenure() {
+            tenure.end_rows();
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! The tree as a [`SinkHost`]: the replicated key that names a sink's owner, and the reports about sinks.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+
+use crate::causal::VersionVector;
+use crate::contract::Change;
+use crate::contract::stream_keys::SINK_OWNERS;
+use crate::dead_letters::Stretch;
+use crate::error::Error;
+use crate::id::{ClusterId, OriginTag, SinkName};
+use crate::record::Mutation;
+use crate::sink::{Ownership, SinkHost, SinkReport};
+use crate::tree::handle::Tree;
+
+/// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
+/// name, the owner, and the site's own progress if it has any.
+const ATTACHMENT: &str = "sinks";
+
+/// What this site reports about its sinks, and what the others do.
+#[derive(Default)]
+pub(crate) struct SinkReports {
+    own: Mutex<BTreeMap<SinkName, SinkReport>>,
+    /// The last attachment of each site, so that it is parsed only once.
+    heard: Mutex<BTreeMap<ClusterId, (Bytes, Vec<SinkReport>)>>,
+}
+
+fn encode<'a>(reports: impl Iterator<Item = &'a SinkReport>, with_progress: bool) -> Bytes {
+    let mut text = String::new();
+    // Writing to a string cannot fail.
+    for SinkReport { sink, ownership, progress } in reports {
+        _ = write!(text, "{sink}\t{ownership}");
+        if let Some(progress) = progress.as_ref().filter(|_| with_progress) {
+            _ = write!(text, "\t{progress}");
+        }
+        text.push('\n');
+    }
+    text.into()
+}
+
+/// Parses an attachment. Lines that this version does not understand are skipped.
+fn decode(attachment: &[u8]) -> Vec<SinkReport> {
+    let parse = |line: &str| {
+        let mut fields = line.split('\t');
+        let (sink, ownership) = (SinkName::new(fields.next()?).ok()?, fields.next()?.parse().ok()?);
+        let progress = fields.next().and_then(|text| text.parse().ok()).map(Arc::new);
+        Some((sink.clone(), SinkReport { sink, ownership, progress }))
+    };
+    let lines = std::str::from_utf8(attachment).unwrap_or_default().lines();
+    lines.filter_map(parse).collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+fn key_of(sink: &SinkName) -> Bytes {
+    [&SINK_OWNERS[..], sink.as_str().as_bytes()].concat().into()
+}
+
+fn parse_owner_key(value: &[u8]) -> Option<Ownership> {
+    std::str::from_utf8(value).ok()?.parse().ok()
+}
+
+impl Tree {
+    /// Returns every sink that has an owner key, with the owner that it names.
+    #[doc(hidden)]
+    pub fn sink_owner_keys(&self) -> Vec<(SinkName, Ownership)> {
+        let rows = self.scan(&SINK_OWNERS, None, usize::MAX).into_iter();
+        let parsed = rows.filter_map(|row| {
+            let name = std::str::from_utf8(row.key.strip_prefix(&SINK_OWNERS)?).ok()?;
+            Some((SinkName::new(name).ok()?, parse_owner_key(&row.value)?))
+        });
+        parsed.collect()
+    }
+}
+
+#[async_trait]
+impl SinkHost for Tree {
+    fn heard_sinks(&self) -> Vec<(ClusterId, SinkReport)> {
+        let received = self.0.reports.received();
+        let mut heard = self.0.sink_reports.heard.lock();
+        let mut before = std::mem::take(&mut *heard);
+        for report in received.iter().map(|received| &received.report) {
+            let Some(attachment) = report.attachments.get(ATTACHMENT) else { continue };
+            let unchanged = before.remove(&report.site).filter(|(known, _)| known == attachment);
+            heard.insert(
+                report.site.clone(),
+                unchanged.unwrap_or_else(|| (attachment.clone(), decode(attachment))),
+            );
+        }
+        let mut all = Vec::new();
+        for (site, (_, reports)) in &*heard {
+            all.extend(reports.iter().map(|report| (site.clone(), report.clone())));
+        }
+        all
+    }
+
+    fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>) {
+        let mut own = self.0.sink_reports.own.lock();
+        if own.get(sink) == report.as_ref() {
+            return;
+        }
+        match report {
+            Some(report) => own.insert(sink.clone(), report),
+            None => own.remove(sink),
+        };
+        if let Err(error) = self.0.reports.attach_bytes(ATTACHMENT, encode(own.values(), true)) {
+            // The standbys notice the silence. The owners are still worth sending.
+            let sent = self.0.reports.attach_bytes(ATTACHMENT, encode(own.values(), false)).is_ok();
+            tracing::warn!(tree = %self.0.identity.tree, %error, owners_sent = sent, "cannot report the watermarks of sinks");
+        }
+    }
+
+    fn next_report(&self) -> BoxFuture<'static, ()> {
+        let follower = self.0.reports.follow_reports();
+        Box::pin(async move { follower.changed().await })
+    }
+
+    fn next_acknowledgement(&self) -> BoxFuture<'static, ()> {
+        let follower = self.0.reports.follow();
+        Box::pin(async move { follower.changed().await })
+    }
+
+    fn replicated_part(&self, sites: usize, held: &VersionVector) -> VersionVector {
+        self.0.reports.replicated(sites, held, &self.interest())
+    }
+
+    fn other_writers(&self) -> Vec<OriginTag> {
+        let mut writers: Vec<OriginTag> = match self.members() {
+            Some(members) => members.into_keys().collect(),
+            None => self.0.known.get().origins.keys().copied().collect(),
+        };
+        writers.retain(|writer| *writer != self.0.identity.origin());
+        writers
+    }
+
+    fn owner_key(&self, sink: &SinkName) -> Option<Ownership> {
+        parse_owner_key(self.0.applied.read().find(&key_of(sink))?.value()?)
+    }
+
+    async fn write_owner_key(&self, sink: &SinkName, ownership: Option<&Ownership>) -> Result<(), Error> {
+        let key = key_of(sink);
+        // A peer that knows no streams would show the key to its users.
+        if !self.interest().contains(&key) || self.0.streams.has_met_older_peer() {
+            return Ok(());
+        }
+        let mutations = [match ownership {
+            Some(ownership) => Mutation::set(key, ownership.to_string()),
+            None => Mutation::delete(key),
+        }];
+        self.check_mutations(&mutations)?;
+        self.0.writer.append(&mutations).await?;
+        Ok(())
+    }
+
+    fn parked_records(&self) -> Vec<(OriginTag, Stretch)> {
+        self.0.applied.read().parked().waiting_records().collect()
+    }
+
+    fn is_rewritten(&self, range: &Change) -> bool {
+        let Some(end) = range.end_key.as_deref() else { return false };
+        let mut is_rewritten = false;
+        self.0.applied.read().walk(
+            |key| key < &range.key[..],
+            |entry| {
+                let is_inside = entry.key() < end;
+                is_rewritten = is_inside && entry.lsn > range.lsn;
+                is_inside && !is_rewritten
+            },
+        );
+        is_rewritten
+    }
+
+    fn outlives(&self, key: &[u8], range: &Change) -> bool {
+        let state = self.0.applied.read();
+        let covering = state.range_tombstones().covering(key);
+        state.find(key).is_some_and(|entry| entry.version > range.version)
+            || covering.is_some_and(|other| other.version > range.version && other.lsn < range.lsn)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_attachment_keeps_its_form_and_damaged_lines_are_skipped() {
+        let text = "audit\t1 2 b a false\nout\t1 1 a a true\t1 1 a 9 4 0 false w:ab:7:50:3\n";
+        let reports = decode(text.as_bytes());
+        assert_eq!(encode(reports.iter(), true), text);
+        let damaged = format!("Bad Name\t1 1 a a true\nlone\nhuge\t1 99999999999 a a true\n{text}");
+        assert_eq!(decode(damaged.as_bytes()), reports);
+        assert!(decode(&[0xff, 0xfe]).is_empty());
+    }
+}
