@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, SnapshotPosition};
 use tidewire_core::id::Version;
-use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
+use tidewire_core::sink::{OwnerRecord, Sink, SinkContext, StatefulSink};
 use tokio::time::Instant;
 
 use super::config::KafkaConfig;
@@ -157,5 +157,15 @@ impl StatefulSink for KafkaSink {
 
     async fn keys(&mut self, after: Option<Bytes>) -> Result<Vec<(Bytes, Version)>, SinkError> {
         self.run().keys(after.is_none()).await
+    }
+
+    fn stores_owner(&self) -> bool {
+        self.config.is_exactly_once()
+    }
+
+    async fn claim(&mut self, ctx: &SinkContext) -> Result<OwnerRecord, SinkError> {
+        // Being fenced by an earlier takeover is no sign of a duplicate process.
+        self.fenced = None;
+        self.run.insert(KafkaRun::new(self.config.clone(), ctx.clone())).claim().await
     }
 }

@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tidewire_core::feed::{Cursor, SnapshotPosition};
-use tidewire_core::id::{Epoch, SeedNumber, SinkInstance};
-use tidewire_core::sink::{KeptPosition, SinkContext};
+use tidewire_core::id::{ClusterId, Epoch, SeedNumber, SinkInstance};
+use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
 
 use super::newest_write::NewestWrite;
 
@@ -35,6 +35,14 @@ pub(in crate::kafka) struct ProgressRecord {
     pub(in crate::kafka) resolved: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     snapshot: Option<Snapshot>,
+    /// The site that owns the sink, and its epoch. Absent if the sink has no owner.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner_epoch: Option<u64>,
+    /// A [`SinkProgress`], from which another site can resume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    watermarks: Option<String>,
     /// In the headers of the record.
     #[serde(skip)]
     pub(in crate::kafka) newest: Option<NewestWrite>,
@@ -74,6 +82,9 @@ impl ProgressRecord {
             ends: Some(ends).filter(|ends| ends.len() <= MOST_ENDS),
             resolved,
             snapshot,
+            owner: None,
+            owner_epoch: None,
+            watermarks: None,
             newest: None,
         }
     }
@@ -81,6 +92,26 @@ impl ProgressRecord {
     /// Adds the newest write, which is stored in the record's headers.
     pub(super) fn with_newest(self, newest: Option<NewestWrite>) -> Self {
         Self { newest, ..self }
+    }
+
+    /// Names the site that owns the sink.
+    pub(in crate::kafka) fn with_owner(self, SinkOwner { epoch, site }: &SinkOwner) -> Self {
+        Self { owner: Some(site.to_string()), owner_epoch: Some(*epoch), ..self }
+    }
+
+    /// Adds the progress from which another site can resume.
+    pub(in crate::kafka) fn with_watermarks(self, progress: &SinkProgress) -> Self {
+        Self { watermarks: Some(progress.to_string()), ..self }
+    }
+
+    /// Returns the owner and its progress, as far as the record has them.
+    pub(in crate::kafka) fn owner_record(&self) -> OwnerRecord {
+        let site = self.owner.as_ref().and_then(|site| ClusterId::new(site).ok());
+        let epoch = self.owner_epoch.filter(|epoch| u32::try_from(*epoch).is_ok());
+        OwnerRecord {
+            owner: site.zip(epoch).map(|(site, epoch)| SinkOwner { epoch, site }),
+            progress: self.watermarks.as_ref().and_then(|text| text.parse().ok()),
+        }
     }
 
     pub(in crate::kafka) fn encode(&self) -> Vec<u8> {

@@ -46,7 +46,8 @@ impl KafkaRun {
         writer.look_at_refused(&self.ctx).await.map_err(|error| {
             SinkError::new(SinkErrorKind::Transient, "the dead letters cannot be read").with_source(error)
         })?;
-        Ok(writer.next(&self.ctx, ends, standing))
+        let (record, touched) = writer.next(&self.ctx, ends, standing);
+        Ok((self.with_ownership(record), touched))
     }
 
     /// Hands a record to the client.

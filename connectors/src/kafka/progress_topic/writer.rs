@@ -51,8 +51,12 @@ impl ProgressWriter {
         let was_committed = TopicState::is_committed(ctx.state.as_deref());
         let is_wanted = config.is_exactly_once() || template.is_some() || was_committed;
         let names = [ctx.cluster.as_str(), ctx.tree.as_str(), &ctx.sink];
+        let topic = match &ctx.tenure {
+            Some(tenure) => topic::name::of_shared_progress(template, tenure.ownership(), names[1], names[2]),
+            None => topic::name::of_progress(template, names),
+        };
         is_wanted.then(|| Self {
-            topic: topic::name::of_progress(template, names).into(),
+            topic: topic.into(),
             reached: ctx.checkpoint,
             snapshot: None,
             is_new: false,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use tidewire_core::feed::{Cursor, SnapshotPosition};
-use tidewire_core::id::{Epoch, Incarnation, Lsn, SeedNumber, SinkInstance};
-use tidewire_core::sink::{KeptPosition, SinkContext};
+use tidewire_core::id::{ClusterId, Epoch, Incarnation, Lsn, SeedNumber, SinkInstance};
+use tidewire_core::sink::{KeptPosition, OwnerRecord, SinkContext, SinkOwner, SinkProgress};
 
 use super::world::World;
 use crate::kafka::progress_topic::record::ProgressRecord;
@@ -40,6 +40,27 @@ async fn a_record_is_read_as_it_was_written_and_has_the_promised_form() {
     for damaged in ["", "{}", &text.replace("\"v\":1", "\"v\":2"), &text.replace("c1-", "x1-")] {
         assert_eq!(ProgressRecord::decode(damaged.as_bytes()), None, "{damaged}");
     }
+}
+
+#[test]
+fn a_record_has_an_owner_and_watermarks_only_if_the_sink_has_an_owner() {
+    let released = concat!(
+        r#"{"v":1,"cluster":"eu-west","tree":"orders","sink":"to-kafka","position":"c1-0000000000000007-12c","#,
+        r#""instance":"9f2c61d0a7b3e845","epoch":17"#
+    );
+    let record = ProgressRecord::decode(format!("{released}}}").as_bytes()).unwrap();
+    assert_eq!(record.owner_record(), OwnerRecord::default());
+
+    let watermarks = "1 1 eu-west 9f 301 0 false w:ab:7:50:100,200";
+    let progress: SinkProgress = watermarks.parse().unwrap();
+    let owner = SinkOwner { epoch: 2, site: ClusterId::new("us-east").unwrap() };
+    let text = String::from_utf8(record.with_owner(&owner).with_watermarks(&progress).encode()).unwrap();
+    assert_eq!(
+        text,
+        format!(r#"{released},"owner":"us-east","owner_epoch":2,"watermarks":"{watermarks}"}}"#)
+    );
+    let read = ProgressRecord::decode(text.as_bytes()).unwrap().owner_record();
+    assert_eq!(read, OwnerRecord { owner: Some(owner), progress: Some(progress) });
 }
 
 #[test]

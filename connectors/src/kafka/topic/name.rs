@@ -1,11 +1,15 @@
 //! Expands topic name templates with the names of the tree and the sink.
 
+use tidewire_core::sink::Ownership;
+
 /// The one placeholder for the topic of the changes.
 const TREE: &str = "{tree}";
 /// Those for the topic of the position.
 const OF_PROGRESS: [&str; 3] = ["{cluster}", TREE, "{sink}"];
 /// The topic of the position of a sink that delivers exactly once, unless another one is set.
 const PROGRESS: &str = "tidewire.{cluster}.{tree}.{sink}";
+/// The same for a sink that has had an owner from the start, and that all its sites share.
+const SHARED_PROGRESS: &str = "tidewire.{tree}.{sink}";
 const LONGEST: usize = 249;
 
 /// The topic of a tree. A tree's name is always a valid part of a topic's name.
@@ -17,6 +21,18 @@ pub(in crate::kafka) fn of(template: &str, tree: &str) -> String {
 pub(in crate::kafka) fn of_progress(template: Option<&str>, names: [&str; 3]) -> String {
     let fill = |text: String, (place, name): (&str, &str)| text.replace(place, name);
     OF_PROGRESS.into_iter().zip(names).fold(template.unwrap_or(PROGRESS).to_owned(), fill)
+}
+
+/// The progress topic of a sink that has an owner. Every site derives the same name: `{cluster}` stands for the first
+/// owner, and a sink that existed before it got an owner keeps the topic that it had there.
+pub(in crate::kafka) fn of_shared_progress(
+    template: Option<&str>,
+    ownership: &Ownership,
+    tree: &str,
+    sink: &str,
+) -> String {
+    let default = if ownership.predates_owner { PROGRESS } else { SHARED_PROGRESS };
+    of_progress(template.or(Some(default)), [ownership.first_owner.as_str(), tree, sink])
 }
 
 /// Checks that a template expands to a valid topic name.
@@ -51,6 +67,16 @@ fn check_filled(template: &str, filled: &str, places: &[&str]) -> Result<(), Str
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_sites_of_a_sink_with_an_owner_share_one_progress_topic() {
+        let name = |template, ownership: &str| {
+            of_shared_progress(template, &ownership.parse().unwrap(), "orders", "out")
+        };
+        assert_eq!(name(None, "1 2 us-east eu-west false"), "tidewire.orders.out");
+        assert_eq!(name(None, "1 2 us-east eu-west true"), "tidewire.eu-west.orders.out");
+        assert_eq!(name(Some("{cluster}-{sink}"), "1 2 us-east eu-west false"), "eu-west-out");
+    }
 
     #[test]
     fn a_template_takes_the_tree_and_nothing_that_kafka_refuses() {

@@ -75,6 +75,8 @@ impl KafkaRun {
         let (found, partitions) = CallerHandle::run(&self.ctx.tasks, read).await?;
         let counts = self.exactly_once.is_some() || is_known;
         if counts {
+            self.check_belongs(found.as_ref())?;
+            self.check_owner(found.as_ref())?;
             // A restored log has lower leases, too, so this comes before they are compared.
             self.demand_history(found.as_ref()).await?;
         }
@@ -87,6 +89,11 @@ impl KafkaRun {
             .filter(|found| found.kept().is_some_and(|kept| kept.instance == self.ctx.instance));
         if let (Some(writer), Some(own)) = (&mut self.writer, own) {
             writer.follow(own, position, is_known);
+        }
+        if let (Some(tenure), Some(progress)) =
+            (self.tenure(), own.and_then(|own| own.owner_record().progress))
+        {
+            tenure.resume_from(&progress);
         }
         let answer = (counts && own.is_some()).then_some(position);
         self.ctx.checkpoint = position;
@@ -117,14 +124,6 @@ impl KafkaRun {
     fn check(&self, committed: Option<Cursor>, found: Option<&ProgressRecord>) -> Result<Cursor, SinkError> {
         let ctx = &self.ctx;
         let name = self.progress_topic();
-        let own = [ctx.cluster.as_str(), ctx.tree.as_str(), &ctx.sink];
-        if let Some([cluster, tree, sink]) = found.map(ProgressRecord::owner).filter(|owner| *owner != own) {
-            let said = format!(
-                "topic {name} holds the position of sink {sink} of tree {tree} on cluster {cluster}; give this sink \
-                 a different progress_topic"
-            );
-            return Err(SinkError::new(SinkErrorKind::Config, said));
-        }
         let kept = found.and_then(ProgressRecord::kept);
         let changed = |found: String| Err(SinkError::destination_changed(found));
         match PositionCheck::new(StoredPosition::of(ctx, committed), kept) {
@@ -160,9 +159,22 @@ impl KafkaRun {
 
     /// Starts the client. If the sink delivers exactly once, every earlier one has ended then, and its position is known.
     pub(in crate::kafka) async fn start_client(&mut self) -> Result<(), SinkError> {
+        self.check_still_owner().await?;
+        let exists = self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found.is_some());
+        let last = self.fence_and_read(exists).await?;
+        if self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found != last) {
+            return Err(SinkError::new_run(
+                "an earlier process has committed a transaction since this one started",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Starts the client. If the sink delivers exactly once, this fences all earlier clients and returns the last record
+    /// that they committed. `exists` says whether the progress topic is known to have a record.
+    pub(super) async fn fence_and_read(&mut self, exists: bool) -> Result<Option<ProgressRecord>, SinkError> {
         let tasks = self.ctx.tasks.clone();
         let (config, name) = (self.config.clone(), self.progress_topic());
-        let exists = self.exactly_once.as_ref().is_some_and(|exactly_once| exactly_once.found.is_some());
         if self.writer.is_some() {
             let (config, name) = (config.clone(), name.clone());
             let prepare = move |caller: &CallerHandle| match exists {
@@ -178,18 +190,15 @@ impl KafkaRun {
         });
         let producer = Producer::start(&tasks, &config, &self.topic, &self.progress, transactions).await?;
         let client = self.producer.insert(producer).client().clone();
-        let Some(exactly_once) = &self.exactly_once else { return Ok(()) };
+        if self.exactly_once.is_none() {
+            return Ok(None);
+        }
         let read = move |caller: &CallerHandle| {
             let end = transactions::end_of(&client, &config, (&name, PARTITION), caller)?;
             drop(client);
             ProgressTopic::open(&config, &name, caller)?.last(end, true)
         };
-        if CallerHandle::run(&tasks, read).await? != exactly_once.found {
-            return Err(SinkError::new_run(
-                "an earlier process has committed a transaction since this one started",
-            ));
-        }
-        Ok(())
+        CallerHandle::run(&tasks, read).await
     }
 
     /// Whether a batch without changes has something to say of the position.
@@ -326,7 +335,7 @@ impl KafkaRun {
     }
 
     /// Sends the record of the position.
-    fn seal(&mut self, record: &ProgressRecord, touched: usize) -> Result<(), SinkError> {
+    pub(super) fn seal(&mut self, record: &ProgressRecord, touched: usize) -> Result<(), SinkError> {
         let what = format!("sending the position to topic {}", self.progress_topic());
         self.send_record(record).map_err(|error| faults::refused(&what, &error))?;
         let sealed = self.newest_message(record.kept().map(|kept| kept.position));

@@ -3,6 +3,7 @@
 
 pub(super) mod clock;
 pub(super) mod exactly_once;
+mod ownership;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
