@@ -109,6 +109,7 @@ pub use tidewire_core::sink::{
     BackoffSettings, DeadLetter, DeadLetters, KeptPosition, OnPoison, OnPositionLost, PositionCheck,
     PumpSettings, Sink, SinkContext, SinkSettings, StatefulSink, StoredPosition,
 };
+pub use tidewire_core::sink::{OwnerRecord, Ownership, SinkOwner, SinkProgress, SinkTenure};
 pub use tidewire_core::tasks::{Begun, Tasks, Threads};
 /// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;

@@ -4,6 +4,7 @@
 //! bytes and seconds are numbers.
 
 mod consumers;
+mod sink_owners;
 mod site_link;
 mod stable;
 mod tombstones;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::{Peer, TreeConfig};
 
 pub use consumers::UnattendedConsumerStatus;
+pub use sink_owners::{OwnedSink, SinkTakeover};
 pub use site_link::SiteLink;
 pub use stable::StableStatus;
 pub use tidewire_core::gc::{Claim, ConsumerReport, GcReport, Holder};
@@ -382,9 +384,22 @@ pub struct SinkStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destination: Option<String>,
     /// The sink's state: `starting`, `running`, `caught_up`, `backing_off`, `stalled`, `halted`, `paused` or `stopped`.
+    /// A sink with an owner can also be `standby` or `taking_over`.
     pub state: String,
     /// An explanation of the state, if it needs one.
     pub reason: Option<String>,
+    /// The site that delivers, if the sink has an `owner`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
+    /// The owner's epoch, which rises with each takeover.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner_epoch: Option<u64>,
+    /// The other sites that have the sink, and can take it over.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standbys: Vec<String>,
+    /// The number of sites that must have a write before it is delivered. 0 if an older server sent the status.
+    #[serde(default)]
+    pub min_replicas: usize,
     /// How far the destination is behind the log.
     pub lag: Lag,
     /// The stored position.

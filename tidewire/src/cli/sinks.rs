@@ -12,7 +12,7 @@ use super::sink_settings::{AddSinkArgs, ChangeSinkArgs};
 use super::status::lag_for_people;
 use super::table::Table;
 use super::{CommandFailure, sink_settings};
-use crate::status::SinkStatus;
+use crate::status::{SinkStatus, SinkTakeover};
 
 /// The commands about sinks.
 #[derive(Debug, Subcommand)]
@@ -39,6 +39,8 @@ pub(crate) enum SinksCommand {
     Resend(ResendArgs),
     /// Turn the record at which a sink is halted into a dead letter, and resume after it
     Skip(SkipArgs),
+    /// Make this site the owner of a sink; the former owner becomes a standby
+    Takeover(SinkArgs),
 }
 
 /// The arguments of `sinks resend`.
@@ -106,6 +108,7 @@ pub(crate) fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), C
             (&args.sink, "POST", "/skip", "moved the record to the dead letters and resumed")
         }
         SinksCommand::Resend(args) => return resend(args, out),
+        SinksCommand::Takeover(args) => return take_over(args, out),
     };
     let path = format!("/v1/admin/sinks/{}{action}", segment(&args.name));
     let query: Vec<(&str, &[u8])> = args.query().into_iter().chain(more).collect();
@@ -114,6 +117,27 @@ pub(crate) fn sinks(command: &SinksCommand, out: &mut dyn Write) -> Result<(), C
         writeln!(out, "{answer}")?;
     } else {
         writeln!(out, "{done} {}", on_one_line(&args.name))?;
+    }
+    Ok(())
+}
+
+fn take_over(args: &SinkArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    let client = Client::new(&args.connection)?;
+    let path = format!("/v1/admin/sinks/{}/takeover", segment(&args.name));
+    let answer = client.order("POST", &path, &args.query(), None)?;
+    if args.connection.json {
+        writeln!(out, "{answer}")?;
+        return Ok(());
+    }
+    let SinkTakeover { sink, owner, epoch, former_owner, waiting, .. } =
+        SinkTakeover::deserialize(&answer).map_err(|error| client.not_understood(&error))?;
+    let summary = match former_owner {
+        Some(former) => format!("{owner} took over {sink} from {former} (epoch {epoch})"),
+        None => format!("{owner} already owns {sink} (epoch {epoch})"),
+    };
+    writeln!(out, "{}", on_one_line(&summary))?;
+    if let Some(reason) = waiting {
+        writeln!(out, "not delivering yet: {}", on_one_line(&reason))?;
     }
     Ok(())
 }
@@ -177,7 +201,7 @@ pub(super) fn table(sinks: &[SinkStatus]) -> Table {
             sink.name.clone(),
             sink.tree.clone(),
             sink.kind.clone(),
-            sink.state.replace('_', " "),
+            state_of(sink),
             lag_for_people(sink.lag),
             sink.delivered.to_string(),
             sink.dead_letters.to_string(),
@@ -185,6 +209,16 @@ pub(super) fn table(sinks: &[SinkStatus]) -> Table {
         ]);
     }
     table
+}
+
+/// Returns the state of a sink, with its owner and standbys if it has an owner.
+fn state_of(sink: &SinkStatus) -> String {
+    let state = sink.state.replace('_', " ");
+    match &sink.owner {
+        None => state,
+        Some(owner) if sink.standbys.is_empty() => format!("{state} (owner {owner}, no standby)"),
+        Some(owner) => format!("{state} (owner {owner}, standbys {})", sink.standbys.join(" ")),
+    }
 }
 
 impl SinkArgs {

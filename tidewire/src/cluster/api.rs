@@ -61,6 +61,7 @@ impl Cluster {
                     SinkAction::Restart => self.restart_sink(&tree, &name)?,
                     SinkAction::Reset(to) => self.reset_sink(&tree, &name, to).await?,
                     SinkAction::Accept => self.accept_sink(&tree, &name).await?,
+                    SinkAction::Takeover => return Ok(json!(self.take_over_sink(&tree, &name).await?)),
                     SinkAction::Remove => freed = self.remove_sink(&tree, &name).await?,
                 }
                 Ok(json!({"sink": name, "tree": tree, "freed_bytes": freed}))

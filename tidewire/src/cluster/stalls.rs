@@ -70,6 +70,7 @@ impl Cluster {
             reasons.extend(stalled_consumers(&tree));
         }
         reasons.extend(sinks.iter().filter_map(|sink| self.unanswered_sink(sink)));
+        reasons.extend(self.sinks_without_sites(links));
         let links: Vec<&PeerStatus> = links.iter().filter(|link| link.lag.entries > 0).collect();
         let sinks: Vec<&SinkStatus> = sinks.iter().filter(|sink| sink.lag.entries > 0).collect();
         let link_positions = links.iter().map(|link| {

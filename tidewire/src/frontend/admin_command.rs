@@ -23,6 +23,8 @@ pub enum SinkAction {
     Reset(Start),
     /// Accepts the current state of the destination and continues delivering.
     Accept,
+    /// Makes this site the owner of the sink.
+    Takeover,
 }
 
 /// An action on a peer.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidewire_connectors::KeyPrefixes;
 use tidewire_core::cursors::{Registry, StoredSink, consumer_of};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{SinkName, TreeName};
+use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::sink::{DeadLetter, OnPoison, OnPositionLost, Sink};
 use tidewire_core::tree::{ChangeView, LogView, Start, Tree};
 
@@ -48,7 +48,10 @@ impl Cluster {
     }
 
     /// Runs a sink command to completion even if the caller is gone, so that it is never left half done.
-    async fn see_through<T: Send + 'static, W: Future<Output = Result<T, Error>> + Send + 'static>(
+    pub(super) async fn see_through<
+        T: Send + 'static,
+        W: Future<Output = Result<T, Error>> + Send + 'static,
+    >(
         &self,
         doing: &str,
         (tree, name): (&str, &str),
@@ -128,7 +131,8 @@ impl Cluster {
     /// destination's contents are left as they are.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such sink, and `Conflict` if the log does not contain the cursor.
+    /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby or if the log does not contain the
+    /// cursor.
     pub async fn reset_sink(&self, tree: &str, name: &str, to: Start) -> Result<(), Error> {
         self.see_through("resetting", (tree, name), async move |cluster, tree, name| {
             let (tree, cursors) = cluster.tree_and_cursors(&tree)?;
@@ -151,7 +155,7 @@ impl Cluster {
     /// as it is.
     ///
     /// # Errors
-    /// Returns `NotFound` if there is no such sink.
+    /// Returns `NotFound` if there is no such sink, and `Conflict` on a standby.
     pub async fn accept_sink(&self, tree: &str, name: &str) -> Result<(), Error> {
         self.see_through("accepting the destination of", (tree, name), async move |cluster, tree, name| {
             let (cursors, consumer) = (cluster.0.links.cursors(&tree)?, consumer_of(&name));
@@ -255,6 +259,9 @@ impl Cluster {
         if sink.delivery == config::Delivery::ExactlyOnce {
             options.settings.pump.window_bytes = config::TRANSACTION_WINDOW_BYTES;
         }
+        let owner = sink.owner.as_ref().map(ClusterId::new).transpose();
+        options.settings.owner = owner.map_err(|error| invalid(format!("owner: {error}")))?;
+        options.settings.min_replicas = sink.min_replicas.into();
         options.settings.start = match sink.start {
             config::SinkStart::Beginning => Start::Beginning,
             config::SinkStart::Now => Start::Now,

@@ -5,6 +5,8 @@ mod api;
 mod dead_letters;
 mod registry;
 mod resend;
+mod status;
+mod takeover;
 mod trace;
 mod unstarted;
 
@@ -21,17 +23,17 @@ use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{
-    DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkMetrics, SinkRunner, SinkSettings,
-    SinkState, restored_key,
+    DeadLetter, DeadLetters, Leases, Others, Sink, SinkHandle, SinkHost, SinkMetrics, SinkRunner,
+    SinkSettings, SinkSharing, SinkState, restored_key, stored_owner_key,
 };
-use tidewire_core::tasks::Tasks;
 use tidewire_core::tree::Tree;
+use tokio::time::Instant;
 
 use self::registry::kept_key;
+use self::status::status_of;
 use self::unstarted::UnstartedSink;
-use super::stalls::sink_letters_reason;
 use super::trees::gc::release;
-use crate::status::{Lag, SinkStatus};
+use crate::status::SinkStatus;
 
 /// How long a stopping site waits for sinks to deliver the rest of the log.
 const FAREWELL: Duration = Duration::from_secs(5);
@@ -84,6 +86,8 @@ pub(super) struct Sinks {
     running: Mutex<BTreeMap<SinkKey, SinkHandle>>,
     /// The stored sinks that could not be started.
     unstarted: Mutex<BTreeMap<SinkKey, UnstartedSink>>,
+    /// Since when a site that a sink depends on has been out of reach, by tree and site.
+    unreachable: Mutex<BTreeMap<(TreeName, String), Instant>>,
     /// One addition, removal or change at a time.
     changing: tokio::sync::Mutex<()>,
 }
@@ -104,6 +108,7 @@ impl Sinks {
             metrics: SinkMetrics::new(metrics),
             running: Mutex::default(),
             unstarted: Mutex::default(),
+            unreachable: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
         }
     }
@@ -122,8 +127,8 @@ impl Sinks {
             let said = format!("sink {name} of tree {} already exists; remove it first", place.0);
             return Err(Error::new(ErrorKind::Conflict, said));
         }
-        let (runner, paused) = self.prepare(random, (tree, cursors), &place, options).await?;
-        self.run(tree.tasks(), runner, sink, paused);
+        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
+        self.run(tree, prepared, sink);
         Ok(())
     }
 
@@ -146,14 +151,14 @@ impl Sinks {
         if let Some(before) = &before {
             before.pause().await;
         }
-        let (runner, paused) = self.prepare(random, (tree, cursors), &place, options).await?;
+        let prepared = self.prepare(random, (tree, cursors), &place, options).await?;
         store.await?;
         // Nothing can fail from here on.
         resumes.0 = None;
         if let Some(before) = before {
             before.stop().await;
         }
-        self.run(tree.tasks(), runner, sink, paused);
+        self.run(tree, prepared, sink);
         Ok(())
     }
 
@@ -164,7 +169,7 @@ impl Sinks {
         (tree, cursors): (&Tree, Arc<Registry>),
         place: &SinkKey,
         options: SinkOptions,
-    ) -> Result<(SinkRunner, bool), Error> {
+    ) -> Result<(SinkRunner, SinkSharing, bool), Error> {
         let letters =
             DeadLetters::open(self.meta.clone(), &place.0, &place.1, options.dead_letter_bytes).await?;
         let (incarnation, end) = (tree.identity().incarnation, tree.size().log.next);
@@ -188,12 +193,22 @@ impl Sinks {
             random: random.fork(),
             metrics: self.metrics.clone(),
         };
-        Ok((runner, paused))
+        let sharing = SinkSharing::open(&runner, Arc::new(tree.clone())).await?;
+        Ok((runner, sharing, paused))
     }
 
-    fn run(&self, tasks: &Tasks, runner: SinkRunner, sink: Box<dyn Sink>, paused: bool) {
+    fn run(
+        &self,
+        tree: &Tree,
+        (runner, sharing, paused): (SinkRunner, SinkSharing, bool),
+        sink: Box<dyn Sink>,
+    ) {
         let place = (runner.tree.clone(), runner.name.clone());
-        let handle = runner.spawn(tasks, sink, paused);
+        if runner.settings.owner.is_none() {
+            // The sink may have had an owner before its settings were changed.
+            tree.report_sink(&runner.name, None);
+        }
+        let handle = runner.spawn_shared(tree.tasks(), sink, paused, sharing);
         self.unstarted.lock().remove(&place);
         self.running.lock().insert(place, handle);
     }
@@ -222,9 +237,10 @@ impl Sinks {
         if let Some(handle) = &handle {
             handle.stop().await;
         }
+        takeover::withdraw(tree, name, handle.as_ref()).await;
         let freed = release(tree, cursors, &consumer).await?;
         DeadLetters::open(self.meta.clone(), &place.0, name, 0).await?.clear().await?;
-        let rest = [paused_key(&place), restored_key(&place.0, name)];
+        let rest = [paused_key(&place), restored_key(&place.0, name), stored_owner_key(&place.0, name)];
         self.meta.commit(rest.map(MetaChange::delete).into()).await?;
         self.running.lock().remove(&place);
         if let Some(handle) = handle {
@@ -279,6 +295,7 @@ impl Sinks {
     ) -> Result<(), Error> {
         let _one = self.changing.lock().await;
         let handle = self.handle(tree, name)?;
+        handle.check_owner()?;
         let is_paused = self.meta.get(&paused_key(&(tree.clone(), name.clone()))).await?.is_some();
         let _resumes = ResumeOnDrop(Some(handle.clone()).filter(|_| !is_paused));
         handle.pause().await;
@@ -404,24 +421,4 @@ impl Sinks {
 
 fn paused_key((tree, sink): &SinkKey) -> String {
     format!("paused/{tree}/{sink}")
-}
-
-fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> SinkStatus {
-    let status = handle.status();
-    SinkStatus {
-        name: name.to_string(),
-        tree: tree.to_string(),
-        kind: status.kind.to_owned(),
-        destination: handle.destination().map(str::to_owned),
-        state: status.state.name().to_owned(),
-        reason: status.reason,
-        lag: Lag { entries: status.lag_entries, bytes: status.lag_bytes, seconds: status.lag_seconds },
-        checkpoint: status.checkpoint.map(|checkpoint| checkpoint.to_string()),
-        delivered: status.delivered,
-        failures: status.failures,
-        unresponsive: handle.is_unresponsive(),
-        next_try_ms: status.next_try_ms,
-        dead_letters: status.dead_letters,
-        dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), status.dead_letters),
-    }
 }

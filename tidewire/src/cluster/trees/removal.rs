@@ -122,9 +122,18 @@ impl Cluster {
         // Leases stay: their numbers are never given out again.
         let mut gone =
             vec![MetaChange::delete(format!("dropped/{name}")), MetaChange::delete(note_key(name))];
-        for room in
-            ["cursor", "seeded", "destination", "restored", "dead", "paused", "reader", "sink", "site"]
-        {
+        for room in [
+            "cursor",
+            "seeded",
+            "destination",
+            "restored",
+            "dead",
+            "paused",
+            "owner",
+            "reader",
+            "sink",
+            "site",
+        ] {
             let stored = meta.list(&format!("{room}/{name}/")).await?;
             gone.extend(stored.into_iter().map(|(key, _)| MetaChange::delete(key)));
         }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::config::bounds::between;
 use crate::config::declaration::settings;
 
 /// The maximum number of uncommitted bytes that a transactional sink may have accepted. This is more than it can
@@ -90,6 +91,14 @@ settings! {
         pub on_position_lost: OnPositionLost = OnPositionLost::default(),
         /// The sink delivers only keys that start with one of these prefixes. Default: all keys.
         pub key_prefixes: Vec<String> = Vec::new(),
+        /// For a sink that several sites have: the site that delivers first. The others are standbys. Default: none.
+        ///
+        /// Once that site has started the sink, only a takeover changes the owner.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub owner: Option<String> = None,
+        /// The sink delivers a write only when this many sites have it, including this one. Default: 1.
+        #[bounds(between(1_u16, 256))]
+        pub min_replicas: u16 = 1,
         #[other_keys]
         /// The settings that are specific to the sink's type. The connector parses and validates them.
         pub settings: toml::Table,

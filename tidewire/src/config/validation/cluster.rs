@@ -252,6 +252,9 @@ impl ClusterConfig {
         for (index, sink) in self.sinks.iter().enumerate() {
             let at = |key: &str| format!("sinks[{index}].{key}");
             check_name(&at("name"), SinkName::new(&sink.name), problems);
+            if let Some(owner) = &sink.owner {
+                check_name(&at("owner"), ClusterId::new(owner), problems);
+            }
             sink.check_bounds(&format!("sinks[{index}]"), problems);
             if !seen.insert((&sink.tree, &sink.name)) {
                 let message = format!(

@@ -102,6 +102,7 @@ impl AdminResource {
             ["sinks", name, "resume"] => Self::SinkAction((*name).to_owned(), SinkAction::Resume),
             ["sinks", name, "restart"] => Self::SinkAction((*name).to_owned(), SinkAction::Restart),
             ["sinks", name, "accept"] => Self::SinkAction((*name).to_owned(), SinkAction::Accept),
+            ["sinks", name, "takeover"] => Self::SinkAction((*name).to_owned(), SinkAction::Takeover),
             ["sinks", name, "change"] => Self::SinkChange((*name).to_owned()),
             ["sinks", name, "reset"] => Self::SinkReset((*name).to_owned()),
             ["sinks", name, "resend"] => Self::SinkResend((*name).to_owned()),

@@ -2,7 +2,7 @@
 // depend on the wording of the node's messages.
 
 import {
-  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, sealPeer, skipItem,
+  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, sealPeer, skipItem, takeOverSink,
 } from './orders.js';
 import { bytes, many, moment, span, withTimes } from './words.js';
 
@@ -137,13 +137,16 @@ function ofPeer(status, id, links) {
 function ofSink(status, sink) {
   const { entries, seconds } = sink.lag;
   const fails = ['backing_off', 'stalled', 'halted'].includes(sink.state)
-    || (sink.state === 'starting' && sink.reason) || (sink.state === 'running' && (sink.failures > 0 || sink.unresponsive));
+    || (['starting', 'standby', 'taking_over'].includes(sink.state) && sink.reason)
+    || (sink.state === 'running' && (sink.failures > 0 || sink.unresponsive));
   const isSlow = !fails && sink.state !== 'paused' && entries > 0
     && seconds >= (sink.reason ? SLOW_WITH_REASON_SECONDS : SLOW_SECONDS);
   if (!fails && !isSlow && sink.state !== 'paused') return undefined;
   const title = {
     halted: `Sink ${sink.name} has halted`,
     paused: `Sink ${sink.name} is paused`,
+    standby: `Sink ${sink.name} is waiting for its owner ${sink.owner}`,
+    taking_over: `The takeover of sink ${sink.name} is waiting`,
   }[sink.state] ?? (isSlow ? `Sink ${sink.name} is ${span(seconds)} behind` : `Sink ${sink.name} is not delivering`);
   const waits = waiting(sink.lag);
   const next = sink.next_try_ms ? ` Next retry at ${moment(sink.next_try_ms)}.` : '';
@@ -154,7 +157,7 @@ function ofSink(status, sink) {
     title,
     why: sink.reason ?? '',
     facts: [waits, failures, heldBy(status.trees.filter(({ name }) => name === sink.tree), `sink ${sink.name}`).words].filter(Boolean),
-    orders: [sink.state === 'paused' ? resumeSink(sink) : restartSink(sink)],
+    orders: [({ paused: resumeSink, standby: takeOverSink }[sink.state] ?? restartSink)(sink)],
     page: '#/delivery',
   };
 }

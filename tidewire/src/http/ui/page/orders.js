@@ -21,6 +21,7 @@ const sinkOrder = (verb, title, effect) => ({ name, tree }) => ({
 
 export const pauseSink = sinkOrder('pause', 'Pause', 'The sink finishes the deliveries in flight and stays paused, even across restarts. The log is retained for it in the meantime.');
 export const resumeSink = sinkOrder('resume', 'Resume', 'The sink resumes delivery from its stored position.');
+export const takeOverSink = sinkOrder('takeover', 'Take over', 'This site becomes the owner and delivers from where the current owner stopped. That site becomes a standby.');
 export const restartSink = sinkOrder('restart', 'Restart', 'The sink retries immediately, even if it is halted.');
 
 const peerOrder = (verb, title, effect) => (id) => ({

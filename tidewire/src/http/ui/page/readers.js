@@ -5,7 +5,7 @@ import { orderButton } from './dialog.js';
 import { el, part, table } from './dom.js';
 import {
   command, dropLetter, dropSinkLetter, pauseConsumer, pausePeer, pauseSink, replayLetter, restartPeer, restartSink, resumeConsumer,
-  replaySinkLetter, resumePeer, resumeSink, skipItem,
+  replaySinkLetter, resumePeer, resumeSink, skipItem, takeOverSink,
 } from './orders.js';
 import { destinationOf, directionOf, remoteLinkPart, stateOf } from './overview.js';
 import { TREES, askConsumers, askJson, ofTree } from './server.js';
@@ -103,18 +103,23 @@ function linkTable(status, again) {
   ];
 }
 
+/** The owner and the standbys of a sink that several sites have. */
+const ownerOf = ({ owner, standbys = [] }) => (owner
+  ? el('p', null, `Owner: ${owner}. ${standbys.length ? `Standbys: ${standbys.join(', ')}.` : 'No standby.'}`)
+  : null);
+
 function sinkTable(status, again) {
   const rows = status.sinks.map((sink) => [
     sink.name,
     sink.tree,
     [el('p', null, sink.type), destinationOf(sink)],
-    stateOf(sink),
+    [stateOf(sink), ownerOf(sink)],
     behind(sink.lag),
     [sink.checkpoint ? el('code', null, sink.checkpoint) : NONE, el('p', null, `${many(sink.delivered, 'record')} delivered since startup`)],
     sink.failures ? `${count(sink.failures)} in a row${sink.next_try_ms ? `, next retry at ${moment(sink.next_try_ms)}` : ''}` : NONE,
     el('div', { class: 'buttons' }, sink.state === 'paused'
       ? orderButton(resumeSink(sink), again)
-      : [orderButton(restartSink(sink), again), orderButton(pauseSink(sink), again)]),
+      : [orderButton(sink.state === 'standby' ? takeOverSink(sink) : restartSink(sink), again), orderButton(pauseSink(sink), again)]),
   ]);
   return table('Sinks deliver the changes of a tree to another system', ['Sink', 'Tree', 'Destination', 'State', 'Lag', 'Position', 'Failures', 'Actions'], rows,
     status.sinks.map((sink) => `${sink.tree} ${sink.name}`));

@@ -1,0 +1,141 @@
+//! The status of a running sink, and the health reasons for a sink that waits for other sites.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidewire_core::id::{ClusterId, SinkName, TreeName};
+use tidewire_core::sink::{SinkHandle, SinkRole, SinkState};
+use tidewire_core::tree::Tree;
+use tokio::time::Instant;
+
+use crate::cluster::handle::Cluster;
+use crate::cluster::stalls::sink_letters_reason;
+use crate::status::{Lag, PeerState, PeerStatus, SinkStatus};
+
+/// How long a sink waits for other sites before its status says so. A standby hears from the owner every few seconds.
+const SHOWN_AFTER: Duration = Duration::from_secs(5);
+/// How long a sink waits for other sites, or cannot reach them, before health says so.
+const REPORTED_AFTER: Duration = Duration::from_secs(15);
+
+pub(super) fn status_of(tree: &TreeName, name: &SinkName, handle: &SinkHandle) -> SinkStatus {
+    let status = handle.status();
+    let ownership = handle.ownership();
+    let role = ownership.as_ref().map(|ownership| ownership.role);
+    let state = match role.filter(|_| status.state == SinkState::Starting && status.reason.is_none()) {
+        Some(SinkRole::Standby) => "standby",
+        Some(SinkRole::TakingOver) => "taking_over",
+        _ => status.state.name(),
+    };
+    let at_once = role == Some(SinkRole::TakingOver);
+    let waiting = wait_of(handle, status.state).filter(|(_, waited)| at_once || *waited >= SHOWN_AFTER);
+    SinkStatus {
+        name: name.to_string(),
+        tree: tree.to_string(),
+        kind: status.kind.to_owned(),
+        destination: handle.destination().map(str::to_owned),
+        state: state.to_owned(),
+        reason: waiting.map(|(reason, _)| reason).or(status.reason),
+        owner: ownership.as_ref().map(|ownership| ownership.owner.site.to_string()),
+        owner_epoch: ownership.as_ref().map(|ownership| ownership.owner.epoch),
+        standbys: ownership
+            .iter()
+            .flat_map(|ownership| &ownership.standbys)
+            .map(ToString::to_string)
+            .collect(),
+        min_replicas: handle.min_replicas(),
+        lag: Lag { entries: status.lag_entries, bytes: status.lag_bytes, seconds: status.lag_seconds },
+        checkpoint: status.checkpoint.map(|checkpoint| checkpoint.to_string()),
+        delivered: status.delivered,
+        failures: status.failures,
+        unresponsive: handle.is_unresponsive(),
+        next_try_ms: status.next_try_ms,
+        dead_letters: status.dead_letters,
+        dead_letters_reason: sink_letters_reason(tree.as_str(), name.as_str(), status.dead_letters),
+    }
+}
+
+/// Returns what a sink needs from other sites, and how long it has waited. A sink that is paused or failing has a reason
+/// of its own.
+fn wait_of(handle: &SinkHandle, state: SinkState) -> Option<(String, Duration)> {
+    match state {
+        SinkState::Starting => handle.ownership()?.waiting,
+        SinkState::Running | SinkState::CaughtUp => {
+            let reason = format!(
+                "waiting until {} sites have the next write; check the links with `tidewire peers list`, or lower \
+                 min_replicas",
+                handle.min_replicas()
+            );
+            Some((reason, handle.replica_wait()?))
+        }
+        _ => None,
+    }
+}
+
+/// Returns whether this site has no way to hear from another one.
+fn is_out_of_reach(tree: &Tree, site: &ClusterId, links: &[PeerStatus]) -> bool {
+    let name = tree.identity().tree.as_str();
+    let mut links = links.iter().filter(|link| link.tree == name && link.id == site.as_str()).peekable();
+    let is_down = |link: &PeerStatus| matches!(link.state, PeerState::Connecting | PeerState::Refused);
+    tree.reports().site(site).is_none() || links.peek().is_some() && links.all(is_down)
+}
+
+impl Cluster {
+    /// Takes a sample, and returns a health reason for each sink that lacks its owner, its replicas or some writes.
+    pub(in crate::cluster) fn sinks_without_sites(&self, links: &[PeerStatus]) -> Vec<String> {
+        let running: Vec<_> = self.0.sinks.running.lock().clone().into_iter().collect();
+        let before = self.0.sinks.unreachable.lock().clone();
+        let (mut unreachable, mut reasons) = (BTreeMap::new(), Vec::new());
+        for ((tree_name, name), handle) in running {
+            let ownership = handle.ownership();
+            let is_shared = ownership.is_some() || handle.min_replicas() > 1;
+            let Some(tree) = self.find_tree(tree_name.as_str()).filter(|_| is_shared) else { continue };
+            let mut is_lost = |site: &ClusterId| {
+                let key = (tree_name.clone(), site.to_string());
+                let since = before.get(&key).copied().unwrap_or_else(Instant::now);
+                is_out_of_reach(&tree, site, links)
+                    && unreachable.entry(key).or_insert(since).elapsed() >= REPORTED_AFTER
+            };
+            let lack = match ownership.filter(|ownership| ownership.role == SinkRole::Standby) {
+                Some(ownership) => {
+                    let owner = ownership.owner.site;
+                    is_lost(&owner).then(|| {
+                        format!(
+                            "its owner {owner} is unreachable; if {owner} is lost, run `tidewire peers retire {owner}`, \
+                             or `tidewire sinks takeover {name} --tree {tree_name}` to move only this sink here"
+                        )
+                    })
+                }
+                None => lack_of_replicas(&tree, handle.min_replicas(), is_lost),
+            };
+            let waiting = || {
+                let (reason, waited) = wait_of(&handle, handle.status().state)?;
+                (waited >= REPORTED_AFTER)
+                    .then(|| format!("no progress for {} s: {reason}", waited.as_secs()))
+            };
+            reasons
+                .extend(lack.or_else(waiting).map(|reason| format!("sink {name} ({tree_name}): {reason}")));
+        }
+        *self.0.sinks.unreachable.lock() = unreachable;
+        reasons
+    }
+}
+
+/// Describes the problem if fewer than `min_replicas` sites remain.
+fn lack_of_replicas(
+    tree: &Tree,
+    min_replicas: usize,
+    mut is_lost: impl FnMut(&ClusterId) -> bool,
+) -> Option<String> {
+    let others = tree.reports().possible_holders(&tree.interest());
+    let lost: Vec<String> = others.iter().filter(|site| is_lost(site)).map(ToString::to_string).collect();
+    let remaining = 1 + others.len() - lost.len();
+    let sites = if remaining == 1 { "site remains" } else { "sites remain" };
+    let remedy =
+        if lost.is_empty() { "add a site".to_owned() } else { format!("reconnect {}", lost.join(", ")) };
+    (remaining < min_replicas).then(|| {
+        format!(
+            "min_replicas is {min_replicas}, but only {remaining} {sites}, so new writes are not delivered; {remedy}, \
+             or lower min_replicas in the configuration file or with `tidewire sinks change`"
+        )
+    })
+}
