@@ -5,6 +5,8 @@ mod destinations;
 mod effective;
 mod exactly_once;
 mod leases;
+mod owners;
 mod readers;
 mod resend;
 mod seeded_sinks;
+mod takeover;

@@ -5,6 +5,7 @@ mod once;
 mod python;
 mod relay;
 mod replaced;
+mod takeover;
 mod topic;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,0 +1,161 @@
+//! [`SharedSink`]: an exactly-once sink that several sites have, and the checks of its destination.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidewire::status::{SinkStatus, SinkTakeover};
+use tidewire::{Error, SinkOptions, Tree};
+use tidewire_core::id::{ClusterId, Version};
+use tidewire_core::record::Kind;
+use tidewire_core::sink::{SinkFaults, TransactionalDestination};
+use tidewire_core::tree::Change;
+use tokio::time::{Instant, sleep};
+
+use crate::site::{Site, TREE};
+use crate::world::World;
+
+/// A sink with an owner. All of its sites deliver to one transactional destination.
+pub struct SharedSink {
+    name: String,
+    /// The options with which each site adds the sink.
+    pub options: SinkOptions,
+    /// The destination.
+    pub destination: TransactionalDestination,
+    /// The faults of the sink, on all sites together.
+    pub faults: SinkFaults,
+    expands_ranges: bool,
+}
+
+impl SharedSink {
+    /// Creates a sink whose first owner is the site `owner`. No site has it yet.
+    pub fn new(name: &str, owner: &str, min_replicas: usize) -> Self {
+        let mut options = SinkOptions::default();
+        options.settings.owner = Some(ClusterId::new(owner).expect("a valid name"));
+        options.settings.min_replicas = min_replicas;
+        let (destination, faults) = (TransactionalDestination::new(), SinkFaults::new());
+        Self { name: name.to_owned(), options, destination, faults, expands_ranges: false }
+    }
+
+    /// Makes the destination store one delete for each key that a range delete removes, as a Kafka topic does.
+    #[must_use]
+    pub fn without_ranges(self) -> Self {
+        Self { destination: TransactionalDestination::without_ranges(), expands_ranges: true, ..self }
+    }
+
+    /// Adds the sink to a site, unless the site is down or has it. Call this after every start.
+    pub async fn add_to(&self, site: &Site) {
+        let Some(cluster) = site.cluster().filter(|_| self.status(site).is_none()) else { return };
+        let sink = self.faults.wrap(self.destination.sink());
+        cluster.add_sink_with(TREE, &self.name, sink, self.options.clone()).await.expect("a new sink");
+    }
+
+    /// Adds the sink to every running site that does not have it.
+    pub async fn add_to_all(&self, world: &World) {
+        for site in &world.sites {
+            self.add_to(site).await;
+        }
+    }
+
+    /// Runs `sinks takeover` on a running site.
+    ///
+    /// # Errors
+    /// As `Cluster::take_over_sink`.
+    pub async fn take_over(&self, site: &Site) -> Result<SinkTakeover, Error> {
+        site.cluster().expect("it runs").take_over_sink(TREE, &self.name).await
+    }
+
+    /// Returns the status of the sink on a site, if the site runs and has it.
+    pub fn status(&self, site: &Site) -> Option<SinkStatus> {
+        site.cluster()?.status().sinks.into_iter().find(|sink| sink.name == self.name)
+    }
+
+    /// Returns the index of the highest owner that any running site knows, if that site runs and knows it too.
+    pub fn owner(&self, world: &World) -> Option<usize> {
+        let known = |site| self.status(site).map(|status| (status.owner_epoch, status.owner));
+        let highest = world.sites.iter().filter_map(known).max()?;
+        let is_named = |site: &Site| highest.1.as_deref() == Some(site.id().as_str());
+        world.sites.iter().position(|site| is_named(site) && known(site).as_ref() == Some(&highest))
+    }
+
+    /// Fails if a change arrived twice, or an older version of a key arrived after a newer one.
+    ///
+    /// Snapshot rows may repeat a version, and a key that is already deleted may be deleted again by a range delete
+    /// that arrives key by key. This check does not hold after `sinks reset`.
+    pub fn demand_each_change_once(&self, seed: u64) {
+        let mut dots = BTreeSet::new();
+        let mut newest: BTreeMap<Bytes, (Version, Kind)> = BTreeMap::new();
+        let mut ranges: Vec<Change> = Vec::new();
+        for (at, change) in self.destination.changes().into_iter().enumerate() {
+            let before = newest.get(&change.key).copied();
+            let is_gone = before.is_some_and(|(_, kind)| kind == Kind::Delete);
+            if change.kind == Kind::Delete && (change.dot.is_none() || self.expands_ranges && is_gone) {
+                let version = before.map_or(change.version, |(version, _)| version.max(change.version));
+                newest.insert(change.key, (version, Kind::Delete));
+                continue;
+            }
+            let is_first = change.dot.is_none_or(|dot| dots.insert((dot, change.key.clone())));
+            assert!(is_first, "seed {seed}: change {at} arrived twice: {change:?}");
+            if change.kind == Kind::DeleteRange {
+                ranges.push(change);
+                continue;
+            }
+            let deleted =
+                ranges.iter().filter(|range| contains(range, &change.key)).map(|range| range.version);
+            let last = deleted.chain(before.map(|(version, _)| version)).max();
+            let rises = last
+                .is_none_or(|last| last < change.version || last == change.version && change.dot.is_none());
+            assert!(rises, "seed {seed}: change {at} follows version {last:?} of its key: {change:?}");
+            newest.insert(change.key, (change.version, change.kind));
+        }
+    }
+
+    /// Returns the keys and values that the destination's changes leave, without those that expire.
+    pub fn contents(&self) -> BTreeMap<Bytes, Bytes> {
+        let mut latest: BTreeMap<Bytes, Change> = BTreeMap::new();
+        for change in self.destination.changes() {
+            match change.kind {
+                Kind::Set => _ = latest.insert(change.key.clone(), change),
+                Kind::DeleteRange => {
+                    latest.retain(|key, set| !contains(&change, key) || set.version > change.version)
+                }
+                Kind::Delete | Kind::Mark => _ = latest.remove(&change.key),
+            }
+        }
+        latest.into_values().filter(|set| set.deadline_ms.is_none()).map(|set| (set.key, set.value)).collect()
+    }
+
+    /// Waits until the owner has caught up and the destination equals its tree. Writers must have stopped.
+    pub async fn demand_equal(&self, world: &World) {
+        let deadline = Instant::now() + Duration::from_secs(180);
+        loop {
+            sleep(Duration::from_millis(500)).await;
+            let owner = self.owner(world).map(|at| &world.sites[at]);
+            let caught_up =
+                owner.filter(|site| self.status(site).is_some_and(|sink| sink.state == "caught_up"));
+            let wanted = caught_up.and_then(Site::tree).map(|tree| lasting_values(&tree));
+            if wanted.as_ref() == Some(&self.contents()) {
+                return;
+            }
+            let sinks: Vec<_> = world.sites.iter().map(|site| self.status(site)).collect();
+            let (seed, held) = (world.seed, self.contents());
+            assert!(Instant::now() < deadline, "seed {seed}: {held:?} is not {wanted:?}: {sinks:#?}");
+        }
+    }
+
+    /// Waits until the destination equals the owner's tree, and checks that each change arrived once.
+    pub async fn demand_complete(&self, world: &World) {
+        self.demand_each_change_once(world.seed);
+        self.demand_equal(world).await;
+        self.demand_each_change_once(world.seed);
+    }
+}
+
+fn contains(range: &Change, key: &Bytes) -> bool {
+    range.key <= *key && range.end_key.as_ref().is_some_and(|end| key < end)
+}
+
+fn lasting_values(tree: &Tree) -> BTreeMap<Bytes, Bytes> {
+    let rows = tree.scan(b"", None, usize::MAX).into_iter();
+    rows.filter(|row| row.deadline_ms.is_none()).map(|row| (row.key, row.value)).collect()
+}

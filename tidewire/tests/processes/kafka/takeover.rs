@@ -1,0 +1,99 @@
+//! An exactly-once sink gains an owner, is taken over while that owner runs, and is taken back after a kill.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::super::server::Server;
+use super::super::{eventually, pause};
+use super::broker::Broker;
+use super::{PARTITIONS, check_last_values, check_order, fresh, read, told};
+
+/// Gives both sites the sink with these further settings. A site whose settings are `None` does not have the sink.
+fn configure(sites: &[Server; 2], sink: &str, settings: [Option<&str>; 2]) {
+    for (at, more) in settings.into_iter().enumerate() {
+        let other = &sites[1 - at];
+        let section = more.map(|more| format!("{sink}{more}")).unwrap_or_default();
+        sites[at].configure(&[(other.id(), other.replication_port())], &section);
+    }
+}
+
+fn sink_of(site: &Server) -> Value {
+    site.api().json("/v1/status").map(|status| status["sinks"][0].clone()).unwrap_or_default()
+}
+
+fn await_state(site: &Server, state: &str, owner: Option<&str>) {
+    eventually(&format!("the sink on {} is {state}", site.id()), 90, || {
+        let sink = sink_of(site);
+        (sink["state"] == state && sink["owner"].as_str() == owner).then_some(())
+    });
+}
+
+/// Writes to a few keys on each of the sites in turn.
+fn write(sites: &[&Server], round: u32) {
+    for number in 0..40 {
+        for site in sites {
+            let (key, value) = (format!("key-{}", number % 7), format!("{}-{round}-{number}", site.id()));
+            eventually("a write is acknowledged", 30, || site.api().wrote(&key, &value).then_some(()));
+            let own = format!("only-{}", site.id());
+            eventually("a write is acknowledged", 30, || site.api().wrote(&own, &value).then_some(()));
+        }
+        pause(10);
+    }
+}
+
+fn take_over(site: &Server, sink: &str, former: &str) {
+    let (code, output) = site.tidewire(&["sinks", "takeover", sink]);
+    assert!(code == Some(0) && output.contains(&format!("took over {sink} from {former}")), "{output}");
+}
+
+#[test]
+#[ignore = "needs Kafka: scripts/test services"]
+fn needs_kafka_each_change_arrives_once_across_takeovers() {
+    let broker = Broker::given();
+    let name = format!("takeover-{}", std::process::id());
+    let sink = format!(
+        "[[sinks]]\nname = \"{name}\"\ntree = \"t\"\ntype = \"kafka\"\nbrokers = \"{}\"\ntopic = \"{name}\"\n\
+         partitions = {PARTITIONS}\ndelivery = \"exactly_once\"\n",
+        broker.address
+    );
+    let mut sites = [Server::new("eu-west"), Server::new("us-east")];
+    configure(&sites, &sink, [Some(""), None]);
+    sites.iter_mut().for_each(Server::start);
+    write(&[&sites[0], &sites[1]], 0);
+    await_state(&sites[0], "caught_up", None);
+
+    configure(&sites, &sink, [Some("owner = \"eu-west\"\n"); 2]);
+    sites.iter().for_each(Server::hang_up);
+    await_state(&sites[1], "standby", Some("eu-west"));
+    write(&[&sites[0], &sites[1]], 1);
+    std::thread::scope(|scope| {
+        scope.spawn(|| write(&[&sites[0], &sites[1]], 2));
+        take_over(&sites[1], &name, "eu-west");
+    });
+    await_state(&sites[0], "standby", Some("us-east"));
+    await_state(&sites[1], "caught_up", Some("us-east"));
+
+    // Only the surviving site writes, so it has everything that the killed owner may have delivered.
+    write(&[&sites[0]], 3);
+    sites[1].kill();
+    write(&[&sites[0]], 4);
+    take_over(&sites[0], &name, "us-east");
+    await_state(&sites[0], "caught_up", Some("eu-west"));
+    sites[1].start();
+    await_state(&sites[1], "standby", Some("eu-west"));
+    write(&[&sites[0], &sites[1]], 5);
+    eventually("the sites agree", 30, || {
+        (sites[0].api().digest()? == sites[1].api().digest()?).then_some(())
+    });
+    await_state(&sites[0], "caught_up", Some("eu-west"));
+
+    let changes = told(&sites[0].api());
+    let unrivalled = changes.iter().filter(|change| change.key.starts_with("only-"));
+    let wanted: BTreeSet<&str> = unrivalled.map(|change| change.dot.as_str()).collect();
+    let messages = read(&broker, &name, &wanted);
+    let fresh = fresh(&messages);
+    assert_eq!(fresh.len(), messages.len(), "some changes arrived twice");
+    check_order(&fresh);
+    check_last_values(&messages, &sites[0].api().scan());
+}
