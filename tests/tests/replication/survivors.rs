@@ -5,6 +5,7 @@ use std::time::Duration;
 use tidewire::config::{Consistency, Forward, TreeRight};
 use tidewire::status::{Direction, HealthState, Lag};
 use tidewire_core::limits::Limits;
+use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{Workload, World, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
@@ -153,9 +154,46 @@ fn a_survivor_is_seeded_once_if_the_other_has_trimmed_the_last_writes() {
             write(&world, A, "later", 1).await;
             sleep(40 * SECOND).await;
             assert!(has(&world, B, "later 0") && has(&world, B, "last 0"), "seed {seed}");
-            assert_eq!((reseeds(&world, B), health(&world, B).as_str()), (1, ""), "seed {seed}");
+            assert_eq!(reseeds(&world, B), 1, "seed {seed}");
+            assert!(!health(&world, B).contains("tree t: "), "seed {seed}: {}", health(&world, B));
         });
     }
+}
+
+#[test]
+fn a_seed_that_would_be_refused_is_not_requested_and_the_gap_is_reported() {
+    virtual_time(async {
+        let mut world = eventual(World::with_default_peers(4, 3, &short_retention()));
+        // b does not know the lost site, and has removed tombstones that are newer than its writes.
+        let lost = world.sites[LOST].id().clone();
+        world.sites[B].forget(&lost);
+        world.sites[B].limit(|limits| limits.reap_after = Duration::ZERO);
+        world.start(A).await;
+        world.start(B).await;
+        write(&world, A, "early", 1).await;
+        sleep(2 * SECOND).await;
+        let b = world.sites[B].id().clone();
+        world.sites[A].stop().await;
+        world.sites[A].exchange(&b, |peer| peer.forward = Forward::Never);
+        world.start(A).await;
+        world.start(LOST).await;
+        lose(&mut world, 200).await;
+        sleep(15 * SECOND).await;
+        assert!(world.tree(B).progress().reaped > world.tree(A).frontier().get(lost.tag()));
+
+        world.sites[A].stop().await;
+        world.sites[A].exchange(&b, |peer| peer.forward = Forward::OnDemand);
+        world.start(A).await;
+        sleep(35 * SECOND).await;
+        write(&world, A, "later", 1).await;
+        within(&world, 2, "the link still works", || has(&world, B, "later 0")).await;
+        assert_eq!(world.sites[B].cluster().expect("it runs").readiness(), Ok(()));
+        let reasons = health(&world, B);
+        assert!(
+            reasons.contains("a has 200 records from c") && reasons.contains("were trimmed"),
+            "{reasons}"
+        );
+    });
 }
 
 #[test]

@@ -13,6 +13,7 @@ use tidewire_applier::{Applier, RefusalCause};
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::MetaChange;
+use tidewire_core::tree::Tree;
 use tidewire_shipper::ShipError;
 use tokio::time::{Instant, sleep};
 
@@ -50,6 +51,7 @@ struct LinkTimers {
 struct IncomingTree {
     peer: ClusterId,
     tree: TreeName,
+    local: Tree,
     applier: Applier,
     /// Whether this site has an address for the peer. If not, the peer's writes may come through a relay only.
     is_dialled: bool,
@@ -201,15 +203,29 @@ impl LinkTimers {
         if !matches!(receiving.state, PeerState::Connecting | PeerState::Paused) {
             self.connected_at = now;
         }
-        if tree.applier.initial_backlog(&tree.peer) == Some(0)
-            || tree.applier.has_caught_up_through_relay(&tree.peer, !tree.is_dialled)
-        {
-            self.caught_up_at.get_or_insert(now);
+        if self.caught_up_at.is_none() && tree.is_caught_up() {
+            self.caught_up_at = Some(now);
         }
     }
 }
 
 impl IncomingTree {
+    fn is_caught_up(&self) -> bool {
+        let has_everything = match self.applier.initial_backlog(&self.peer) {
+            Some(records) => records == 0,
+            None => self.has_reported_writes(),
+        };
+        has_everything || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled)
+    }
+
+    /// Whether a peer that only answers this site's link has reported no write that is missing here.
+    fn has_reported_writes(&self) -> bool {
+        let linked = self.local.reports().site(&self.peer).filter(|site| site.linked);
+        let Some(report) = linked.and_then(|site| site.report) else { return false };
+        let (own, frontier) = (self.local.identity().origin(), self.local.frontier());
+        report.newest.iter().all(|(origin, hlc)| origin == own || frontier.get(origin) >= hlc)
+    }
+
     /// Returns why a new site still waits for this tree from this peer, if it does.
     fn delay(
         &self,
@@ -271,6 +287,7 @@ impl Links {
                 incoming.push(IncomingTree {
                     peer: id.clone(),
                     tree: name.clone(),
+                    local: enrolled.tree.clone(),
                     applier: enrolled.applier.clone(),
                     is_dialled: peer.send,
                     is_paused_here,
