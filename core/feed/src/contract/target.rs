@@ -94,7 +94,8 @@ pub trait ApplyTarget: Send + Sync + 'static {
 
     /// Returns how far each origin counts as applied when the dependencies of a record are checked.
     ///
-    /// This skips dead letters, so that one record that can never be applied does not block all others.
+    /// This skips dead letters, so that one record that can never be applied does not block all others. A sealed origin
+    /// counts as complete.
     fn visible(&self) -> VersionVector {
         self.progress().frontier
     }

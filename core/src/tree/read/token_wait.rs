@@ -18,7 +18,8 @@ impl Tree {
         Token::new(seen)
     }
 
-    /// Waits until this site has applied all writes that `token` represents. Cancel-safe.
+    /// Waits until this site has applied all writes that `token` represents, except those of sealed sites.
+    /// Cancel-safe.
     ///
     /// # Errors
     /// Returns `Conflict` if that takes longer than `wait`. The message names the origin whose writes are missing.
@@ -36,7 +37,7 @@ impl Tree {
         if tokio::time::timeout(wait, arrives).await.is_ok() {
             return Ok(());
         }
-        let missing = self.frontier().first_missing(token.frontier());
+        let missing = self.past_seals(self.frontier()).first_missing(token.frontier());
         let named = missing.map_or_else(String::new, |(origin, _)| {
             format!(": writes of {} up to that token are missing", self.origin_name(origin))
         });
@@ -47,7 +48,7 @@ impl Tree {
     }
 
     fn covers(&self, wanted: &VersionVector) -> bool {
-        self.seen_now().covers(wanted)
+        self.past_seals(self.seen_now()).covers(wanted)
     }
 
     /// Returns how far each origin is applied on this site, including all acknowledged local writes.

@@ -6,7 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::{ClusterId, OriginTag};
+use crate::causal::VersionVector;
+use crate::id::{ClusterId, Hlc, OriginTag};
 use crate::tree::handle::Tree;
 
 /// The sites that replicate a tree, as declared by its owner.
@@ -26,7 +27,21 @@ impl Tree {
     /// releases anything that the site needs.
     #[doc(hidden)]
     pub fn declare_members(&self, members: Members) {
-        *self.0.members.lock() = Some(members);
+        let sealed = members.sealed.clone();
+        let before = self.0.members.lock().replace(members).unwrap_or_default();
+        if !sealed.is_subset(&before.sealed) {
+            // Reads may be waiting for the newly sealed site.
+            self.0.applied.moved.modify(|(_, count)| *count += 1);
+        }
+    }
+
+    /// Returns `frontier` as if it covered all writes of the sealed sites. None of those can arrive any more, so a write
+    /// or a token that depends on them would wait forever.
+    pub(crate) fn past_seals(&self, mut frontier: VersionVector) -> VersionVector {
+        for sealed in self.0.members.lock().iter().flat_map(|members| &members.sealed) {
+            frontier.raise(sealed.tag(), Hlc::MAX);
+        }
+        frontier
     }
 
     /// Returns every site whose writes may still arrive, including this one, by origin tag. Returns `None` until the

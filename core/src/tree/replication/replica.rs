@@ -41,7 +41,7 @@ impl ApplyTarget for Tree {
     }
 
     fn visible(&self) -> VersionVector {
-        self.0.applied.shown().frontier.clone()
+        self.past_seals(self.0.applied.shown().frontier.clone())
     }
 
     fn report_board(&self) -> Option<Arc<ReportBoard>> {

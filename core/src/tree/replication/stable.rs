@@ -57,8 +57,9 @@ impl Tree {
     /// # Errors
     /// Returns `Conflict` if that takes longer than `wait`. The message names a site that lacks some of the writes.
     pub async fn wait_stable(&self, token: &Token, wait: Duration) -> Result<(), Error> {
-        let _elapsed = timeout(wait, self.until(|| self.stable().covers(token.frontier()))).await;
-        let Some((origin, _)) = self.stable().first_missing(token.frontier()) else { return Ok(()) };
+        let missing = || self.past_seals(self.stable()).first_missing(token.frontier());
+        let _elapsed = timeout(wait, self.until(|| missing().is_none())).await;
+        let Some((origin, _)) = missing() else { return Ok(()) };
         let slowest =
             self.0.reports.stable(&self.held_frontier()).remove(&origin).and_then(|stable| stable.slowest);
         let message = format!(
