@@ -54,6 +54,8 @@ mod settings;
 
 pub use apply::applier::Applier;
 #[doc(hidden)]
+pub use apply::levelling::LevellingRequest;
+#[doc(hidden)]
 pub use links::comparing::ReadableTree;
 pub use links::server::{Server, ServerConfig};
 pub use observe::blocked_origins::BlockedOrigin;

@@ -76,6 +76,9 @@ impl Shipper {
         let forwarded = self.forwarded(log);
         let mut hello = handshake::hello(&me, self.config.boot, &known, &forwarded, packs, relays, holds);
         reporting::offer(&mut hello, log.as_ref());
+        if let (Some(Body::Hello(hello)), Forward::Never) = (&mut hello.body, self.config.forward) {
+            hello.capabilities.push(wire::LEVELLING.to_owned());
+        }
         let Settings { welcome_timeout, .. } = self.config.settings;
         let answer = timeout(welcome_timeout, async {
             link.sender.send(hello).await?;
@@ -88,6 +91,7 @@ impl Shipper {
         let ended = || ShipError::Ended { peer: peer.clone(), reason: "no reply to the hello".to_owned() };
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
         self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
+        self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
         Ok(DialedPeer { link, welcomed, forwarded, held })
     }
 }

@@ -49,6 +49,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) joins_appends: bool,
     /// Whether it serves forwarded consumer requests.
     pub(crate) serves_consumers: bool,
+    /// Whether it may ask a shipper that does not forward for the writes of lost sites.
+    pub(crate) levels: bool,
     /// Whether it exchanges reports.
     pub(crate) reports: bool,
     /// When it opened the tree, or zero if it is an older version.
@@ -184,6 +186,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         unpacks: welcome.capabilities.iter().any(|capability| capability == ZSTD),
         knows_streams: welcome.capabilities.iter().any(|capability| capability == wire::STREAMS),
         compares: welcome.capabilities.iter().any(|capability| capability == wire::VERIFY),
+        levels: welcome.capabilities.iter().any(|capability| capability == wire::LEVELLING),
         takes_holdings: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
         joins_appends: welcome.capabilities.iter().any(|capability| capability == wire::APPEND_PARTS),
         serves_consumers: welcome.capabilities.iter().any(|capability| capability == wire::CONSUMERS),

@@ -49,6 +49,9 @@ pub struct Settings {
     /// The names that identify the peer's certificate. Defaults to [the peer's own name or the host of its
     /// URL](CertificateNames::of).
     pub certificate: Option<Arc<Latest<CertificateNames>>>,
+    /// Signalled whenever the peer refuses the link because it has sealed or retired this site.
+    #[doc(hidden)]
+    pub sealed: Option<Arc<Latest<()>>>,
     /// The settings of the pump that drives the shipper. By default, an error that needs a change to the settings or to
     /// the peer is retried every 30 s.
     pub pump: PumpSettings,
@@ -68,6 +71,7 @@ impl Default for Settings {
             rate: None,
             canary: None,
             certificate: None,
+            sealed: None,
             pump: PumpSettings { halted_retry: Some(Duration::from_secs(30)), ..PumpSettings::default() },
         }
     }

@@ -97,6 +97,9 @@ impl Shipper {
     fn fail(&mut self, error: ShipError) -> SinkError {
         self.live = None;
         self.board.failed(&error);
+        if matches!(&error, ShipError::Refused { kind, .. } if kind == "sealed") {
+            self.config.settings.sealed.iter().for_each(|signal| signal.set(()));
+        }
         error.into()
     }
 
@@ -153,9 +156,9 @@ impl Shipper {
         log.meet(&peer, welcomed.knows_streams);
         let mut route = Route::new(&me, own, from);
         match self.config.forward {
-            Forward::Never => {}
+            Forward::Never if !welcomed.levels && self.asked.is_empty() => {}
             Forward::Always => route.forward(&peer),
-            Forward::OnDemand => route.forward_on_demand(&peer, self.asked.clone()),
+            Forward::Never | Forward::OnDemand => route.forward_on_demand(&peer, self.asked.clone()),
         }
         for (name, incarnation) in forwarded {
             match held_of(&welcomed, &name, incarnation, me.partitions) {
@@ -174,11 +177,7 @@ impl Shipper {
     }
 
     fn forwards(&self) -> bool {
-        match self.config.forward {
-            Forward::Never => false,
-            Forward::Always => true,
-            Forward::OnDemand => !self.asked.is_empty(),
-        }
+        self.config.forward == Forward::Always || !self.asked.is_empty()
     }
 
     /// The other origins that are to be sent on, by name.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tidewire_core::causal::OriginMarks;
+use tidewire_core::causal::{OriginMarks, Watermarks};
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{ClusterId, Hlc, Lsn, OriginTag};
@@ -93,6 +93,8 @@ struct CurrentStatus {
     left_out: Option<String>,
     /// Whether the peer's trees can be compared, by its last answer.
     compares: Option<bool>,
+    /// The watermarks in the last Welcome, if the peer sends no reports.
+    older_peer_marks: Option<Watermarks>,
     /// Whether the peer accepts a forwarded append in several parts, by its last answer.
     joins_appends: bool,
     /// Whether the peer serves forwarded consumer requests.
@@ -133,6 +135,7 @@ impl StatusBoard {
             peer: None,
             left_out: None,
             compares: None,
+            older_peer_marks: None,
             joins_appends: false,
             serves_consumers: false,
             limited: None,
@@ -174,6 +177,14 @@ impl StatusBoard {
     /// Returns whether the peer serves forwarded consumer requests.
     pub(crate) fn serves_consumers(&self) -> bool {
         self.now.lock().serves_consumers
+    }
+
+    pub(crate) fn set_older_peer_marks(&self, marks: Option<Watermarks>) {
+        self.now.lock().older_peer_marks = marks;
+    }
+
+    pub(crate) fn older_peer_marks(&self) -> Option<Watermarks> {
+        self.now.lock().older_peer_marks.clone()
     }
 
     /// Returns whether the peer accepts a forwarded append in several parts.

@@ -22,6 +22,7 @@ use crate::admission::gaps::Gaps;
 use crate::admission::gate::page_cost;
 use crate::admission::stale_records::LeftOut;
 use crate::apply::exclusive_task::{Done, ExclusiveTask, Work};
+use crate::apply::levelling::LevelledOrigins;
 use crate::links::port::Port;
 use crate::observe::metrics::{ApplierMetrics, OriginMetrics, show_dead_letters};
 use crate::observe::queued_writes::QueuedGroup;
@@ -61,6 +62,7 @@ pub(crate) struct Shared {
     pub(crate) attempts: Attempts,
     pub(crate) left_out: LeftOut,
     pub(crate) gaps: Mutex<Gaps>,
+    pub(crate) levelled: LevelledOrigins,
 }
 
 /// Applies the writes that peers send to one tree.

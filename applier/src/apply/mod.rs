@@ -5,4 +5,5 @@ pub(crate) mod dead_lettering;
 pub(crate) mod exclusive_task;
 mod fetching;
 pub(crate) mod in_flight;
+pub(crate) mod levelling;
 pub(crate) mod runner;

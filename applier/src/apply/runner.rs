@@ -34,6 +34,7 @@ use crate::apply::applier::{Applier, AtRest, Message, Shared};
 use crate::apply::dead_lettering::{park_and_take_over, tell_given_up, tell_taken};
 use crate::apply::exclusive_task::ExclusiveTask;
 use crate::apply::in_flight::InFlight;
+use crate::apply::levelling::LevelledOrigins;
 use crate::observe::latency_probes::LatencyProbes;
 use crate::observe::metrics::{applied, took};
 use crate::observe::view::{Input, View};
@@ -86,6 +87,7 @@ impl Applier {
             seed: Mutex::default(),
             attempts: Attempts::default(),
             left_out: LeftOut::default(),
+            levelled: LevelledOrigins::default(),
             identity,
         });
         let identity = &shared.identity;

@@ -1,5 +1,7 @@
 //! Passes what the links learn about their peers, and the server's settings, to each tree's table of gaps.
 
+use std::collections::BTreeSet;
+
 use tidewire_core::id::{ClusterId, OriginTag, TreeName};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tokio::time::Instant;
@@ -19,6 +21,8 @@ use crate::protocol::holdings::Holdings;
 pub(crate) struct Announcements {
     /// Whether the peer announces its holdings. Releases up to 0.2 do not.
     expected: bool,
+    /// Whether the peer forwards any origin on demand, and not only lost sites.
+    on_demand: bool,
     /// The sequence number of the latest announcement.
     sequence: u64,
     /// Whether the Welcome asked for a seed regardless of the peer's log.
@@ -29,6 +33,7 @@ impl Announcements {
     pub(crate) fn new(welcome: &wire::Welcome) -> Self {
         Self {
             expected: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
+            on_demand: welcome.capabilities.iter().any(|capability| capability == wire::RELAY),
             sequence: 0,
             seed_requested: welcome.snapshot.as_ref().is_some_and(|request| request.now),
         }
@@ -70,6 +75,13 @@ impl Running {
             }
             _ => Ok(false),
         }
+    }
+
+    /// Returns the origins to ask the peer for.
+    pub(crate) fn requested_origins(&self, view: &View) -> BTreeSet<OriginTag> {
+        let mut origins = self.applier.0.levelled.all();
+        origins.extend(view.wanted.iter().filter(|_| self.announcements.on_demand));
+        origins
     }
 
     /// Ends the session if the tree needs a seed from this peer, because only a Welcome can request one.

@@ -183,7 +183,7 @@ fn begin(
     let pause = pause_of(applier, port, now);
     let said = Standing { credit: welcome.credit_bytes, ..standing(applier, port, now, pause.as_ref()) };
     let mut session = Session::new(port.number, terms, applier.settings(), said);
-    if caller.relays {
+    if caller.takes_requests() {
         session.open_to_wishes();
     }
     if welcome.snapshot.is_some() {
@@ -333,7 +333,7 @@ impl Running {
         }
         self.check_epoch()?;
         self.check_seed_request(&view)?;
-        self.session.wish(&view.wanted);
+        self.session.wish(&self.requested_origins(&view));
         let pause = pause_of(&self.applier, &self.port, &view);
         self.slot.paused(pause.as_ref());
         match self.session.acknowledge(standing(&self.applier, &self.port, &view, pause.as_ref()), repeat) {

@@ -1,12 +1,12 @@
-//! Admin commands of a [`Server`]: pause or restart a peer's links, change its rights, or seal an origin.
+//! Admin commands of a [`Server`]: pause or restart a peer's links, change its rights, or seal or retire a site.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidewire_core::id::{ClusterId, TreeName};
 
 use crate::links::port::Ending;
-use crate::links::server::{Server, ServerInner};
+use crate::links::server::{Enrolled, Server, ServerInner};
 use crate::links::slot::Slot;
 use crate::protocol::hello::{self, Caller};
 use crate::protocol::refusal::{Refusal, RefusalKind};
@@ -76,16 +76,36 @@ impl Server {
         let appliers = {
             let mut state = self.inner.state.lock();
             state.sealed.insert(cluster.clone());
-            let carries = |slot: &Arc<Slot>| slot.carried().contains(&cluster.tag());
-            for slot in state.peers.values().flat_map(|peer| peer.slots.values()).filter(|slot| carries(slot))
-            {
-                slot.end(Ending::Goodbye("an origin was sealed"));
-            }
+            state.end_carriers(cluster, "an origin was sealed");
             state.trees.values().cloned().collect::<Vec<_>>()
         };
         self.remove(cluster).await;
         for applier in appliers {
             applier.forget(vec![cluster.tag()]).await;
+        }
+    }
+
+    /// Sets the retired sites, each with the message that refuses its links. Relays may still forward their writes.
+    ///
+    /// Once this returns, nothing that such a site sent directly is applied any more.
+    #[doc(hidden)]
+    pub async fn refuse_retired(&self, retired: BTreeMap<ClusterId, String>) {
+        let (new, appliers) = {
+            let mut state = self.inner.state.lock();
+            let new: Vec<&ClusterId> =
+                retired.keys().filter(|site| !state.retired.contains_key(*site)).collect();
+            for site in &new {
+                state.end_carriers(site, "an origin was retired");
+            }
+            let new: Vec<_> = new.into_iter().map(ClusterId::tag).collect();
+            state.retired = retired;
+            (new, state.trees.values().cloned().collect::<Vec<_>>())
+        };
+        if new.is_empty() {
+            return;
+        }
+        for applier in appliers {
+            applier.forget(new.clone()).await;
         }
     }
 
@@ -103,6 +123,29 @@ impl Server {
     }
 }
 
+impl Enrolled {
+    /// Checks that a peer is neither sealed nor retired.
+    pub(super) fn check_not_sealed(&self, peer: &ClusterId, me: &ClusterId) -> Result<(), Refusal> {
+        let sealed = || self.sealed.contains(peer).then(|| hello::sealed(peer, me));
+        let detail = self.retired.get(peer).cloned().or_else(sealed);
+        detail.map_or(Ok(()), |detail| Err(Refusal::new(RefusalKind::Sealed, detail)))
+    }
+
+    /// Whether relays may not forward `origin`, because it is sealed and the tree has not asked for its last writes.
+    pub(super) fn refuses(&self, origin: &ClusterId, tree: &TreeName) -> bool {
+        self.sealed.contains(origin)
+            && !self.trees.get(tree).is_some_and(|applier| applier.0.levelled.contains(origin.tag()))
+    }
+
+    /// Ends the sessions that carry the writes of `origin`, including its own.
+    fn end_carriers(&self, origin: &ClusterId, reason: &'static str) {
+        let carries = |slot: &&Arc<Slot>| slot.carried().contains(&origin.tag());
+        for slot in self.peers.values().flat_map(|peer| peer.slots.values()).filter(carries) {
+            slot.end(Ending::Goodbye(reason));
+        }
+    }
+}
+
 impl ServerInner {
     /// Checks that the caller may forward the writes of `origin`.
     pub(crate) fn may_bring(&self, caller: &Caller, origin: &ClusterId) -> Result<(), Refusal> {
@@ -111,7 +154,7 @@ impl ServerInner {
             let detail = format!("{me} is the receiver itself, which does not accept its own records back");
             return Err(Refusal::new(RefusalKind::OwnOrigin, detail));
         }
-        if state.sealed.contains(origin) {
+        if state.refuses(origin, &caller.tree) {
             return Err(Refusal::new(RefusalKind::Sealed, hello::sealed(origin, me)));
         }
         state.rights.check(me, &caller.peer, origin, &caller.tree)

@@ -4,7 +4,7 @@
 use tidewire_core::tree::Tree;
 
 use super::server::ServerInner;
-use crate::protocol::hello::{Caller, sealed};
+use crate::protocol::hello::Caller;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
 impl ServerInner {
@@ -35,9 +35,7 @@ impl ServerInner {
     /// Checks that the caller is still a peer, and is neither sealed nor paused.
     fn check_active(&self, caller: &Caller) -> Result<(), Refusal> {
         let (me, peer, state) = (&self.config.cluster, &caller.peer, self.state.lock());
-        if state.sealed.contains(peer) {
-            return Err(Refusal::new(RefusalKind::Sealed, sealed(peer, me)));
-        }
+        state.check_not_sealed(peer, me)?;
         match state.peers.get(peer) {
             None => {
                 Err(Refusal::new(RefusalKind::UnknownPeer, format!("{peer} is no longer a peer of {me}")))

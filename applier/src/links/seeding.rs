@@ -90,7 +90,7 @@ impl ServerInner {
             is_down && gaps.may_seed(&caller.peer, name.tag(), &progress)
         };
         let here = |name: &ClusterId| {
-            *name == caller.peer || if caller.relays { may_seed(name) } else { !linked(name) }
+            *name == caller.peer || if caller.takes_requests() { may_seed(name) } else { !linked(name) }
         };
         let origins = carried.iter().filter(|(_, (name, _))| here(name)).map(|(origin, _)| origin.get());
         Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect() })

@@ -64,6 +64,8 @@ pub(crate) struct Enrolled {
     pub(crate) trees: BTreeMap<TreeName, Applier>,
     /// The sites whose writes are refused on every link.
     pub(crate) sealed: BTreeSet<ClusterId>,
+    /// The sites whose direct links are refused because they are retired, each with the message that says so.
+    pub(crate) retired: BTreeMap<ClusterId, String>,
     pub(crate) rights: Rights,
     certificates: Certificates,
     refused: RefusedCallers,
@@ -271,12 +273,15 @@ impl ServerInner {
     ) -> Result<Admission, Refusal> {
         let mut caller = hello::identify(hello)?;
         let mut state = self.state.lock();
-        let Enrolled { peers, trees, sessions, sealed, rights, certificates, refused } = &mut *state;
+        let Enrolled { peers, trees, sessions, sealed, retired, rights, certificates, refused } = &mut *state;
         // Unknown peers are refused below, with a more specific reason.
         if peers.contains_key(&caller.peer) {
             let me = &self.config.cluster;
             let proven = certificates.check(me, &caller.peer, identity, self.proves_identity);
             proven.inspect_err(|_| refused.note(remote, &caller.peer, identity))?;
+        }
+        if let Some(detail) = retired.get(&caller.peer) {
+            return Err(Refusal::new(RefusalKind::Sealed, detail.clone()));
         }
         let applier = trees.get(&caller.tree);
         // Read the epoch before the interest, so that any later change ends the session.
@@ -311,6 +316,7 @@ impl ServerInner {
             return Err(refusal);
         }
         caller.relays &= rights.forwards(&caller.peer);
+        caller.levels &= rights.forwards(&caller.peer);
         caller.rights = rights.changes();
         let unfit = rights.unfit(&caller.peer).or_else(|| caller.unfit(&held));
         let cannot = unfit.is_some();
@@ -335,9 +341,7 @@ impl ServerInner {
         remote: &str,
     ) -> Result<(), Refusal> {
         let (mut state, me) = (self.state.lock(), &self.config.cluster);
-        if state.sealed.contains(peer) {
-            return Err(Refusal::new(RefusalKind::Sealed, hello::sealed(peer, me)));
-        }
+        state.check_not_sealed(peer, me)?;
         if !state.peers.contains_key(peer) {
             let detail = format!("{peer} is not a peer of {me}; add it there");
             return Err(Refusal::new(RefusalKind::UnknownPeer, detail));
@@ -359,7 +363,11 @@ impl ServerInner {
         let peer = state.peers.get(&caller.peer);
         let now = peer.and_then(|peer| peer.slots.get(&caller.tree));
         let rests = peer.is_some_and(|peer| peer.paused);
-        let sealed = state.sealed.iter().any(|origin| port.carries(origin.tag()));
+        let sealed = state.check_not_sealed(&caller.peer, &self.config.cluster).is_err()
+            || state
+                .sealed
+                .iter()
+                .any(|origin| port.carries(origin.tag()) && state.refuses(origin, &caller.tree));
         let allowed = state.rights.changes() == caller.rights;
         if rests || sealed || !allowed || !now.is_some_and(|now| Arc::ptr_eq(now, slot)) {
             return Err(Refusal::new(

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use tidewire_core::id::{BootId, ClusterId, Incarnation, OriginTag, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::record::Interest;
-use tidewire_core::transport::wire::{Hello, PARTIAL, RELAY};
+use tidewire_core::transport::wire::{Hello, LEVELLING, PARTIAL, RELAY};
 use tidewire_core::transport::{PROTOCOLS, Protocols, ZSTD, common_capabilities};
 use tidewire_core::tree::TreeIdentity;
 
@@ -28,6 +28,8 @@ pub(crate) struct Caller {
     pub(crate) incarnation: Incarnation,
     /// Whether the caller forwards other origins on demand.
     pub(crate) relays: bool,
+    /// Whether the caller forwards on demand only the sites that are being sealed or retired here.
+    pub(crate) levels: bool,
     /// The other origins that the caller offers to forward.
     pub(crate) forwarded: Vec<(ClusterId, Incarnation)>,
     /// Whether the caller may compress pages.
@@ -43,6 +45,11 @@ pub(crate) struct Caller {
 }
 
 impl Caller {
+    /// Whether an acknowledgement may ask the caller to forward origins.
+    pub(crate) fn takes_requests(&self) -> bool {
+        self.relays || self.levels
+    }
+
     /// Why it cannot seed a tree here, if that is so.
     pub(crate) fn unfit(&self, held: &Interest) -> Option<String> {
         if !self.interest.includes(held) {
@@ -111,6 +118,7 @@ pub(crate) fn identify(hello: &Hello) -> Result<Caller, Refusal> {
         forwarded: forwarded.collect::<Result<_, Refusal>>()?,
         partial: can(PARTIAL),
         relays: can(RELAY),
+        levels: can(LEVELLING),
         packs: can(ZSTD),
         capabilities,
         peer: ClusterId::new(&hello.cluster).map_err(|error| malformed(&error))?,
@@ -217,9 +225,9 @@ fn check_tree(hello: &Hello, identity: &TreeIdentity) -> Result<(), Refusal> {
 /// A relay cannot forward keys that it does not hold, and its peers would wrongly treat those records as covered.
 fn check_interest(caller: &Caller, identity: &TreeIdentity, held: &Interest) -> Result<(), Refusal> {
     let TreeIdentity { cluster: me, tree, .. } = identity;
-    let Caller { peer, interest: theirs, forwarded, relays, .. } = caller;
+    let Caller { peer, interest: theirs, forwarded, .. } = caller;
     // A relay on demand leaves out the origins that it cannot send.
-    if forwarded.is_empty() || *relays || theirs.includes(held) {
+    if forwarded.is_empty() || caller.takes_requests() || theirs.includes(held) {
         return Ok(());
     }
     let detail = format!(

@@ -9,6 +9,7 @@ pub const PROTOCOLS: Protocols = Protocols { lowest: 1, highest: 1 };
 const CAPABILITIES: &[&str] = &[
     ZSTD,
     wire::RELAY,
+    wire::LEVELLING,
     wire::PARTIAL,
     wire::STREAMS,
     wire::VERIFY,

@@ -19,6 +19,9 @@ pub const REPLICATE: &str = "/tidewire.replication.v1.Replication/Replicate";
 /// The capability of a shipper that forwards the writes of other sites on request.
 pub const RELAY: &str = "relay";
 
+/// The capability of a shipper that forwards only the writes of sites that the peer is sealing or retiring.
+pub const LEVELLING: &str = "levelling";
+
 /// The capability of a shipper that cannot provide a seed for all of its keys, because it is waiting for one itself.
 pub const PARTIAL: &str = "partial";
 

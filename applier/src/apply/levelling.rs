@@ -1,0 +1,50 @@
+//! [`LevellingRequest`]: asks all peers for the last writes of a site that is being sealed or retired.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+use tidewire_core::id::{ClusterId, OriginTag};
+
+use crate::apply::applier::Applier;
+
+/// The number of open requests for each origin.
+#[derive(Debug, Default)]
+pub(crate) struct LevelledOrigins(Mutex<BTreeMap<OriginTag, usize>>);
+
+impl LevelledOrigins {
+    pub(crate) fn contains(&self, origin: OriginTag) -> bool {
+        self.0.lock().contains_key(&origin)
+    }
+
+    pub(crate) fn all(&self) -> BTreeSet<OriginTag> {
+        self.0.lock().keys().copied().collect()
+    }
+}
+
+/// A request for the writes of one origin. It ends when it is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct LevellingRequest {
+    applier: Applier,
+    origin: OriginTag,
+}
+
+impl Drop for LevellingRequest {
+    fn drop(&mut self) {
+        let mut origins = self.applier.0.levelled.0.lock();
+        origins.entry(self.origin).and_modify(|requests| *requests -= 1);
+        origins.retain(|_, requests| *requests > 0);
+    }
+}
+
+impl Applier {
+    /// Asks every peer to forward the writes of `origin`, from its next page or heartbeat on.
+    ///
+    /// Peers comply even if they have `forward = false`, and the writes are accepted even if `origin` is sealed. Rights
+    /// apply as usual.
+    #[doc(hidden)]
+    pub fn level(&self, origin: &ClusterId) -> LevellingRequest {
+        *self.0.levelled.0.lock().entry(origin.tag()).or_default() += 1;
+        LevellingRequest { applier: self.clone(), origin: origin.tag() }
+    }
+}
