@@ -36,6 +36,7 @@
 //! - [`config`] has the settings of a site, its trees and its peers.
 //! - [`plugin`] has the traits for custom sinks, transports and other components.
 //! - [`feed`] has the types for reading a log through a filter.
+//! - [`retirement`] has the options and results of retiring a lost site.
 //! - [`status`] has the types that describe the state and health of a site.
 //! - [`trace`] has the types that describe where a write is.
 //!
@@ -72,6 +73,7 @@ mod local;
 mod log_lines;
 mod memory;
 pub mod plugin;
+pub mod retirement;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod serve;
 #[cfg(all(feature = "server", feature = "grpc"))]

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::config::{Peer, TreeConfig};
+use crate::retirement::RetirementStatus;
 
 pub use consumers::UnattendedConsumerStatus;
 pub use sink_owners::{OwnedSink, SinkTakeover};
@@ -69,6 +70,9 @@ pub struct Status {
     /// The known peers, and whether each is paused or sealed.
     #[serde(default)]
     pub members: Vec<Member>,
+    /// The sites that are retired or being retired.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retirements: Vec<RetirementStatus>,
     /// The sinks, by tree and name.
     pub sinks: Vec<SinkStatus>,
 }

@@ -22,6 +22,8 @@ struct Families {
     registry: Registry,
     counters: BTreeMap<String, Family<Labels, Counter>>,
     gauges: BTreeMap<String, Family<Labels, Gauge>>,
+    /// The sites whose series are not rendered.
+    hidden_sites: Vec<String>,
 }
 
 /// The metrics registry that a site passes to its components. Cheap to clone.
@@ -62,12 +64,35 @@ impl Metrics {
         family
     }
 
+    /// Leaves the series about these sites out of [`render`](Self::render), so that a retired site raises no alerts.
+    /// Its dead letters remain visible while there are any, because they need an operator.
+    #[doc(hidden)]
+    pub fn hide_sites(&self, sites: Vec<String>) {
+        self.0.lock().hidden_sites = sites;
+    }
+
     /// Renders all metrics in the text format that Prometheus scrapes.
     pub fn render(&self) -> String {
-        let mut text = String::new();
-        encode(&mut text, &self.0.lock().registry).expect("writing to a string does not fail");
-        text
+        let (mut text, families) = (String::new(), self.0.lock());
+        encode(&mut text, &families.registry).expect("writing to a string does not fail");
+        if families.hidden_sites.is_empty() {
+            return text;
+        }
+        let is_hidden = |line: &str| {
+            let has_dead_letters = line.starts_with("tidewire_dead_letters{") && !line.ends_with(" 0\n");
+            !has_dead_letters
+                && sites_of(line).any(|site| families.hidden_sites.iter().any(|hidden| hidden == site))
+        };
+        text.split_inclusive('\n').filter(|line| !is_hidden(line)).collect()
     }
+}
+
+/// Returns the sites that the labels of a rendered series name.
+fn sites_of(line: &str) -> impl Iterator<Item = &str> {
+    let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
+    labels
+        .filter(|(name, _)| matches!(*name, "origin" | "peer" | "site"))
+        .map(|(_, site)| site.trim_matches('"'))
 }
 
 /// Gauges for the size and the limit of each buffer of a site. Cheap to clone.

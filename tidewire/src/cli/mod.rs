@@ -32,6 +32,7 @@ mod peers;
 mod printable;
 mod readers;
 mod replicas;
+mod retire;
 mod scan;
 mod sink_settings;
 mod sinks;

@@ -9,9 +9,11 @@ use serde_json::{Value, json};
 use super::CommandFailure;
 use super::client::{Client, Connection, segment};
 use super::printable::on_one_line;
+use super::retire::{RetireArgs, retire};
 use super::status::{fetch, peers_table};
 use super::table::{Table, bytes_for_people};
 use crate::config::{Forward, TreeRight};
+use crate::retirement::{RetirementStage, RetirementStatus};
 use crate::status::{Member, PeerSource};
 
 /// The commands about peers.
@@ -23,7 +25,7 @@ pub(crate) enum PeersCommand {
     Add(AddPeerArgs),
     /// Pause replication with a peer until it is resumed, even across restarts; the log is retained for it
     Pause(PeerArgs),
-    /// Resume a paused peer, or allow a sealed site to return
+    /// Resume a paused peer, or allow a sealed or retired site to return
     Resume(PeerArgs),
     /// Close the links to a peer, clear its recorded errors, and reconnect
     Restart(PeerArgs),
@@ -31,7 +33,10 @@ pub(crate) enum PeersCommand {
     Reseed(ReseedArgs),
     /// Stop replicating with a peer and release the log that was retained for it
     Remove(RemovePeerArgs),
-    /// Seal a site that is gone: stop retaining the log for it and stop waiting for its writes
+    /// Retire lost sites everywhere: share their last writes, seal them, and take over their streams, consumers and
+    /// sinks
+    Retire(RetireArgs),
+    /// Seal a site that is gone, on this site only: fetch its last writes, then stop waiting and retaining the log for it
     Seal(PeerArgs),
 }
 
@@ -102,10 +107,13 @@ pub(crate) struct PeerArgs {
 }
 
 /// The server's response to a command about a peer.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 struct Done {
-    #[serde(default)]
     freed_bytes: u64,
+    readmitted: bool,
+    warning: Option<String>,
+    unfetched: Vec<String>,
 }
 
 pub(crate) fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -120,6 +128,7 @@ pub(crate) fn run(command: &PeersCommand, out: &mut dyn Write) -> Result<(), Com
         PeersCommand::Seal(args) => {
             order(args, "seal", out, |freed| format!("sealed {}; released {freed} of log", args.id))
         }
+        PeersCommand::Retire(args) => retire(args, out),
         PeersCommand::Reseed(args) => reseed(args, out),
         PeersCommand::Remove(args) => remove(args, out),
     }
@@ -139,16 +148,18 @@ fn list(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailu
     write!(out, "{}", peers_table(&status.peers))?;
     if !status.members.is_empty() {
         writeln!(out)?;
-        write!(out, "{}", members_table(&status.members))?;
+        write!(out, "{}", members_table(&status.members, &status.retirements))?;
     }
     Ok(())
 }
 
-fn members_table(members: &[Member]) -> Table {
+fn members_table(members: &[Member], retirements: &[RetirementStatus]) -> Table {
     let mut table = Table::new(["PEER", "FROM", "URL", "SEND", "FORWARD", "ADMIN STATE"]);
     for member in members {
         let text = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-        let ordered = [(member.paused, "paused"), (member.sealed, "sealed out")];
+        let stage = retirements.iter().find(|retired| retired.id == member.id).map(|retired| retired.stage);
+        let retired = if stage == Some(RetirementStage::Complete) { "retired" } else { "retiring" };
+        let ordered = [(member.paused, "paused"), (member.sealed, "sealed out"), (stage.is_some(), retired)];
         let ordered: Vec<&str> = ordered.into_iter().filter(|(is, _)| *is).map(|(_, word)| word).collect();
         let source = match member.source {
             PeerSource::Listed => "configuration",
@@ -252,7 +263,11 @@ fn say(
         writeln!(out, "{answer}")?;
         return Ok(());
     }
-    let freed = Done::deserialize(answer).map_or(0, |done| done.freed_bytes);
-    writeln!(out, "{}", on_one_line(&words(&bytes_for_people(freed))))?;
+    let done = Done::deserialize(answer).unwrap_or_default();
+    let scope = if done.readmitted { "; it is readmitted on all sites" } else { "" };
+    writeln!(out, "{}{scope}", on_one_line(&words(&bytes_for_people(done.freed_bytes))))?;
+    for warning in done.warning.iter().chain(&done.unfetched) {
+        writeln!(out, "warning: {}", on_one_line(warning))?;
+    }
     Ok(())
 }

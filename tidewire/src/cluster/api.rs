@@ -174,15 +174,10 @@ impl Site for Cluster {
                 self.keep_peer(peer).await?;
                 Ok(json!({"peer": id}))
             }
-            AdminCommand::Peer { id, action } => {
-                let mut freed = 0;
-                match action {
-                    PeerAction::Pause => self.pause_peer(&id).await?,
-                    PeerAction::Resume => self.resume_peer(&id).await?,
-                    PeerAction::Restart => self.restart_peer(&id).await?,
-                    PeerAction::Seal => freed = self.seal_peer(&id).await?,
-                }
-                Ok(json!({"peer": id, "freed_bytes": freed}))
+            AdminCommand::Peer { id, action } => self.act_on_peer(&id, action).await,
+            AdminCommand::RetirePeers { ids, options } => {
+                let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
+                Ok(json!(self.retire_peers(&ids, &options).await?))
             }
             AdminCommand::ReseedPeer { id, tree } => {
                 let trees = self.reseed(&id, tree.as_deref()).await?;
@@ -211,6 +206,31 @@ fn unfit(tree: &str, error: &ConfigError) -> Error {
 }
 
 impl Cluster {
+    async fn act_on_peer(&self, id: &str, action: PeerAction) -> Result<Value, Error> {
+        let mut answer = json!({"peer": id, "freed_bytes": 0});
+        match action {
+            PeerAction::Pause => self.pause_peer(id).await?,
+            PeerAction::Restart => self.restart_peer(id).await?,
+            PeerAction::Resume => {
+                let was_retired = self.retirements().iter().any(|retired| retired.id == id);
+                self.resume_peer(id).await?;
+                if was_retired {
+                    answer["readmitted"] = json!(true);
+                    answer["warning"] = json!(format!(
+                        "{id} may bring effects of consumers that only it had, and its heir may have repeated those \
+                         items; stream items that only {id} had are listed by `tidewire streams rolled-back`"
+                    ));
+                }
+            }
+            PeerAction::Seal => {
+                let sealed = self.seal_site(id).await?;
+                answer["freed_bytes"] = json!(sealed.freed_bytes);
+                answer["unfetched"] = json!(sealed.unfetched);
+            }
+        }
+        Ok(answer)
+    }
+
     /// Validates a peer against the rules of the configuration.
     fn check_peer(&self, peer: &Peer) -> Result<(), Error> {
         let mut config = ClusterConfig::clone(&self.0.config());

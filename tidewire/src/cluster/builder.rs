@@ -30,6 +30,7 @@ use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
 use super::peers::transports::Transports;
+use super::retirement::Retirements;
 use super::sinks::Sinks;
 use super::trees::log_providers::LogProviders;
 use crate::config::{ClusterConfig, TlsSettings, Types};
@@ -284,6 +285,7 @@ impl ClusterBuilder {
             #[cfg(feature = "server")]
             backups: BackupJobs::default(),
             restored: RestoreState::default(),
+            retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
             started: Instant::now(),
         };

@@ -33,6 +33,7 @@ use super::directory_watch::SiteFiles;
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
+use super::retirement::Retirements;
 use super::sinks::Sinks;
 use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
@@ -106,6 +107,7 @@ pub(super) struct Inner {
     #[cfg(feature = "server")]
     pub(super) backups: BackupJobs,
     pub(super) restored: RestoreState,
+    pub(super) retirements: Retirements,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) started: Instant,
 }
@@ -206,6 +208,7 @@ impl Cluster {
         self.recall_trees().await?;
         let config = self.0.config();
         self.look_if_restored().await?;
+        self.recall_retirements().await?;
         self.open_trees(&config).await?;
         for name in self.0.stored_trees() {
             if !config.trees.iter().any(|tree| tree.name == name) {
@@ -216,6 +219,7 @@ impl Cluster {
             }
         }
         self.0.links.listen(&self.0.tasks).await?;
+        self.enforce_retirements().await;
         for tree in self.trees() {
             self.enroll(&tree).await?;
         }
@@ -230,7 +234,9 @@ impl Cluster {
         self.watch_first_catch_up();
         self.watch_directory();
         self.watch_progress();
-        self.start_sinks().await
+        self.start_sinks().await?;
+        self.watch_retirements();
+        Ok(())
     }
 
     async fn enroll(&self, tree: &Tree) -> Result<(), Error> {

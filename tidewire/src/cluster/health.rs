@@ -30,6 +30,7 @@ impl Cluster {
             trees: self.trees().iter().map(|tree| self.tree_status(tree, &peers)).collect(),
             peers,
             members: self.peers(),
+            retirements: self.retirements(),
             sinks,
         }
     }
@@ -114,7 +115,7 @@ impl Cluster {
         let clock =
             self.0.clock.doubt().or_else(|| self.0.clock.renewal_failure()).map(|cause| cause.to_string());
         let memory = self.0.limits.memory.refuses(0);
-        clock.into_iter().chain(logs).chain(memory).chain(panics).collect()
+        clock.into_iter().chain(logs).chain(memory).chain(self.own_retirement()).chain(panics).collect()
     }
 
     fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Health {
@@ -135,6 +136,7 @@ impl Cluster {
             .chain(self.alarms())
             .chain(self.certificate_troubles())
             .chain(reload_problems)
+            .chain(self.0.retirements.reasons())
             .chain(refusals)
             .chain(self.0.links.doubtful())
             .chain(self.stalls(links, sinks))

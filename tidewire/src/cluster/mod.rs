@@ -15,6 +15,7 @@ mod handle;
 mod health;
 mod peers;
 mod reload;
+mod retirement;
 mod sinks;
 mod stall_timers;
 mod stalls;

@@ -7,6 +7,7 @@ use tidewire_core::feed::KeyRange;
 use tidewire_core::tree::Start;
 
 use crate::config::Peer;
+use crate::retirement::RetireOptions;
 
 /// An action on a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,6 +187,13 @@ pub enum AdminCommand {
         id: String,
         /// The action to perform.
         action: PeerAction,
+    },
+    /// Retires lost sites on all remaining sites.
+    RetirePeers {
+        /// The IDs of the lost sites.
+        ids: Vec<String>,
+        /// The heir, and how to proceed.
+        options: RetireOptions,
     },
     /// Requests a seed from a peer.
     ReseedPeer {

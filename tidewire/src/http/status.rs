@@ -30,7 +30,7 @@ GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|resta
 GET             /v1/admin/readers             named readers; DELETE .../{name}
 GET             /v1/admin/dead-letters/{sink} records that the sink's destination rejected
 GET             /v1/admin/trees/{tree}/dead-letters   records that cannot be applied; POST .../{dot}/replay, DELETE .../{dot}
-GET POST        /v1/admin/peers               POST .../{id}/pause|resume|restart|reseed|seal, DELETE .../{id}
+GET POST        /v1/admin/peers               POST .../{id}/pause|resume|restart|reseed|seal|retire, DELETE .../{id}
 GET             /openapi.json                 the OpenAPI description, for client generators
 GET             /healthz /readyz /metrics     /readyz?sinks=false for load balancers
 ";

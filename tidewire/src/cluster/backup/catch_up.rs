@@ -53,11 +53,11 @@ impl Cluster {
         Ok(())
     }
 
-    /// Blocks writes to `tree` if the site is catching up after a restore.
+    /// Blocks writes to `tree` while the site is retired or is catching up after a restore, and allows them otherwise.
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
-        if let Some(waits) = &*self.0.restored.0.lock() {
-            tree.refuse_writes(Some(refusal(waits)));
-        }
+        // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
+        let restored = self.0.restored.0.lock();
+        tree.refuse_writes(self.own_retirement().or_else(|| restored.as_deref().map(refusal)));
     }
 
     /// Returns the health reason while a restored site blocks writes.
@@ -132,7 +132,7 @@ impl Cluster {
         }
         self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
         *self.0.restored.0.lock() = None;
-        self.trees().iter().for_each(|tree| tree.refuse_writes(None));
+        self.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)
     }

@@ -65,14 +65,19 @@ impl Cluster {
         self.0.links.pause(&ClusterId::new(id)?).await
     }
 
-    /// Resumes a paused peer, or allows a [sealed](Self::seal_peer) site to return.
+    /// Resumes a paused peer, or allows a [sealed](Self::seal_peer) site to return. A [retired](Self::retire_peers) site
+    /// is readmitted on all sites; it may then add effects of consumers that only it had.
     ///
     /// The peer receives the writes that it missed from the log, or in a seed.
     ///
     /// # Errors
-    /// Returns `NotFound` if the site is unknown, and `Unavailable` if the change cannot be stored.
+    /// Returns `NotFound` if the site is unknown, `Conflict` if a site that is retired itself is asked to readmit one,
+    /// and `Unavailable` if the change cannot be stored.
     pub async fn resume_peer(&self, id: &str) -> Result<(), Error> {
-        self.0.links.resume(&ClusterId::new(id)?).await?;
+        let id = ClusterId::new(id)?;
+        if !self.readmit_site(&id).await? {
+            self.0.links.resume(&id).await?;
+        }
         self.0.links.connect(&self.0.random).await
     }
 
@@ -85,16 +90,13 @@ impl Cluster {
         self.0.links.connect(&self.0.random).await
     }
 
-    /// Seals a site that is gone, whether or not it is a peer. The seal is kept across restarts.
-    ///
-    /// Until the site is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its
-    /// writes are refused. Returns the number of log bytes that were retained only for it.
+    /// Like [`seal_site`](Self::seal_site), but returns only the number of log bytes that were retained for the site
+    /// alone. Writes that could not be fetched are logged.
     ///
     /// # Errors
-    /// Returns `NotFound` if the site is unknown, `Conflict` if it is connected to this site, and `Unavailable` if the
-    /// seal cannot be stored.
+    /// Fails like [`seal_site`](Self::seal_site).
     pub async fn seal_peer(&self, id: &str) -> Result<u64, Error> {
-        self.0.links.seal(&ClusterId::new(id)?).await
+        Ok(self.seal_site(id).await?.freed_bytes)
     }
 
     /// Returns all configured and added peers, and whether each is paused or sealed.

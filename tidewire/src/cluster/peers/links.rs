@@ -117,6 +117,8 @@ pub(in crate::cluster) struct Links {
     pub(super) dials_urls: bool,
     /// Signalled when a peer is reached, so that others retry at once.
     news: RetrySignal,
+    /// Signalled when trees or peers were added, and when a peer says that it has sealed this site.
+    pub(in crate::cluster) changes: Arc<Latest<()>>,
     server: Mutex<Option<Server>>,
     pub(in crate::cluster) state: Mutex<LinksState>,
     /// One change of the peers at a time.
@@ -145,6 +147,7 @@ impl Links {
             flows,
             dials_urls: false,
             news: RetrySignal::default(),
+            changes: Arc::new(Latest::new(())),
             server: Mutex::default(),
             state: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
@@ -268,6 +271,7 @@ impl Links {
     /// Starts the shippers that are missing: one for each peer that is sent to, and tree; at rest where the peer is paused.
     /// Each is registered as a consumer of the log, durably, before it reads.
     pub(in crate::cluster) async fn start_missing(&self, random: &Random) -> Result<(), Error> {
+        self.changes.set(());
         let missing = self.missing()?;
         register(&missing).await?;
         for missing in missing {
@@ -288,6 +292,7 @@ impl Links {
                 transport: missing.transport,
                 settings: tidewire_shipper::Settings {
                     certificate,
+                    sealed: Some(self.changes.clone()),
                     ..self.flows.settings(&place.0, &missing.settings, &place.1)
                 },
                 wall: self.wall.clone(),

@@ -12,6 +12,7 @@ mod named_transport;
 mod registry;
 mod reports;
 mod rights;
+mod seals;
 mod site_links;
 pub(super) mod transports;
 mod updates;

@@ -9,7 +9,6 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 use tidewire_core::random::Random;
-use tidewire_core::tree::LogView;
 use tidewire_shipper::ShipperHandle;
 
 use super::links::{Links, PEER, ReplicatedTree, consumer};
@@ -233,53 +232,6 @@ impl Links {
         Ok(())
     }
 
-    /// Seals a site. Returns the log bytes retained only for it.
-    ///
-    /// # Errors
-    /// Returns `NotFound` if it is unknown, `Conflict` if it is connected, and `Invalid` if it is this site.
-    pub(super) async fn seal(&self, id: &ClusterId) -> Result<u64, Error> {
-        let _one = self.changing.lock().await;
-        if *id == self.id {
-            let said = format!("{id} is this site itself; seal it on the other sites");
-            return Err(Error::new(ErrorKind::Invalid, said));
-        }
-        let knows = |ReplicatedTree { tree, .. }: &ReplicatedTree| {
-            tree.origins().iter().any(|(name, _)| name == id) || tree.reports().site(id).is_some()
-        };
-        let known = self.demand_peer(id);
-        if known.is_err() && !self.enrolled().iter().any(knows) {
-            return known.map(|()| 0);
-        }
-        if self.server().is_some_and(|server| server.is_live(id)) {
-            let said = format!(
-                "cannot seal {id} while it is connected to this site; stop it first, \
-                 or remove the peer if you only want to stop replicating with it"
-            );
-            return Err(Error::new(ErrorKind::Conflict, said));
-        }
-        // Its waiting records are dropped before it stops being a member: they may be older than the tombstones that
-        // are removed from then on.
-        if let Some(server) = self.server() {
-            server.seal(id).await;
-        }
-        let note = self.note(id);
-        if let Err(error) = self.remember(id, StoredPeer { sealed: true, ..note }).await {
-            if let Some(server) = self.server() {
-                server.unseal(id);
-            }
-            if known.is_ok() {
-                self.let_in(id).await?;
-            }
-            return Err(error);
-        }
-        self.end_shippers(id).await;
-        let freed = self.release_all(id).await?;
-        self.withdraw_seeds().await?;
-        tracing::warn!(peer = %id, bytes = freed,
-            "site sealed; no log is retained for it, and its writes are refused until it is resumed");
-        Ok(freed)
-    }
-
     /// Releases the log retained for sites that are not sent to. Returns the bytes retained only for them.
     pub(in crate::cluster) async fn release_unlisted(&self) -> Result<u64, Error> {
         let _one = self.changing.lock().await;
@@ -331,7 +283,7 @@ impl Links {
         self.state.lock().trees.values().cloned().collect()
     }
 
-    fn demand_peer(&self, id: &ClusterId) -> Result<(), Error> {
+    pub(super) fn demand_peer(&self, id: &ClusterId) -> Result<(), Error> {
         self.state.lock().roll.peer(id).map(drop)
     }
 
@@ -403,7 +355,7 @@ impl Links {
     }
 
     /// Stops every shipper to a peer and forgets it.
-    async fn end_shippers(&self, id: &ClusterId) {
+    pub(super) async fn end_shippers(&self, id: &ClusterId) {
         let ended = self.shippers_of(id);
         futures::future::join_all(ended.iter().map(|(shipper, _)| shipper.stop())).await;
         self.state.lock().shippers.retain(|(peer, _), _| peer != id);
@@ -413,7 +365,7 @@ impl Links {
     }
 
     /// Cancels seeds that were requested from sites that no longer replicate the tree here.
-    async fn withdraw_seeds(&self) -> Result<(), Error> {
+    pub(super) async fn withdraw_seeds(&self) -> Result<(), Error> {
         for ReplicatedTree { tree, .. } in self.enrolled() {
             let name = &tree.identity().tree;
             let gives =
@@ -427,7 +379,7 @@ impl Links {
         Ok(())
     }
 
-    async fn release_all(&self, id: &ClusterId) -> Result<u64, Error> {
+    pub(super) async fn release_all(&self, id: &ClusterId) -> Result<u64, Error> {
         let mut freed = 0;
         for enrolled in self.enrolled() {
             // A running garbage collection pass relies on the consumers that it found.

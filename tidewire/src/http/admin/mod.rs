@@ -23,6 +23,7 @@ use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
 use super::query::Query;
 use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, SinkAction};
+use crate::retirement::RetireOptions;
 
 /// The maximum size of an admin command's body.
 const COMMAND_BYTES: usize = 64 * 1024;
@@ -78,6 +79,8 @@ pub(super) enum AdminResource {
     Peer(String),
     /// Reseeds from a peer.
     PeerReseed(String),
+    /// Retires sites, whose names are separated by commas.
+    PeerRetire(String),
     /// An action on one peer.
     PeerAction(String, PeerAction),
 }
@@ -138,6 +141,7 @@ impl AdminResource {
             ["peers"] => Self::Peers,
             ["peers", name] => Self::Peer((*name).to_owned()),
             ["peers", name, "reseed"] => Self::PeerReseed((*name).to_owned()),
+            ["peers", names, "retire"] => Self::PeerRetire((*names).to_owned()),
             ["peers", name, "pause"] => Self::PeerAction((*name).to_owned(), PeerAction::Pause),
             ["peers", name, "resume"] => Self::PeerAction((*name).to_owned(), PeerAction::Resume),
             ["peers", name, "restart"] => Self::PeerAction((*name).to_owned(), PeerAction::Restart),
@@ -158,6 +162,7 @@ impl AdminResource {
             }
             Self::SinkSkip(_) => &["tree", "dot"],
             Self::Peer(_) if *method == Method::DELETE => &["until_restart"],
+            Self::PeerRetire(_) => &["heir", "dry_run", "accept_loss"],
             Self::Tree(_) | Self::TreeSet(_) => &["force"],
             Self::ConsumerHome(_, HomeChange::Move) => &["name", "to"],
             Self::ConsumerHome(..) => &["name"],
@@ -186,6 +191,7 @@ impl AdminResource {
             Self::SinkAction(..) | Self::SinkReset(_) | Self::SinkResend(_) | Self::SinkSkip(_) => "POST",
             Self::PeerReseed(_) | Self::PeerAction(..) | Self::TreeSet(_) | Self::StreamHome(..) => "POST",
             Self::LeftOut(_) => "GET, HEAD, POST",
+            Self::PeerRetire(_) => "POST",
             Self::Peers | Self::Trees | Self::Sinks => "GET, HEAD, POST",
             Self::SinkChange(_) | Self::ConsumerHome(..) => "POST",
         }
@@ -260,6 +266,7 @@ impl Api {
             }
             AdminResource::Peer(id) => AdminCommand::RemovePeer { id, until_restart },
             AdminResource::PeerAction(id, action) => AdminCommand::Peer { id, action },
+            AdminResource::PeerRetire(ids) => retire_command(&ids, &mut query)?,
             AdminResource::PeerReseed(id) => AdminCommand::ReseedPeer { id, tree },
         };
         Ok(json_answer(&self.site.carry_out(command).await?))
@@ -292,6 +299,13 @@ fn consumer_home_command(tree: String, change: HomeChange, query: &mut Query) ->
     }
     let name = name.ok_or_else(|| invalid("name is missing; set it to the name of the consumer"))?;
     Ok(AdminCommand::ConsumerHome { tree, name, to })
+}
+
+fn retire_command(ids: &str, query: &mut Query) -> Result<AdminCommand, Error> {
+    let heir = query.take_text("heir")?;
+    let options =
+        RetireOptions { heir, dry_run: flag(query, "dry_run")?, accept_loss: flag(query, "accept_loss")? };
+    Ok(AdminCommand::RetirePeers { ids: ids.split(',').map(str::to_owned).collect(), options })
 }
 
 /// Parses a boolean parameter, which defaults to false.

@@ -64,6 +64,7 @@ impl Site for TestSite {
             trees: Vec::new(),
             peers: Vec::new(),
             members: Vec::new(),
+            retirements: Vec::new(),
             sinks: Vec::new(),
         }
     }

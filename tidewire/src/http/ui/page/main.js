@@ -78,6 +78,19 @@ function drawFrame() {
     hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Sign out'));
 }
 
+/** Removes the retired sites from a status. Their writes stay in the trees, but there is nothing left to watch. */
+function withoutRetired(status) {
+  const retired = (status.retirements ?? []).filter(({ stage }) => stage !== 'announced').map(({ id }) => id);
+  for (const id of retired.filter((site) => site !== status.cluster)) {
+    status.members = status.members.filter((member) => member.id !== id);
+    for (const tree of status.trees) {
+      delete tree.frontier[id];
+      delete tree.stable?.[id];
+    }
+  }
+  return status;
+}
+
 function rate(status) {
   samples.push({ at: Date.now(), boot: status.boot, next: new Map(status.trees.map((tree) => [tree.name, Number(tree.log.next)])) });
   while (samples.length > RATED || samples[0].boot !== status.boot) samples.shift();
@@ -94,7 +107,7 @@ async function poll() {
   const signal = AbortSignal.timeout(PATIENCE);
   try {
     const isFirst = !data.status;
-    const status = await askJson('/v1/status?recent=true', { signal });
+    const status = withoutRetired(await askJson('/v1/status?recent=true', { signal }));
     if (!data.history || Date.now() - askedHistory >= data.history.every_seconds * 1000) {
       data.history = await askJson('/v1/status/history', { signal });
       data.consumers = (await askConsumers(status.trees.slice(0, TREES).map(({ name }) => name), signal)).found;

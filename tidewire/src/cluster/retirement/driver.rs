@@ -1,0 +1,387 @@
+//! [`Retirements`]: the state of a site's retirements, and the task that carries them out.
+//!
+//! The task works in rounds. Each round derives everything from the stored notices and the latest reports, so a crash
+//! or a failed step only means that a later round does the work. The task sleeps without a timer while nothing is due.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::Mutex;
+use tidewire_applier::LevellingRequest;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{ClusterId, Incarnation, TreeName};
+use tidewire_core::latest::{Follower, Latest};
+use tokio::time::{Instant, sleep};
+
+use super::bulletin::{ATTACHMENT, Inquiry};
+use super::levelling::{Situation, Step, TreeSurvey};
+use super::notice::Notice;
+use super::progress::{Progress, disagreements};
+use super::store;
+use super::survey::Inbox;
+use super::table::{NoticeRecord, NoticeTable};
+use crate::cluster::handle::Cluster;
+use crate::retirement::{RetirementStage, RetirementStatus};
+
+/// The pause after a round, which bounds the cost of busy trees, whose reports change all the time.
+const ROUND_PAUSE: Duration = Duration::from_millis(50);
+/// The interval between rounds while a retirement is unfinished.
+const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a retirement may make no progress before health reports it.
+const STALLED_AFTER: Duration = Duration::from_secs(30);
+
+/// The state that commands and status share with the task.
+#[derive(Default)]
+pub(super) struct SharedState {
+    pub(super) table: NoticeTable,
+    /// The inquiry of a command that is running here.
+    pub(super) inquiry: Option<Inquiry>,
+    /// The notices about this site with which retired sites answered the last probe.
+    pub(super) probed: BTreeMap<ClusterId, Notice>,
+    /// Why the handover fails, by lost site and tree.
+    pub(super) problems: BTreeMap<(ClusterId, TreeName), String>,
+    /// The surveys of the last round.
+    pub(super) surveys: Arc<Vec<TreeSurvey>>,
+    /// The position of each retirement, and when it was reached.
+    positions: BTreeMap<ClusterId, (u64, Instant)>,
+    reasons: Vec<String>,
+}
+
+/// The state that only the holder of the turn uses.
+#[derive(Default)]
+pub(super) struct RoundState {
+    /// The writes that are being fetched, by lost site and by the log of the tree.
+    requests: BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
+    /// Whether the last round had anything to say in its bulletins.
+    has_bulletins: bool,
+}
+
+/// The retirements that a site knows.
+pub(in crate::cluster) struct Retirements {
+    pub(super) state: Mutex<SharedState>,
+    /// Held during a round, and by commands that change the table.
+    pub(super) turn: tokio::sync::Mutex<RoundState>,
+    /// Allows one inquiry at a time.
+    pub(super) inquiring: tokio::sync::Mutex<()>,
+    /// Signalled when the table changes.
+    pub(super) changed: Latest<()>,
+}
+
+impl Default for Retirements {
+    fn default() -> Self {
+        let (turn, inquiring) = (tokio::sync::Mutex::default(), tokio::sync::Mutex::default());
+        Self { state: Mutex::default(), turn, inquiring, changed: Latest::new(()) }
+    }
+}
+
+impl Retirements {
+    pub(super) fn table(&self) -> NoticeTable {
+        self.state.lock().table.clone()
+    }
+
+    /// Returns how long the retirement of `lost` has made no progress.
+    pub(super) fn quiet(&self, lost: &ClusterId) -> Duration {
+        self.state.lock().positions.get(lost).map_or(Duration::ZERO, |(_, since)| since.elapsed())
+    }
+
+    fn observe(&self, lost: &ClusterId, position: u64, is_busy: bool) {
+        let mut state = self.state.lock();
+        if is_busy || state.positions.get(lost).is_none_or(|(before, _)| *before != position) {
+            state.positions.insert(lost.clone(), (position, Instant::now()));
+        }
+    }
+
+    /// Returns the health reasons that the last round found.
+    pub(in crate::cluster) fn reasons(&self) -> Vec<String> {
+        self.state.lock().reasons.clone()
+    }
+}
+
+impl Cluster {
+    /// Returns the sites that are retired or being retired, sorted by id.
+    pub fn retirements(&self) -> Vec<RetirementStatus> {
+        let state = self.0.retirements.state.lock();
+        let status = |record: &NoticeRecord| RetirementStatus {
+            id: record.notice.site.to_string(),
+            by: record.notice.by.to_string(),
+            heir: state.table.heir(&record.notice).to_string(),
+            stage: record.stage,
+        };
+        state.table.retirements().map(status).collect()
+    }
+
+    /// Returns why this site refuses writes, if the others have retired it.
+    pub(in crate::cluster) fn own_retirement(&self) -> Option<String> {
+        let state = self.0.retirements.state.lock();
+        let Notice { site, by, .. } = &state.table.retirement(self.id())?.notice;
+        Some(format!(
+            "retired: {by} has retired this site, so it accepts no writes; to readmit it, run `tidewire peers resume \
+             {site}` on {by} or another remaining site"
+        ))
+    }
+
+    /// Loads the stored notices. Must run before any tree opens, because a retired site must not write.
+    pub(in crate::cluster) async fn recall_retirements(&self) -> Result<(), Error> {
+        let table = store::load(self.0.links.meta.as_ref()).await?;
+        self.0.retirements.state.lock().table = table;
+        Ok(())
+    }
+
+    /// Makes links, writes and metrics agree with the notices. At a start, this must run before peers are admitted.
+    pub(in crate::cluster) async fn enforce_retirements(&self) {
+        let table = self.0.retirements.table();
+        let (mut hidden, mut refusals) = (Vec::new(), BTreeMap::new());
+        for NoticeRecord { notice, stage, .. } in
+            table.retirements().filter(|record| record.notice.site != *self.id())
+        {
+            hidden.extend((*stage >= RetirementStage::Sealed).then(|| notice.site.to_string()));
+            refusals.insert(notice.site.clone(), notice.refusal());
+        }
+        self.0.metrics.hide_sites(hidden);
+        let gauges = self.0.metrics.gauges("tidewire_retired", "1 if the other sites have retired this site");
+        gauges.get_or_create(&Vec::new()).set(i64::from(table.is_retired(self.id())));
+        self.trees().iter().for_each(|tree| self.hold_writes(tree));
+        if let Some(server) = self.0.links.server() {
+            server.refuse_retired(refusals).await;
+        }
+    }
+
+    /// Starts the tasks that carry out retirements and that watch for retired sites.
+    pub(in crate::cluster) fn watch_retirements(&self) {
+        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        let rounds = async move {
+            loop {
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                let signals = cluster.retirement_signals();
+                let is_unfinished = cluster.run_round().await;
+                drop(cluster);
+                sleep(ROUND_PAUSE).await;
+                let mut changes: FuturesUnordered<_> = signals.iter().map(Follower::changed).collect();
+                tokio::select! { biased;
+                    _ = changes.next() => {}
+                    () = sleep(ROUND_INTERVAL), if is_unfinished => {}
+                }
+            }
+        };
+        let probes = self.probe_retired_sites();
+        self.0.tasks.spawn("retirements", async move {
+            tokio::select! { biased;
+                () = stop.cancelled() => {}
+                () = rounds => {}
+                () = probes => {}
+            }
+        });
+    }
+
+    fn retirement_signals(&self) -> Vec<Follower<()>> {
+        let own = [self.0.retirements.changed.follow(), self.0.links.changes.follow()];
+        let trees =
+            self.0.links.enrolled().into_iter().map(|enrolled| enrolled.tree.reports().follow_reports());
+        own.into_iter().chain(trees).collect()
+    }
+
+    /// Runs one round, and returns whether another is needed even if no report changes.
+    async fn run_round(&self) -> bool {
+        let mut turn = self.0.retirements.turn.lock().await;
+        if self.0.links.is_stopping() {
+            return false;
+        }
+        let mut reasons = Vec::new();
+        let is_unfinished = match self.round(&mut turn, &mut reasons).await {
+            Ok(is_unfinished) => is_unfinished,
+            Err(error) => {
+                let reason = format!("a step of a retirement failed and is being retried: {error}");
+                if !self.0.retirements.state.lock().reasons.contains(&reason) {
+                    tracing::warn!(%error, "a step of a retirement failed; retrying");
+                }
+                reasons.push(reason);
+                true
+            }
+        };
+        self.0.retirements.state.lock().reasons = reasons;
+        is_unfinished
+    }
+
+    async fn round(&self, turn: &mut RoundState, reasons: &mut Vec<String>) -> Result<bool, Error> {
+        let (me, inbox, table) = (self.id(), self.read_inbox(), self.0.retirements.table());
+        let is_inquiring = self.0.retirements.state.lock().inquiry.is_some();
+        let is_idle = inbox.is_empty() && table.records().next().is_none() && !is_inquiring;
+        if is_idle && !turn.has_bulletins {
+            return Ok(false);
+        }
+        turn.has_bulletins = !is_idle;
+        let sorted = table.sort(&inbox.heard, |notice, peers| inbox.is_authorized(me, notice, peers));
+        reasons.extend(disagreements(me, &sorted));
+        self.accept_notices(&inbox, sorted.accepted).await?;
+        self.enforce_retirements().await;
+
+        let table = self.0.retirements.table();
+        let surveys = Arc::new(self.survey(&inbox, &table, &sorted.declined));
+        self.0.retirements.state.lock().surveys = surveys.clone();
+        for (tree, survey) in inbox.trees.iter().zip(surveys.iter()) {
+            tree.enrolled.tree.reports().attach(ATTACHMENT, &survey.own.bulletin.to_wire())?;
+        }
+        // An answer to an inquiry describes links, whose changes cause no report.
+        let mut is_unfinished = surveys.iter().any(|survey| !survey.own.bulletin.answered.is_empty());
+        let mut requests = BTreeMap::new();
+        for record in table.records() {
+            if !record.notice.retires {
+                self.readmit(record).await?;
+            } else if record.notice.site == *me {
+                self.stand_down(record).await?;
+            } else if !table.is_retired(me) {
+                let progress = Progress::of(record, &table, &surveys);
+                self.request_missing_writes(&inbox, &progress, &mut turn.requests, &mut requests);
+                is_unfinished |= self.advance(record, &progress, reasons).await;
+            }
+        }
+        turn.requests = requests;
+        Ok(is_unfinished)
+    }
+
+    /// Stores notices. The caller must hold the turn.
+    pub(super) async fn accept_notices(&self, inbox: &Inbox, notices: Vec<Notice>) -> Result<(), Error> {
+        if notices.is_empty() {
+            return Ok(());
+        }
+        let (table, mut records) = (self.0.retirements.table(), Vec::new());
+        for notice in notices {
+            let is_sealed = inbox.is_sealed(&notice.site);
+            let mut record = table.successor(notice, is_sealed);
+            if record.notice.retires && record.notice.site != *self.id() {
+                self.list_estates(&mut record);
+            }
+            records.push(record);
+        }
+        self.save_records(records.clone()).await?;
+        for NoticeRecord { notice: Notice { site, by, number, heir, retires, .. }, .. } in &records {
+            self.0.retirements.state.lock().positions.remove(site);
+            if *retires {
+                tracing::warn!(%site, %by, %heir, number, "a site is retired; its links are refused from now on");
+            } else {
+                tracing::info!(%site, %by, number, "a site is readmitted");
+            }
+        }
+        self.enforce_retirements().await;
+        self.ask_older_peers().await;
+        Ok(())
+    }
+
+    pub(super) async fn save_records(&self, records: Vec<NoticeRecord>) -> Result<(), Error> {
+        store::save(self.0.links.meta.as_ref(), &records).await?;
+        let mut state = self.0.retirements.state.lock();
+        records.into_iter().for_each(|record| state.table.insert(record));
+        drop(state);
+        self.0.retirements.changed.set(());
+        Ok(())
+    }
+
+    /// Asks the peers for the writes that this site lacks. This goes on after the seal, because a survivor that was
+    /// away may return with more, and a tree may be created later.
+    fn request_missing_writes(
+        &self,
+        inbox: &Inbox,
+        progress: &Progress,
+        before: &mut BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
+        now: &mut BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
+    ) {
+        for (tree, level) in inbox.trees.iter().zip(&progress.levels).filter(|(_, level)| level.fetches) {
+            let key = (progress.lost.clone(), tree.enrolled.tree.identity().incarnation);
+            let request = before.remove(&key).unwrap_or_else(|| {
+                let request = tree.enrolled.applier.level(&progress.lost);
+                // A relay that always forwards offers an origin only in its handshake.
+                if inbox.is_sealed(&progress.lost) && tree.enrolled.applier.seed().is_none() {
+                    self.0.links.restart_links(&level.tree);
+                }
+                request
+            });
+            now.insert(key, request);
+        }
+    }
+
+    /// Takes the next step of a retirement if one is due. Returns whether the retirement is unfinished.
+    async fn advance(&self, record: &NoticeRecord, progress: &Progress, reasons: &mut Vec<String>) -> bool {
+        let (me, Progress { lost, heir, levels }) = (self.id(), progress);
+        let is_seeding =
+            levels.iter().any(|level| level.fetches && self.0.links.seed_of(&level.tree).is_some());
+        self.0.retirements.observe(lost, progress.position(), is_seeding);
+        let quiet = self.0.retirements.quiet(lost);
+        if quiet >= STALLED_AFTER {
+            reasons.extend(progress.stall_reasons(me, record));
+        }
+        let is_unsealed = |other: &NoticeRecord| other.stage == RetirementStage::Announced;
+        let is_any_unsealed = self.0.retirements.state.lock().table.retirements().any(is_unsealed);
+        let step = Situation { me, heir, record, levels, quiet, is_any_unsealed }.next_step();
+        if let Some(step) = step
+            && let Err(error) = self.take_step(step, record.clone()).await
+        {
+            reasons.push(format!("a step of the retirement of {lost} failed and is being retried: {error}"));
+        }
+        step.is_some()
+            || record.stage != RetirementStage::Complete
+            || levels.iter().any(|level| level.is_behind)
+    }
+
+    async fn take_step(&self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {
+        let lost = record.notice.site.clone();
+        match step {
+            Step::Seal => {
+                self.0.links.seal_retired(&lost).await?;
+                self.list_estates(&mut record);
+                record.stage = RetirementStage::Sealed;
+            }
+            Step::HandOver(writes) => {
+                if !self.inherit(&lost).await {
+                    return Ok(());
+                }
+                (record.stage, record.inherited_at) = (RetirementStage::Complete, Some(writes));
+            }
+            Step::Finish => record.stage = RetirementStage::Complete,
+        }
+        self.save_records(vec![record]).await?;
+        self.enforce_retirements().await;
+        Ok(())
+    }
+
+    /// Undoes a retirement, unless that is done already. The caller must hold the turn.
+    pub(super) async fn readmit(&self, record: &NoticeRecord) -> Result<(), Error> {
+        if record.stage == RetirementStage::Complete {
+            return Ok(());
+        }
+        let site = &record.notice.site;
+        let unless_missing =
+            |error: Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
+        for (tree, sink) in &record.paused_sinks {
+            self.resume_sink(tree, sink).await.or_else(unless_missing)?;
+        }
+        if site != self.id() {
+            self.0.links.resume(site).await.or_else(unless_missing)?;
+            self.0.links.connect(&self.0.random).await?;
+        }
+        self.0.retirements.state.lock().problems.retain(|(lost, _), _| lost != site);
+        let done =
+            NoticeRecord { stage: RetirementStage::Complete, paused_sinks: Vec::new(), ..record.clone() };
+        self.save_records(vec![done]).await
+    }
+
+    /// Pauses the sinks that this site owned when it was retired, because their new owner delivers by now.
+    async fn stand_down(&self, record: &NoticeRecord) -> Result<(), Error> {
+        let owned: BTreeSet<(String, String)> =
+            self.sinks_owned_by(self.id().as_str()).into_iter().map(|sink| (sink.tree, sink.name)).collect();
+        let running = self.0.sinks.status().into_iter().filter(|sink| sink.state != "paused");
+        let running: Vec<_> =
+            running.map(|sink| (sink.tree, sink.name)).filter(|sink| owned.contains(sink)).collect();
+        let mut next = NoticeRecord { stage: RetirementStage::Complete, ..record.clone() };
+        next.paused_sinks.extend(running.iter().filter(|sink| !record.paused_sinks.contains(sink)).cloned());
+        if next != *record {
+            self.save_records(vec![next]).await?;
+        }
+        for (tree, sink) in &running {
+            self.pause_sink(tree, sink).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,117 @@
+//! Lists the streams, consumers and sinks of a lost site, and takes them over on its heir.
+
+use tidewire_core::error::Error;
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::Tree;
+
+use super::table::{Estate, NoticeRecord};
+use crate::cluster::handle::Cluster;
+use crate::retirement::NameList;
+use crate::status::OwnedSink;
+
+impl Cluster {
+    /// Lists what belongs to `lost` in a tree now. Whatever cannot be read is left out; the handover reports it.
+    pub(super) fn estate(&self, tree: &Tree, lost: &ClusterId) -> Estate {
+        let sinks = self.sinks_of(tree, lost).into_iter().map(|sink| sink.name);
+        Estate {
+            streams: NameList::new(self.streams_homed_at(tree, lost).unwrap_or_default()),
+            consumers: NameList::new(tree.consumers_with_home(lost.as_str()).unwrap_or_default()),
+            sinks: NameList::new(sinks.collect()),
+        }
+    }
+
+    /// Adds what belongs to the lost site now to its record, so that it can still be reported after the handover.
+    pub(super) fn list_estates(&self, record: &mut NoticeRecord) {
+        for tree in self.trees() {
+            let estate = self.estate(&tree, &record.notice.site);
+            if estate != Estate::default() {
+                record.estates.entry(tree.identity().tree.to_string()).or_default().join(estate);
+            }
+        }
+    }
+
+    fn sinks_of(&self, tree: &Tree, owner: &ClusterId) -> Vec<OwnedSink> {
+        let mut sinks = self.sinks_owned_by(owner.as_str());
+        sinks.retain(|sink| sink.tree == tree.identity().tree.as_str());
+        sinks
+    }
+
+    /// Returns the sinks of `lost` that `heir` cannot take over, because it is not a standby for them.
+    pub(super) fn stranded_sinks(&self, lost: &ClusterId, heir: &ClusterId) -> Vec<OwnedSink> {
+        let mut sinks = self.sinks_owned_by(lost.as_str());
+        sinks.retain(|sink| !has_standby(sink, heir));
+        sinks
+    }
+
+    /// Checks that `heir` can be the home of the streams and consumers of `lost`.
+    pub(super) fn check_heir(&self, lost: &ClusterId, heir: &ClusterId) -> Result<(), Error> {
+        for tree in self.trees() {
+            let Estate { streams, consumers, .. } = self.estate(&tree, lost);
+            if streams.count + consumers.count > 0 {
+                self.check_can_be_home(&tree, heir).map_err(|error| {
+                    error.reworded(format!(
+                        "{heir} cannot be the heir of {lost}: {error}; name another with --heir"
+                    ))
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes over from `lost` in every tree, and returns whether that succeeded. A tree that fails does not hold up the
+    /// others, and its error is kept for the bulletin.
+    pub(super) async fn inherit(&self, lost: &ClusterId) -> bool {
+        let before = self.0.retirements.state.lock().problems.clone();
+        let mut failed = Vec::new();
+        for tree in self.trees() {
+            let Err(error) = self.inherit_in(&tree, lost).await else { continue };
+            let key = (lost.clone(), tree.identity().tree.clone());
+            if !before.contains_key(&key) {
+                tracing::warn!(tree = %key.1, %lost, %error, "cannot take over from a retired site; retrying");
+            }
+            failed.push((key, error.to_string()));
+        }
+        let (is_done, mut state) = (failed.is_empty(), self.0.retirements.state.lock());
+        state.problems.retain(|(site, _), _| site != lost);
+        state.problems.extend(failed);
+        is_done
+    }
+
+    async fn inherit_in(&self, tree: &Tree, lost: &ClusterId) -> Result<(), Error> {
+        let name = &tree.identity().tree;
+        let streams = self.inherit_streams(tree, lost).await?.len();
+        if !tree.consumers_with_home(lost.as_str())?.is_empty() {
+            self.check_can_be_home(tree, self.id())?;
+        }
+        let consumers = tree.take_over_consumers(lost.as_str()).await?.len();
+        let mut sinks = self.sinks_of(tree, lost);
+        sinks.retain(|sink| has_standby(sink, self.id()));
+        // Each takeover waits a while for its sink to start.
+        let takeovers: Vec<_> =
+            sinks.iter().map(|sink| self.take_over_sink(&sink.tree, &sink.name)).collect();
+        for takeover in futures::future::join_all(takeovers).await {
+            takeover?;
+        }
+        if streams + consumers + sinks.len() > 0 {
+            tracing::info!(tree = %name, %lost, streams, consumers, sinks = sinks.len(), "took over from a retired site");
+        }
+        Ok(())
+    }
+}
+
+fn has_standby(sink: &OwnedSink, site: &ClusterId) -> bool {
+    sink.standbys.iter().any(|standby| standby == site.as_str())
+}
+
+/// Says what to do about a sink that the heir cannot take over.
+pub(super) fn stranded_sink_advice(sink: &OwnedSink, heir: &ClusterId) -> String {
+    let OwnedSink { tree, name, owner, standbys, .. } = sink;
+    let place = match standbys.first() {
+        Some(standby) => format!("on {standby}"),
+        None => "on a site to which you have added the sink".to_owned(),
+    };
+    format!(
+        "sink {name} ({tree}) still belongs to {owner}, because {heir} is not a standby for it; run `tidewire sinks \
+         takeover {name} --tree {tree}` {place}"
+    )
+}

@@ -1,0 +1,213 @@
+//! Compares what the survivors have of a lost site, and decides the next step of its retirement. Does no I/O.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::record::Interest;
+
+use super::bulletin::{Bulletin, Standing};
+use super::notice::Notice;
+use super::obstacle::{GapCause, Obstacle};
+use super::table::NoticeRecord;
+use crate::retirement::RetirementStage;
+
+/// With `accept_loss`, a site seals once levelling has made no progress for this long.
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+
+/// One site that holds a tree and is not retired.
+#[derive(Clone, Debug)]
+pub(super) struct Survivor {
+    pub(super) site: ClusterId,
+    pub(super) interest: Interest,
+    /// Empty if the site has not reported.
+    pub(super) bulletin: Bulletin,
+    /// For a peer that sends no reports: how many writes of each lost site it had at its last handshake.
+    pub(super) older_version: Option<BTreeMap<ClusterId, u64>>,
+}
+
+/// The survivors of one tree.
+#[derive(Clone, Debug)]
+pub(super) struct TreeSurvey {
+    pub(super) tree: TreeName,
+    /// The lost sites that take part in the tree, as far as this site's settings and log show.
+    pub(super) participants: Vec<ClusterId>,
+    pub(super) own: Survivor,
+    pub(super) others: Vec<Survivor>,
+}
+
+/// What a bulletin must contain for its numbers to count.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Evidence<'a> {
+    /// The answer to this inquiry.
+    Answer(u64),
+    /// All of these notices. Until a survivor refuses every lost site, one of them may still bring it more writes.
+    Notices(&'a [Notice]),
+}
+
+impl Evidence<'_> {
+    fn is_in(self, bulletin: &Bulletin) -> bool {
+        match self {
+            Self::Answer(inquiry) => bulletin.answered.contains(&inquiry),
+            Self::Notices(notices) => {
+                notices.iter().all(|notice| bulletin.notices.iter().any(|theirs| theirs.confirms(notice)))
+            }
+        }
+    }
+}
+
+/// The state of levelling for one lost site in one tree.
+#[derive(Clone, Debug)]
+pub(super) struct Level {
+    pub(super) tree: TreeName,
+    /// Whether the lost site has anything to do with the tree. If not, no survivor is waited for.
+    pub(super) is_involved: bool,
+    /// The standings that count, including this site's.
+    pub(super) standings: BTreeMap<ClusterId, Standing>,
+    /// The peers of an older version, with the number of writes that each has.
+    pub(super) older_peers: BTreeMap<ClusterId, u64>,
+    pub(super) obstacles: Vec<Obstacle>,
+    /// Whether this site lacks writes.
+    pub(super) is_behind: bool,
+    /// Whether it should ask its peers for them.
+    pub(super) fetches: bool,
+}
+
+impl TreeSurvey {
+    /// Compares the survivors' writes of `lost`.
+    pub(super) fn level(&self, lost: &ClusterId, evidence: Evidence<'_>) -> Level {
+        let (mut counted, mut older_peers, mut obstacles) = (Vec::new(), BTreeMap::new(), Vec::new());
+        for survivor in [&self.own].into_iter().chain(&self.others) {
+            let site = survivor.site.clone();
+            if let Some(writes) = survivor.older_version.as_ref().and_then(|held| held.get(lost)) {
+                older_peers.insert(site, *writes);
+                continue;
+            }
+            let is_asked = matches!(evidence, Evidence::Answer(_)) && site != self.own.site;
+            match survivor.bulletin.standings.get(lost) {
+                Some(standing) if evidence.is_in(&survivor.bulletin) => {
+                    let would_decline = is_asked && standing.refuses_forwarded && !is_bystander(standing);
+                    obstacles.extend(would_decline.then_some(Obstacle::Declines(site)));
+                    counted.push((survivor, standing));
+                }
+                Some(standing) if is_bystander(standing) => {}
+                Some(standing) if standing.declines => obstacles.push(Obstacle::Declines(site)),
+                _ => obstacles.push(Obstacle::Away(site)),
+            }
+        }
+        let (mut is_behind, mut fetches) = (false, false);
+        for (survivor, standing) in counted.iter().filter(|(_, standing)| !standing.excludes_writes) {
+            let is_own = survivor.site == self.own.site;
+            let Some((source, most, cause)) = best_source(survivor, standing, &counted, &older_peers) else {
+                continue;
+            };
+            is_behind |= is_own;
+            fetches |= is_own && matches!(cause, GapCause::NotForwardedYet | GapCause::OlderVersion);
+            let (site, missing) = (survivor.site.clone(), most - standing.writes);
+            obstacles.push(Obstacle::Gap { site, source, missing, cause });
+        }
+        let has_writes = counted.iter().any(|(_, standing)| standing.writes > 0);
+        let is_involved = has_writes || self.participants.contains(lost);
+        obstacles.retain(|_| is_involved);
+        let standings =
+            counted.iter().map(|(survivor, standing)| (survivor.site.clone(), Standing::clone(standing)));
+        let (tree, standings) = (self.tree.clone(), standings.collect());
+        Level { tree, is_involved, standings, older_peers, obstacles, is_behind, fetches }
+    }
+}
+
+/// A site that neither has nor accepts writes of the lost site is not waited for.
+fn is_bystander(standing: &Standing) -> bool {
+    standing.excludes_writes && standing.writes == 0
+}
+
+/// Returns the site from which `taker` should get the writes that it lacks, how many that site has, and what is in the
+/// way. An origin's writes are applied in order, so the site with the most has all that any other has.
+fn best_source(
+    taker: &Survivor,
+    standing: &Standing,
+    counted: &[(&Survivor, &Standing)],
+    older_peers: &BTreeMap<ClusterId, u64>,
+) -> Option<(ClusterId, u64, GapCause)> {
+    let reporting = counted.iter().map(|(source, theirs)| {
+        let holds_keys = source.interest.includes(&taker.interest);
+        (&source.site, theirs.writes, if holds_keys { GapCause::NotForwardedYet } else { GapCause::Interest })
+    });
+    let older = older_peers.iter().map(|(site, writes)| (site, *writes, GapCause::OlderVersion));
+    let ahead = reporting.chain(older).filter(|(_, writes, _)| *writes > standing.writes);
+    // Whatever can be forwarded comes first, even if a site with fewer keys has more.
+    let rank = |(_, writes, cause): &(&ClusterId, u64, GapCause)| {
+        (*cause == GapCause::NotForwardedYet, *cause == GapCause::OlderVersion, *writes)
+    };
+    let (source, writes, cause) = ahead.max_by_key(rank)?;
+    let cause = match cause {
+        GapCause::Interest => cause,
+        _ if standing.refuses_forwarded => GapCause::ForwardingRefused,
+        _ if standing.sealed_earlier => GapCause::EarlierSeal,
+        _ => cause,
+    };
+    Some((source.clone(), writes, cause))
+}
+
+impl Level {
+    /// Returns whether the survivors have agreed on the lost site's last write. A site that was away or joins later
+    /// then only has to catch up.
+    fn is_decided(&self, heir: &ClusterId) -> bool {
+        let has_decided = |(site, standing): (&ClusterId, &Standing)| {
+            standing.stage == RetirementStage::Complete
+                || site == heir && standing.stage == RetirementStage::Sealed
+        };
+        self.standings.iter().any(has_decided)
+    }
+
+    fn is_sealed_everywhere(&self) -> bool {
+        let is_sealed = |standing: &Standing| standing.stage >= RetirementStage::Sealed;
+        !self.is_involved || self.obstacles.is_empty() && self.standings.values().all(is_sealed)
+    }
+}
+
+/// A step of a retirement that needs I/O.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Seal,
+    /// Take over the lost site's streams, consumers and sinks, having this many of its writes.
+    HandOver(u64),
+    /// Note that the heir has taken over.
+    Finish,
+}
+
+/// Everything that the next step of one retirement depends on.
+pub(super) struct Situation<'a> {
+    pub(super) me: &'a ClusterId,
+    pub(super) heir: &'a ClusterId,
+    pub(super) record: &'a NoticeRecord,
+    pub(super) levels: &'a [Level],
+    /// How long no survivor has answered, fetched a write or finished a step.
+    pub(super) quiet: Duration,
+    /// Whether any retired site is not sealed yet. Its last writes may still move a stream to or from this one.
+    pub(super) is_any_unsealed: bool,
+}
+
+impl Situation<'_> {
+    pub(super) fn next_step(&self) -> Option<Step> {
+        let Self { me, heir, record, levels, quiet, is_any_unsealed } = *self;
+        let accepts_loss = record.notice.accept_loss;
+        if record.stage == RetirementStage::Announced {
+            let is_level =
+                |level: &Level| level.obstacles.is_empty() || level.is_decided(heir) && !level.is_behind;
+            return (levels.iter().all(is_level) || accepts_loss && quiet >= PATIENCE).then_some(Step::Seal);
+        }
+        let mut standings = levels.iter().flat_map(|level| level.standings.values());
+        let is_complete = standings.any(|standing| standing.stage == RetirementStage::Complete);
+        if heir != me {
+            return (is_complete && record.stage == RetirementStage::Sealed).then_some(Step::Finish);
+        }
+        // The handover is repeated if more writes arrive, since they may create streams or consumers.
+        let own = levels.iter().filter_map(|level| level.standings.get(me));
+        let writes: u64 = own.map(|standing| standing.writes).sum();
+        let expects_writes = is_any_unsealed || levels.iter().any(|level| level.fetches) && quiet < PATIENCE;
+        let may_begin = accepts_loss || is_complete || levels.iter().all(Level::is_sealed_everywhere);
+        (may_begin && !expects_writes && record.inherited_at != Some(writes))
+            .then_some(Step::HandOver(writes))
+    }
+}

@@ -1,0 +1,105 @@
+//! Finds out whether a retired site has retired this site too.
+//!
+//! Two sites that have retired each other have no links left, so neither would ever notice. A site therefore calls each
+//! retired site that is still among its peers from time to time, and reads the refusal if there is one.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::id::ClusterId;
+use tidewire_core::transport::wire::{self, Frame, frame::Body};
+use tidewire_core::transport::{CertificateNames, DialTarget, PROTOCOLS, Transport};
+use tokio::time::{sleep, timeout};
+
+use super::notice::Notice;
+use crate::cluster::handle::Cluster;
+use crate::retirement::RetirementStage;
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A call to one retired site.
+struct Probe {
+    transport: Arc<dyn Transport>,
+    target: DialTarget,
+    certificate: CertificateNames,
+    hello: wire::Hello,
+}
+
+impl Probe {
+    /// Opens a link for forwarded appends and closes it without sending any, which has no effect on the other site.
+    async fn run(self) -> Option<(ClusterId, Notice)> {
+        let call = async {
+            let mut link = self.transport.dial(&self.target).await.ok()?;
+            if link.receiver.identity().is_some_and(|identity| !self.certificate.proven_by(identity)) {
+                return None;
+            }
+            let request = wire::AppendRequest { hello: Some(self.hello.clone()), ..Default::default() };
+            link.sender.send(Frame::new(0, Body::AppendRequest(request))).await.ok()?;
+            link.sender.close().await;
+            match link.receiver.receive().await.ok()??.body? {
+                Body::Refusal(refusal) => Notice::from_refusal(&refusal.detail),
+                _ => None,
+            }
+        };
+        let notice = timeout(PROBE_TIMEOUT, call).await.ok()??;
+        Some((self.target.peer, notice))
+    }
+}
+
+impl Cluster {
+    /// Returns the loop that calls the retired sites. It runs no timer while there are none.
+    pub(super) fn probe_retired_sites(&self) -> impl Future<Output = ()> + Send + use<> {
+        let inner = Arc::downgrade(&self.0);
+        async move {
+            loop {
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                let (table, peers) =
+                    (cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow());
+                let probes = cluster.probes();
+                drop(cluster);
+                let is_idle = probes.is_empty();
+                let calls: Vec<_> = probes.into_iter().map(Probe::run).collect();
+                let answers = futures::future::join_all(calls).await;
+                let Some(cluster) = inner.upgrade().map(Cluster) else { return };
+                cluster.note_answers(answers.into_iter().flatten().collect());
+                drop(cluster);
+                tokio::select! { biased;
+                    () = table.changed(), if is_idle => {}
+                    () = peers.changed(), if is_idle => {}
+                    () = sleep(PROBE_INTERVAL), if !is_idle => {}
+                }
+            }
+        }
+    }
+
+    fn probes(&self) -> Vec<Probe> {
+        let table = self.0.retirements.table();
+        let sealed = table.retirements().filter(|record| record.stage >= RetirementStage::Sealed);
+        sealed.filter_map(|record| self.probe_of(&record.notice.site)).collect()
+    }
+
+    fn probe_of(&self, site: &ClusterId) -> Option<Probe> {
+        let peer = self.0.links.state.lock().roll.peer(site).ok().filter(|peer| peer.send)?.clone();
+        let tree = self.trees().into_iter().find(|tree| peer.gets(&tree.identity().tree))?;
+        let (transport, url) = (self.0.links.transports.of(&peer)?, peer.url?);
+        let certificate = CertificateNames::of(site, Some(url.as_str()), peer.certificate.as_deref());
+        let hello = wire::Hello {
+            cluster: self.id().to_string(),
+            boot_id: self.boot().get(),
+            protocol_min: PROTOCOLS.lowest,
+            protocol_max: PROTOCOLS.highest,
+            tree: tree.identity().tree.to_string(),
+            ..wire::Hello::default()
+        };
+        Some(Probe { transport, target: DialTarget { peer: site.clone(), url }, certificate, hello })
+    }
+
+    fn note_answers(&self, answers: BTreeMap<ClusterId, Notice>) {
+        let before = std::mem::replace(&mut self.0.retirements.state.lock().probed, answers.clone());
+        if before != answers {
+            self.0.retirements.changed.set(());
+        }
+    }
+}

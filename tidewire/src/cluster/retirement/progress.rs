@@ -1,0 +1,151 @@
+//! [`Progress`]: the state of one retirement across all trees, and its description for reports and health.
+
+use std::collections::BTreeSet;
+
+use tidewire_core::id::ClusterId;
+
+use super::levelling::{Evidence, Level, TreeSurvey};
+use super::notice::Notice;
+use super::obstacle::{Obstacle, Subject, older_peer_advice};
+use super::table::{NoticeRecord, NoticeTable, SortedNotices};
+use crate::retirement::RetirementStage;
+
+/// What the survivors have of one lost site, for each tree.
+#[derive(Clone, Debug)]
+pub(super) struct Progress {
+    pub(super) lost: ClusterId,
+    pub(super) heir: ClusterId,
+    pub(super) levels: Vec<Level>,
+}
+
+impl Progress {
+    /// Returns the progress of an announced retirement.
+    pub(super) fn of(record: &NoticeRecord, table: &NoticeTable, surveys: &[TreeSurvey]) -> Self {
+        let unsealed = table.retirements().filter(|other| other.stage == RetirementStage::Announced);
+        let is_levelling = record.stage == RetirementStage::Announced;
+        let required = unsealed.filter(|_| is_levelling).chain([record]);
+        let required: Vec<Notice> = required.map(|record| record.notice.clone()).collect();
+        Self::new(&record.notice.site, table.heir(&record.notice), surveys, Evidence::Notices(&required))
+    }
+
+    pub(super) fn new(
+        lost: &ClusterId,
+        heir: &ClusterId,
+        surveys: &[TreeSurvey],
+        evidence: Evidence<'_>,
+    ) -> Self {
+        let levels = surveys.iter().map(|survey| survey.level(lost, evidence)).collect();
+        Self { lost: lost.clone(), heir: heir.clone(), levels }
+    }
+
+    /// Returns a number that changes whenever a survivor answers, gets a write or finishes a step.
+    pub(super) fn position(&self) -> u64 {
+        let standings = self.levels.iter().flat_map(|level| level.standings.values());
+        standings.fold(0, |sum: u64, standing| {
+            sum.wrapping_add(standing.writes).wrapping_add(1 + standing.stage as u64)
+        })
+    }
+
+    /// Describes the obstacles that `is_wanted` selects.
+    pub(super) fn obstacles(&self, is_wanted: impl Fn(&Obstacle) -> bool) -> BTreeSet<String> {
+        let mut descriptions = BTreeSet::new();
+        for level in &self.levels {
+            let subject = Subject { lost: &self.lost, heir: &self.heir, tree: &level.tree };
+            let wanted = level.obstacles.iter().filter(|obstacle| is_wanted(obstacle));
+            descriptions.extend(wanted.map(|obstacle| obstacle.describe(&subject)));
+        }
+        descriptions
+    }
+
+    /// Describes why the heir's handover fails, if it does.
+    pub(super) fn handover_problems(&self) -> BTreeSet<String> {
+        let Self { lost, heir, levels } = self;
+        let problems =
+            levels.iter().filter_map(|level| Some((&level.tree, &level.standings.get(heir)?.problem)));
+        let describe = |(tree, problem)| {
+            format!(
+                "tree {tree}: {heir} cannot take over from {lost}: {problem}; fix that, or name another heir with \
+                 `tidewire peers retire {lost} --heir SITE`"
+            )
+        };
+        problems.filter(|(_, problem)| !problem.is_empty()).map(describe).collect()
+    }
+
+    /// Describes everything that keeps an unfinished retirement from advancing. The result is never empty.
+    pub(super) fn blockers(&self, accepts_loss: bool) -> BTreeSet<String> {
+        let mut blockers = self.obstacles(|_| !accepts_loss);
+        blockers.extend(self.handover_problems());
+        if blockers.is_empty() {
+            let Self { lost, heir, .. } = self;
+            blockers.insert(format!(
+                "the heir {heir} has not confirmed the handover; run `tidewire status` on {heir}, or name another \
+                 heir with `tidewire peers retire {lost} --heir SITE`"
+            ));
+        }
+        blockers
+    }
+
+    /// Returns the commands to run on each peer of an older version.
+    pub(super) fn older_peers(&self, me: &ClusterId) -> BTreeSet<String> {
+        let involved = || self.levels.iter().filter(|level| level.is_involved);
+        let advice = |peer: &ClusterId| {
+            let lacks = |level: &Level| {
+                let most = level.standings.values().map(|standing| standing.writes).max();
+                level.older_peers.get(peer).is_some_and(|writes| Some(*writes) < most)
+            };
+            older_peer_advice(peer, &self.lost, involved().any(lacks).then_some(me))
+        };
+        involved().flat_map(|level| level.older_peers.keys()).map(advice).collect()
+    }
+
+    /// Returns the health reasons for a retirement that has made no progress for a while.
+    pub(super) fn stall_reasons(&self, me: &ClusterId, record: &NoticeRecord) -> Vec<String> {
+        let (lost, accepts_loss) = (&self.lost, record.notice.accept_loss);
+        if record.stage == RetirementStage::Complete {
+            let is_own_gap =
+                |obstacle: &Obstacle| matches!(obstacle, Obstacle::Gap { site, .. } if site == me);
+            let mut reasons = self.obstacles(|obstacle| !accepts_loss && is_own_gap(obstacle));
+            reasons.extend(self.handover_problems().into_iter().filter(|_| self.heir == *me));
+            return reasons.into_iter().collect();
+        }
+        let has_obstacles = !accepts_loss && self.levels.iter().any(|level| !level.obstacles.is_empty());
+        let way_out = has_obstacles
+            .then(|| format!("; to finish anyway, run `tidewire peers retire {lost} --accept-loss`"));
+        let way_out = way_out.unwrap_or_default();
+        let reason = |blocker| format!("the retirement of {lost} is not finished: {blocker}{way_out}");
+        self.blockers(accepts_loss).into_iter().map(reason).collect()
+    }
+}
+
+/// Returns a health reason for each notice on which this site and a peer disagree.
+pub(super) fn disagreements(me: &ClusterId, sorted: &SortedNotices) -> Vec<String> {
+    let decision = |Notice { by, site, retires, .. }: &Notice| {
+        if *retires { format!("{by} has retired {site}") } else { format!("{by} has readmitted {site}") }
+    };
+    let command = |Notice { site, retires, heir, .. }: &Notice| {
+        if *retires { format!("retire {site} --heir {heir}") } else { format!("resume {site}") }
+    };
+    let ignored = sorted.ignored.iter().map(|notice| {
+        let (decision, Notice { by, site, .. }) = (decision(notice), notice);
+        if site == me {
+            return format!(
+                "{by} and this site have retired each other, and each ignores the other's notice; stop one of them \
+                 permanently, or run `tidewire peers resume {by}` here and `tidewire peers resume {me}` on {by}"
+            );
+        }
+        format!(
+            "{decision}, but this site ignores that because it has retired {by}; run `tidewire peers {}` here to \
+             agree, or the opposite command to overrule it",
+            command(notice)
+        )
+    });
+    let declined = sorted.declined.iter().filter(|notice| notice.site != *me).map(|notice| {
+        format!(
+            "{}, but the peers that report this may not seed every tree that it affects here; to agree, run \
+             `tidewire peers {}` here",
+            decision(notice),
+            command(notice)
+        )
+    });
+    ignored.chain(declined).collect::<BTreeSet<_>>().into_iter().collect()
+}

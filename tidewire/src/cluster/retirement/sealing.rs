@@ -1,0 +1,134 @@
+//! Seals a site on this site alone, after fetching its last writes from the peers that can be reached.
+
+use std::time::Duration;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::tree::Tree;
+use tokio::time::{Instant, sleep};
+
+use super::commands::{COMMAND_TIME, POLL_INTERVAL};
+use super::levelling::PATIENCE;
+use super::obstacle::writes;
+use super::survey::{is_working, writes_of};
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::ReplicatedTree;
+use crate::retirement::SealReport;
+use crate::status::Direction;
+
+/// How long peers get to announce their latest writes, which they do up to twice a second.
+const ANNOUNCEMENT_TIME: Duration = Duration::from_secs(1);
+
+/// A peer that sends a tree here, and what it has of the site that is being sealed.
+struct Source {
+    enrolled: ReplicatedTree,
+    peer: ClusterId,
+    is_connected: bool,
+    /// `None` if the peer has not said.
+    writes: Option<u64>,
+}
+
+impl Source {
+    fn missing(&self, lost: &ClusterId) -> u64 {
+        self.writes.unwrap_or(0).saturating_sub(writes_of(&self.enrolled.tree, lost).0)
+    }
+
+    /// Describes the writes that this peer has or may have, and that did not arrive.
+    fn unfetched(&self, lost: &ClusterId) -> Option<String> {
+        let (tree, peer) = (&self.enrolled.tree.identity().tree, &self.peer);
+        match self.missing(lost) {
+            0 if self.is_connected && self.writes.is_some() => None,
+            0 => Some(format!(
+                "tree {tree}: {peer} could not be asked for writes of {lost}; if `tidewire verify {tree} --peer \
+                 {peer}` finds any missing here, run `tidewire peers reseed {peer} --tree {tree}`"
+            )),
+            missing => Some(format!(
+                "tree {tree}: {peer} has {} of {lost} that could not be fetched; run `tidewire peers reseed {peer} \
+                 --tree {tree}`, which needs accept_forwarded = true and a peer that holds all keys of this site",
+                writes(missing)
+            )),
+        }
+    }
+}
+
+impl Cluster {
+    /// Seals a site that is gone, on this site only. To do that on all sites and hand over its streams, consumers and
+    /// sinks as well, use [`retire_peers`](Self::retire_peers).
+    ///
+    /// First, the writes of that site that connected peers have are fetched, even from peers with `forward = false`.
+    /// Then, until it is [resumed](Self::resume_peer), no log is retained for it, nothing waits for its writes, and its
+    /// writes are refused. The seal is kept across restarts.
+    ///
+    /// # Errors
+    /// Returns `NotFound` if the site is unknown, and `Conflict` if it is connected to this site. Returns `Unavailable`
+    /// if the seal cannot be stored, or if writes are still arriving after 40 s; call it again in that case.
+    pub async fn seal_site(&self, id: &str) -> Result<SealReport, Error> {
+        let lost = ClusterId::new(id)?;
+        self.0.links.check_sealable(&lost)?;
+        let is_sealed = self.0.links.state.lock().roll.sealed().any(|sealed| *sealed == lost);
+        if self.sources(&lost).iter().any(|source| source.is_connected) {
+            self.ask_older_peers().await;
+            sleep(ANNOUNCEMENT_TIME).await;
+        }
+        let sources = self.sources(&lost);
+        if !is_sealed {
+            self.fetch_from(&sources, &lost).await?;
+        }
+        let freed_bytes = self.0.links.seal(&lost).await?;
+        let unfetched: Vec<String> = sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
+        for problem in &unfetched {
+            tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");
+        }
+        Ok(SealReport { freed_bytes, unfetched })
+    }
+
+    fn sources(&self, lost: &ClusterId) -> Vec<Source> {
+        let mut sources = Vec::new();
+        let (links, trees) = (self.0.links.status(), self.0.links.enrolled());
+        for link in links.iter().filter(|link| link.direction == Direction::Receive) {
+            let enrolled = trees.iter().find(|enrolled| enrolled.tree.identity().tree.as_str() == link.tree);
+            let (Some(enrolled), Ok(peer)) = (enrolled, ClusterId::new(&link.id)) else { continue };
+            let writes = self.announced_writes(&enrolled.tree, &peer, lost);
+            // A peer that is only listed because a relay forwards its writes never connects.
+            let has_link = self.0.links.state.lock().roll.peer(&peer).is_ok_and(|peer| peer.send);
+            if peer != *lost && (has_link || writes.is_some()) {
+                sources.push(Source {
+                    enrolled: enrolled.clone(),
+                    peer,
+                    is_connected: is_working(link.state),
+                    writes,
+                });
+            }
+        }
+        sources
+    }
+
+    fn announced_writes(&self, tree: &Tree, peer: &ClusterId, lost: &ClusterId) -> Option<u64> {
+        let holdings = self.0.links.server()?.peer_holdings(&tree.identity().tree, lost.tag());
+        let announced = holdings.into_iter().find(|(holder, _)| holder == peer).map(|(_, writes)| writes);
+        announced.or_else(|| self.older_peer(tree, peer)?.older_peer_records(lost.tag()))
+    }
+
+    /// Waits until this site has what the connected sources have, or until nothing more arrives.
+    async fn fetch_from(&self, sources: &[Source], lost: &ClusterId) -> Result<(), Error> {
+        let ahead: Vec<&Source> =
+            sources.iter().filter(|source| source.is_connected && source.missing(lost) > 0).collect();
+        let _requests: Vec<_> = ahead.iter().map(|source| source.enrolled.applier.level(lost)).collect();
+        let (started, mut before, mut since) = (Instant::now(), 0, Instant::now());
+        loop {
+            let missing = ahead.iter().map(|source| source.missing(lost)).fold(0, u64::saturating_add);
+            if missing != before || ahead.iter().any(|source| source.enrolled.applier.seed().is_some()) {
+                (before, since) = (missing, Instant::now());
+            }
+            if missing == 0 || since.elapsed() >= PATIENCE {
+                return Ok(());
+            }
+            if started.elapsed() >= COMMAND_TIME {
+                let message =
+                    format!("{lost} is not sealed yet, because its writes are still arriving; try again");
+                return Err(Error::new(ErrorKind::Unavailable, message));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}

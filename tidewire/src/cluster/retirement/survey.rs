@@ -1,0 +1,278 @@
+//! Reads the reports, settings and trees of this site, as the input for the decisions about retirements.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidewire_core::id::ClusterId;
+use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
+use tidewire_core::record::Interest;
+use tidewire_core::reports::ReceivedReport;
+use tidewire_core::transport::wire;
+use tidewire_core::tree::{ApplyTarget, LogView, Tree};
+use tidewire_shipper::{ShipError, ShipperHandle};
+
+use super::bulletin::{ATTACHMENT, Bulletin, Inquiry, Standing};
+use super::levelling::{Survivor, TreeSurvey};
+use super::notice::Notice;
+use super::table::{HeardNotices, NoticeTable};
+use crate::cluster::handle::Cluster;
+use crate::cluster::peers::links::ReplicatedTree;
+use crate::config::Peer;
+use crate::status::{Member, PeerState};
+
+/// The bulletins that one tree has received.
+pub(super) struct TreeBulletins {
+    pub(super) enrolled: ReplicatedTree,
+    received: BTreeMap<ClusterId, (Bulletin, BTreeSet<ClusterId>)>,
+}
+
+/// What the other sites have said, read once so that all decisions of a round agree.
+pub(super) struct Inbox {
+    pub(super) trees: Vec<TreeBulletins>,
+    pub(super) heard: HeardNotices,
+    members: Vec<Member>,
+}
+
+impl Inbox {
+    /// Returns whether no other site has anything to say about retirements.
+    pub(super) fn is_empty(&self) -> bool {
+        self.heard.is_empty() && self.trees.iter().all(|tree| tree.received.is_empty())
+    }
+
+    fn member(&self, site: &ClusterId) -> Option<&Member> {
+        self.members.iter().find(|member| member.id == site.as_str())
+    }
+
+    /// Returns the settings of a peer that is not sealed.
+    fn peer(&self, site: &ClusterId) -> Option<&Peer> {
+        self.member(site).filter(|member| !member.sealed)?.peer.as_ref()
+    }
+
+    fn peers(&self) -> impl Iterator<Item = &Peer> {
+        self.members.iter().filter(|member| !member.sealed).filter_map(|member| member.peer.as_ref())
+    }
+
+    pub(super) fn is_sealed(&self, site: &ClusterId) -> bool {
+        self.member(site).is_some_and(|member| member.sealed)
+    }
+
+    /// Returns whether `site` exchanges the tree with this site or has written to it.
+    fn takes_part(&self, site: &ClusterId, tree: &Tree) -> bool {
+        let name = &tree.identity().tree;
+        let peer = self.member(site).and_then(|member| member.peer.as_ref());
+        peer.is_some_and(|peer| peer.brings(name) || peer.gets(name))
+            || tree.origins().iter().any(|(origin, _)| origin == site)
+    }
+
+    /// Returns whether `site` is known here in any way.
+    pub(super) fn knows(&self, site: &ClusterId) -> bool {
+        let in_tree = |tree: &Tree| self.takes_part(site, tree) || tree.reports().site(site).is_some();
+        self.member(site).is_some() || self.trees.iter().any(|tree| in_tree(&tree.enrolled.tree))
+    }
+
+    /// Returns whether a notice may be taken from `peers`. A seal applies to all trees, so each tree that the notice
+    /// affects needs a peer among them that may seed it.
+    pub(super) fn is_authorized(&self, me: &ClusterId, notice: &Notice, peers: &[&ClusterId]) -> bool {
+        let peers: Vec<&Peer> = peers.iter().filter_map(|peer| self.peer(peer)).collect();
+        let is_vouched = |tree: &Tree| peers.iter().any(|peer| may_seed(peer, tree));
+        let is_affected = |tree: &&Tree| {
+            if notice.site == *me {
+                self.peers().any(|peer| may_seed(peer, tree))
+            } else {
+                self.takes_part(&notice.site, tree)
+            }
+        };
+        let trees = || self.trees.iter().map(|tree| &tree.enrolled.tree);
+        trees().any(is_vouched) && trees().filter(is_affected).all(is_vouched)
+    }
+}
+
+fn may_seed(peer: &Peer, tree: &Tree) -> bool {
+    peer.accept_forwarded && peer.brings(&tree.identity().tree)
+}
+
+/// Returns the number of `origin`'s writes in a tree, and the time of the last one.
+pub(super) fn writes_of(tree: &Tree, origin: &ClusterId) -> (u64, u64) {
+    let watermarks = tree.progress().watermarks;
+    let Some(marks) = watermarks.origin(origin.tag()) else { return (0, 0) };
+    (marks.covered(), marks.iter().map(|(_, mark)| mark.hlc.millis()).max().unwrap_or(0))
+}
+
+pub(super) fn is_working(state: PeerState) -> bool {
+    matches!(state, PeerState::Streaming | PeerState::CaughtUp | PeerState::Waiting)
+}
+
+/// What this site says in the bulletins of all trees.
+struct OwnStatement<'a> {
+    table: &'a NoticeTable,
+    declined: &'a [Notice],
+    inquiry: Option<Inquiry>,
+    /// The sites that somebody has inquired about, and that this site has a working link to.
+    linked: BTreeSet<ClusterId>,
+}
+
+impl Cluster {
+    pub(super) fn read_inbox(&self) -> Inbox {
+        let read = |ReceivedReport { report, via }: ReceivedReport| {
+            let bulletin = report.attachment::<wire::RetirementBulletin>(ATTACHMENT)?;
+            Some((report.site.clone(), (Bulletin::from_wire(&bulletin), via)))
+        };
+        let of_tree = |enrolled: ReplicatedTree| {
+            let received = enrolled.tree.reports().received().into_iter().filter_map(read).collect();
+            TreeBulletins { enrolled, received }
+        };
+        let trees = self.0.links.enrolled().into_iter().map(of_tree).collect();
+        let mut inbox = Inbox { trees, heard: HeardNotices::new(), members: self.peers() };
+        let mut heard = HeardNotices::new();
+        for TreeBulletins { enrolled, received } in &inbox.trees {
+            // A relay passes reports on unchecked. Only a peer's own bulletin shows that it has accepted a notice, and
+            // only if no peer without the right could have altered it on the way.
+            let may_relay =
+                |peer: &ClusterId| inbox.peer(peer).is_some_and(|peer| may_seed(peer, &enrolled.tree));
+            for (site, (bulletin, via)) in received {
+                if inbox.peer(site).is_some() && (via.contains(site) || via.iter().any(may_relay)) {
+                    for notice in &bulletin.notices {
+                        heard.entry(notice.clone()).or_default().insert(site.clone());
+                    }
+                }
+            }
+        }
+        for (peer, notice) in self.refusals() {
+            heard.entry(notice).or_default().insert(peer);
+        }
+        inbox.heard = heard;
+        inbox
+    }
+
+    /// Returns the notices about this site with which peers have refused its links.
+    fn refusals(&self) -> Vec<(ClusterId, Notice)> {
+        let mut refusals: Vec<_> = self.0.retirements.state.lock().probed.clone().into_iter().collect();
+        for ((peer, _), shipper) in &self.0.links.state.lock().shippers {
+            if let Some(ShipError::Refused { detail, .. }) = shipper.failure() {
+                refusals.extend(Notice::from_refusal(&detail).map(|notice| (peer.clone(), notice)));
+            }
+        }
+        refusals.retain(|(_, notice)| notice.site == *self.id());
+        refusals
+    }
+
+    /// Returns those of `sites` to which this site has a working link, in either direction.
+    pub(super) fn linked_among(&self, sites: &BTreeSet<ClusterId>) -> BTreeSet<ClusterId> {
+        let links = if sites.is_empty() { Vec::new() } else { self.0.links.status() };
+        let is_linked =
+            |site: &&ClusterId| links.iter().any(|link| link.id == site.as_str() && is_working(link.state));
+        sites.iter().filter(is_linked).cloned().collect()
+    }
+
+    /// Builds the survey of each tree, in the order of the inbox. Links from the retired sites in `table` must already
+    /// be refused, because the survivors rely on that when they read this site's numbers.
+    pub(super) fn survey(&self, inbox: &Inbox, table: &NoticeTable, declined: &[Notice]) -> Vec<TreeSurvey> {
+        let inquiry = self.0.retirements.state.lock().inquiry.clone();
+        let bulletins = inbox.trees.iter().flat_map(|tree| tree.received.values());
+        let inquiries = bulletins.filter_map(|(bulletin, _)| bulletin.inquiry.as_ref()).chain(&inquiry);
+        let linked = self.linked_among(&inquiries.flat_map(|inquiry| inquiry.sites.clone()).collect());
+        let statement = OwnStatement { table, declined, inquiry, linked };
+        inbox.trees.iter().map(|tree| self.survey_tree(inbox, tree, &statement)).collect()
+    }
+
+    fn survey_tree(
+        &self,
+        inbox: &Inbox,
+        bulletins: &TreeBulletins,
+        statement: &OwnStatement<'_>,
+    ) -> TreeSurvey {
+        let (tree, table) = (&bulletins.enrolled.tree, statement.table);
+        let theirs = bulletins.received.values().filter_map(|(bulletin, _)| bulletin.inquiry.as_ref());
+        let inquiries: Vec<&Inquiry> = statement.inquiry.iter().chain(theirs).collect();
+        let retired = table.retirements().map(|record| &record.notice.site);
+        let declined = statement.declined.iter().map(|notice| &notice.site);
+        let inquired = inquiries.iter().flat_map(|inquiry| &inquiry.sites).take(MAX_KNOWN_CLUSTERS);
+        let lost: BTreeSet<&ClusterId> =
+            retired.chain(declined).chain(inquired).filter(|site| *site != self.id()).collect();
+        let standing =
+            |site: &&ClusterId| (ClusterId::clone(site), self.standing(inbox, tree, site, statement));
+        let bulletin = Bulletin {
+            notices: table.records().map(|record| record.notice.clone()).collect(),
+            standings: lost.iter().map(standing).collect(),
+            inquiry: statement.inquiry.clone(),
+            answered: inquiries.iter().map(|inquiry| inquiry.id).collect(),
+        };
+        let views = tree.reports().sites().into_iter().filter(|view| !table.is_retired(&view.site));
+        let others = views.map(|view| Survivor {
+            interest: view.copy.map_or_else(Interest::all, |copy| copy.interest),
+            bulletin: bulletins
+                .received
+                .get(&view.site)
+                .map(|(bulletin, _)| bulletin.clone())
+                .unwrap_or_default(),
+            older_version: self.older_peer(tree, &view.site).map(|shipper| {
+                let held = |site: &&ClusterId| {
+                    Some((ClusterId::clone(site), shipper.older_peer_records(site.tag())?))
+                };
+                lost.iter().filter_map(held).collect()
+            }),
+            site: view.site,
+        });
+        TreeSurvey {
+            tree: tree.identity().tree.clone(),
+            participants: lost.iter().copied().filter(|site| inbox.takes_part(site, tree)).cloned().collect(),
+            own: Survivor {
+                site: self.id().clone(),
+                interest: tree.interest(),
+                bulletin,
+                older_version: None,
+            },
+            others: others.collect(),
+        }
+    }
+
+    fn standing(
+        &self,
+        inbox: &Inbox,
+        tree: &Tree,
+        lost: &ClusterId,
+        statement: &OwnStatement<'_>,
+    ) -> Standing {
+        let (name, record) = (&tree.identity().tree, statement.table.retirement(lost));
+        let (writes, last_write_ms) = writes_of(tree, lost);
+        let settings = inbox.member(lost).and_then(|member| member.peer.as_ref());
+        let is_barred =
+            settings.is_some_and(|peer| peer.grants().writes.is_some_and(|trees| !trees.contains(name)));
+        let survives = |peer: &&Peer| {
+            ClusterId::new(&peer.id).is_ok_and(|id| id != *lost && !statement.table.is_retired(&id))
+        };
+        let problem = self.0.retirements.state.lock().problems.get(&(lost.clone(), name.clone())).cloned();
+        Standing {
+            writes,
+            last_write_ms,
+            stage: record.map(|record| record.stage).unwrap_or_default(),
+            linked: statement.linked.contains(lost),
+            sealed_earlier: record.map_or_else(|| inbox.is_sealed(lost), |record| record.sealed_earlier),
+            declines: statement.declined.iter().any(|notice| notice.site == *lost),
+            excludes_writes: is_barred || !inbox.peers().filter(survives).any(|peer| peer.brings(name)),
+            refuses_forwarded: !inbox.peers().filter(survives).any(|peer| may_seed(peer, tree)),
+            problem: problem.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the shipper to a peer if that peer's version sends no reports.
+    pub(super) fn older_peer(&self, tree: &Tree, peer: &ClusterId) -> Option<ShipperHandle> {
+        if tree.reports().exchanges_reports(peer) != Some(false) {
+            return None;
+        }
+        self.0.links.state.lock().shippers.get(&(peer.clone(), tree.identity().tree.clone())).cloned()
+    }
+
+    /// Reconnects to the peers of an older version, which say how many writes they have only in a handshake.
+    pub(super) async fn ask_older_peers(&self) {
+        let mut older = BTreeSet::new();
+        for tree in self.trees() {
+            let sites = tree.reports().sites().into_iter().map(|view| view.site);
+            older.extend(sites.filter(|site| self.older_peer(&tree, site).is_some()));
+        }
+        for peer in older {
+            if let Err(error) = self.restart_peer(peer.as_str()).await {
+                tracing::warn!(%peer, %error, "cannot ask a peer of an older version which writes it has");
+            }
+        }
+    }
+}
