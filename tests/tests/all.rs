@@ -6,6 +6,7 @@ mod health;
 mod hours;
 mod minutes;
 mod replication;
+mod retirement;
 mod simulation;
 mod sinks;
 mod storage;

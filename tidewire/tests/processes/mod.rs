@@ -43,6 +43,7 @@ mod released;
 mod replicas;
 mod replication;
 mod requests;
+mod retirement;
 mod ring;
 mod server;
 mod signals;
