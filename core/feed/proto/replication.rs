@@ -111,6 +111,7 @@ pub struct Hello {
     ///
     /// - "zstd": page parts may be compressed.
     /// - "relay": the caller forwards the writes of other sites when an Ack requests them.
+    /// - "levelling": like "relay", but only for sites that the applier is sealing or retiring.
     /// - "partial": the caller is waiting for a snapshot itself, and cannot provide one for all of its keys.
     /// - "streams": the caller supports streams.
     /// - "verify": the caller answers a DigestRequest.
@@ -264,6 +265,8 @@ pub struct Refusal {
     /// - "interest": a relay does not hold all keys that the applier holds.
     /// - "two_copies": two processes claim to be the same site.
     /// - "wrong_certificate": the caller's certificate does not prove its name.
+    /// - "sealed": the caller is sealed. If it is retired, the detail starts with its notice, in the form
+    ///    "SITE was retired by ISSUER (notice NUMBER, heir HEIR)".
     /// - "own_origin": records came back to their origin.
     /// - "malformed": a frame is invalid.
     /// - "busy": a snapshot is arriving on another link.
@@ -511,6 +514,86 @@ pub struct LinkReport {
     /// When the site noticed this state, in milliseconds since 1970.
     #[prost(uint64, tag = "5")]
     pub since_ms: u64,
+}
+/// What a site says about retired sites. It is attached to the site's report under the name "retire".
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RetirementBulletin {
+    /// The notices that the site has accepted, one for each site that has ever been retired. The site refuses links from
+    /// the sites that they retire.
+    #[prost(message, repeated, tag = "1")]
+    pub notices: ::prost::alloc::vec::Vec<RetirementNotice>,
+    /// Its standing toward each site that is retired or that an inquiry names.
+    #[prost(message, repeated, tag = "2")]
+    pub standings: ::prost::alloc::vec::Vec<RetirementStanding>,
+    /// If not 0, a random number with which the site asks all others for their standing toward the sites in `inquired`.
+    #[prost(fixed64, tag = "3")]
+    pub inquiry: u64,
+    /// The sites that an operator is about to retire.
+    #[prost(string, repeated, tag = "4")]
+    pub inquired: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The inquiries that `standings` answers.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub answered: ::prost::alloc::vec::Vec<u64>,
+}
+/// An operator's decision to retire or readmit a site. For each site, the notice with the highest number counts, and of
+/// those the one whose issuer has the greatest name.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetirementNotice {
+    /// The site that is retired or readmitted.
+    #[prost(string, tag = "1")]
+    pub site: ::prost::alloc::string::String,
+    /// One more than the highest number of any notice that the issuer knew.
+    #[prost(uint32, tag = "2")]
+    pub number: u32,
+    /// The site that issued the notice.
+    #[prost(string, tag = "3")]
+    pub by: ::prost::alloc::string::String,
+    /// The site that takes over streams, consumers and sinks. Empty for a readmission.
+    #[prost(string, tag = "4")]
+    pub heir: ::prost::alloc::string::String,
+    /// The number of the site's last readmission, or 0.
+    #[prost(uint32, tag = "5")]
+    pub after: u32,
+    /// Whether survivors may seal the site without agreeing on its last write.
+    #[prost(bool, tag = "6")]
+    pub accept_loss: bool,
+}
+/// What one survivor has of a lost site in one tree.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetirementStanding {
+    /// The name of the lost site.
+    #[prost(string, tag = "1")]
+    pub site: ::prost::alloc::string::String,
+    /// The sum of the survivor's watermarks for it.
+    #[prost(uint64, tag = "2")]
+    pub writes: u64,
+    /// The time of the last of these writes, in milliseconds since 1970, or 0.
+    #[prost(uint64, tag = "3")]
+    pub last_write_ms: u64,
+    /// Whether the survivor has sealed the site as a step of its retirement.
+    #[prost(bool, tag = "4")]
+    pub sealed: bool,
+    /// Whether the survivor knows that the heir has taken over.
+    #[prost(bool, tag = "5")]
+    pub complete: bool,
+    /// Whether the survivor has a working link to the site. Set only in answer to an inquiry.
+    #[prost(bool, tag = "6")]
+    pub linked: bool,
+    /// Whether an operator had sealed the site there before the notice arrived.
+    #[prost(bool, tag = "7")]
+    pub sealed_earlier: bool,
+    /// Whether the survivor has heard the notice only from peers that may not seed its trees.
+    #[prost(bool, tag = "8")]
+    pub declines: bool,
+    /// Whether the survivor's settings keep the site's writes out of the tree.
+    #[prost(bool, tag = "9")]
+    pub excludes_writes: bool,
+    /// Whether none of its surviving peers may forward writes to it.
+    #[prost(bool, tag = "10")]
+    pub refuses_forwarded: bool,
+    /// On the heir: why it cannot take over in this tree, or empty.
+    #[prost(string, tag = "11")]
+    pub problem: ::prost::alloc::string::String,
 }
 /// The reason why an applier temporarily accepts no pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
