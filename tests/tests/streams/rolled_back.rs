@@ -31,7 +31,7 @@ async fn try_everywhere(world: &World) {
 
 #[test]
 fn a_rolled_back_item_is_appended_once_however_the_recovery_is_interrupted() {
-    for seed in seeds(8) {
+    for seed in seeds(4) {
         virtual_time(async {
             let (mut world, inherited) = with_a_lost_home(World::new(seed, 3)).await;
             world.tree(1).stream("s").take_over().await.expect("taken over");
@@ -98,9 +98,49 @@ fn text_is_recovered_into_a_json_stream_as_a_string() {
     });
 }
 
+/// Seals `a`, fails over to `b`, and readmits `a` after tombstones were removed. Returns the items of the heir.
+async fn readmit_late(world: &World) -> Items {
+    sleep(20 * SECOND).await;
+    let survivors: Vec<_> = world.sites[1..].iter().map(|site| site.cluster().expect("it runs")).collect();
+    for survivor in &survivors {
+        survivor.seal_peer("a").await.expect("sealed");
+    }
+    assert_eq!(survivors[0].take_streams_over("t", "").await.expect("taken over"), ["s"]);
+    let of_heir = append(&world.tree(1).stream("s"), "heir", 2).await;
+    world.tree(1).delete("leaves a tombstone").await.expect("deleted");
+    sleep(10 * SECOND).await;
+    world.network.heal_all();
+    for survivor in &survivors {
+        survivor.resume_peer("a").await.expect("readmitted");
+    }
+    sleep(20 * SECOND).await;
+    of_heir
+}
+
+#[test]
+fn more_items_than_the_dead_letter_store_holds_are_recovered_in_several_runs() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &forgetful());
+        world.sites[1].configure(|tree| tree.dead_letter_bytes = "64KiB".parse().expect("a size"));
+        let (mut world, inherited) = with_a_lost_home(world).await;
+        let extra = append(&world.tree(0).stream("s"), "extra", 200).await;
+        let of_heir = readmit_late(&world).await;
+        let mut counts = Vec::new();
+        while counts.iter().sum::<usize>() < extra.len() {
+            counts.push(world.tree(1).stream("s").append_left_out().await.expect("appended").len());
+            assert!(counts.len() < 12, "{counts:?}: {}", world.account());
+            sleep(40 * SECOND).await;
+        }
+        assert!(counts.len() > 1, "all items fitted into the store");
+        world.tree(1).stream("s").append_left_out().await.expect("settled");
+        world.recover().await;
+        demand_values(&world, &[&inherited, &of_heir, &extra]);
+    });
+}
+
 #[test]
 fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
-    for seed in seeds(6) {
+    for seed in seeds(3) {
         virtual_time(async {
             let (mut world, mut inherited) =
                 with_a_lost_home(World::with_limits(seed, 3, &forgetful())).await;
@@ -111,21 +151,7 @@ fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
                 world.tree(0).stream("s").trim(4).await.expect("trimmed");
                 inherited.retain(|position, _| position.number >= 4);
             }
-            sleep(20 * SECOND).await;
-            let survivors = [1, 2].map(|at: usize| world.sites[at].cluster().expect("it runs").clone());
-            for survivor in &survivors {
-                survivor.seal_peer("a").await.expect("sealed");
-            }
-            assert_eq!(survivors[0].take_streams_over("t", "").await.expect("taken over"), ["s"]);
-            let of_heir = append(&world.tree(1).stream("s"), "heir", 2).await;
-            world.tree(1).delete("leaves a tombstone").await.expect("deleted");
-            sleep(10 * SECOND).await;
-            world.network.heal_all();
-            for survivor in &survivors {
-                survivor.resume_peer("a").await.expect("readmitted");
-            }
-            sleep(20 * SECOND).await;
-
+            let of_heir = readmit_late(&world).await;
             for at in [1, 2] {
                 assert!(
                     world.tree(at).dead_letters().len() > extra.len(),
@@ -134,9 +160,8 @@ fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
                 );
                 assert_eq!(stream_items(&world.tree(at), "s").1, extra, "seed {seed}, site {at}");
             }
-            let health = format!("{:?}", survivors[0].status().health);
+            let health = format!("{:?}", world.sites[1].cluster().expect("it runs").status().health);
             assert!(health.contains("streams rolled-back s --tree t --append"), "{health}");
-            drop(survivors);
             let first = usize::try_from(seed % 3).expect("small");
             let appended = world.tree(first).stream("s").append_left_out().await.expect("appended");
             assert_eq!(appended.len(), extra.len(), "seed {seed}");

@@ -6,31 +6,30 @@ use crate::error::Error;
 use crate::tree::handle::Tree;
 
 impl Tree {
+    /// Returns whether the store of dead letters is more than half full, so that a link may be waiting for space.
+    pub(in crate::tree) fn is_short_of_letter_space(&self) -> bool {
+        self.0.letters.as_ref().map(|letters| letters.bytes()).is_some_and(|(bytes, most)| bytes > most / 2)
+    }
+
     /// Replays `wanted`, which the caller knows to restore no deleted key, and drops the stale dead letters among
     /// `unwanted`. Dead letters that this site still cannot apply, such as oversized ones, stay parked. Runs to completion
     /// even if the future is dropped.
-    ///
-    /// Returns whether the store was more than half full, so that a link may be waiting for space.
     pub(in crate::tree) async fn settle_stream_letters(
         &self,
         wanted: Vec<Letter>,
         unwanted: Vec<Letter>,
-    ) -> Result<bool, Error> {
+    ) -> Result<(), Error> {
         if wanted.is_empty() && unwanted.is_empty() {
-            return Ok(false);
+            return Ok(());
         }
         let (tree, name) = (self.clone(), format!("settling dead letters of {}", self.0.identity.tree));
         self.0.tasks.finish(name, async move { tree.settle_letters(wanted, unwanted).await }).await
     }
 
-    async fn settle_letters(
-        &self,
-        mut wanted: Vec<Letter>,
-        mut unwanted: Vec<Letter>,
-    ) -> Result<bool, Error> {
+    async fn settle_letters(&self, mut wanted: Vec<Letter>, mut unwanted: Vec<Letter>) -> Result<(), Error> {
         let letters = self.letters()?;
         let _one = letters.turn.lock().await;
-        let ((bytes, most_bytes), reaped) = (letters.bytes(), self.0.applied.shown().claimed.reaped);
+        let reaped = self.0.applied.shown().claimed.reaped;
         let can_settle = |letter: &Letter| {
             letters.is_waiting(letter)
                 && check_letter(letter, self.0.limits.max_record_bytes, self.0.identity.partitions).is_ok()
@@ -56,6 +55,6 @@ impl Tree {
             self.before_next_round(Box::new(move || tree.show_letters(&wanted))).await;
         }
         tracing::info!(tree = %self.0.identity.tree, replayed, dropped, "settled the dead letters of a stream");
-        Ok(bytes > most_bytes / 2)
+        Ok(())
     }
 }

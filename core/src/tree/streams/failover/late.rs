@@ -133,8 +133,8 @@ impl Stream {
     }
 
     /// Applies the stream's dead letters. Values in epochs that were deleted are dropped instead, because their
-    /// tombstones may be gone. Returns whether the store of dead letters needs snapshots to get its space back.
-    pub(super) async fn settle_dead_letters(&self) -> Result<bool, Error> {
+    /// tombstones may be gone.
+    pub(super) async fn settle_dead_letters(&self) -> Result<(), Error> {
         let letters = self.dead_letters();
         let mut begun = BTreeSet::new();
         for record in letters.iter().flat_map(Letter::parsed) {

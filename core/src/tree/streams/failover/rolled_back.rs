@@ -72,7 +72,18 @@ impl Stream {
     /// # Errors
     /// Fails like [`append`](Self::append). Call it again to append the remaining items.
     pub async fn append_left_out(&self) -> Result<Vec<StreamPosition>, Error> {
-        let needs_space = self.settle_dead_letters().await?;
+        let needs_space = self.tree.is_short_of_letter_space();
+        self.settle_dead_letters().await?;
+        let appended = self.copy_all().await;
+        if needs_space {
+            // Settled dead letters are removed once both snapshots contain their outcome.
+            self.tree.snapshot().await?;
+            self.tree.snapshot().await?;
+        }
+        appended
+    }
+
+    async fn copy_all(&self) -> Result<Vec<StreamPosition>, Error> {
         let late = LateRecords::of(self);
         let (mut pending, mut appended) = (self.pending_items(&late)?, Vec::new());
         while !pending.is_empty() {
@@ -81,11 +92,6 @@ impl Stream {
                 error.reworded(format!("{done} rolled-back items were appended, and {left} remain: {error}"))
             })?;
             appended.extend(copied);
-        }
-        if needs_space {
-            // Settled dead letters are removed once both snapshots contain their outcome.
-            self.tree.snapshot().await?;
-            self.tree.snapshot().await?;
         }
         Ok(appended)
     }
