@@ -7,7 +7,7 @@ mod finder;
 #[cfg(test)]
 mod tests;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +27,8 @@ use crate::tree::handle::Tree;
 const STEP_BYTES: usize = 1024 * 1024;
 /// The number of log bytes read to fetch a losing write. Its neighbors often lost too.
 const FETCH_BYTES: usize = 16 * 1024;
+/// The memory for losing writes that were fetched before their turn.
+const FETCHED_BYTES: usize = 8 * 1024 * 1024;
 /// The memory above which a reader forgets the oldest keys. It holds about 200,000 short keys.
 const MEMORY_BYTES: usize = 32 * 1024 * 1024;
 /// The minimum time between two [`ConflictEvent::Resolved`] events.
@@ -93,10 +95,36 @@ pub struct Conflicts {
     recalling: Option<(WantedKeys, Lsn)>,
     /// The conflicts among `writes` that have not been returned yet.
     found: VecDeque<FoundConflict>,
-    /// The older writes that were last read to fetch a loser.
-    fetched: Vec<LoggedWrite>,
+    older_losers: OlderLosers,
     /// The position and time of the last `Resolved` event.
     marked: Option<(Lsn, Instant)>,
+}
+
+/// The losers of the found conflicts that precede the current batch. They lose in any order, so each read of the log
+/// keeps all that it comes across. Otherwise a large group would be decoded again for each of its writes.
+#[derive(Default)]
+struct OlderLosers {
+    wanted: BTreeSet<Lsn>,
+    fetched: BTreeMap<Lsn, Change>,
+    bytes: usize,
+}
+
+impl OlderLosers {
+    fn keep(&mut self, writes: Vec<LoggedWrite>) {
+        if self.bytes > FETCHED_BYTES {
+            (self.fetched, self.bytes) = (BTreeMap::new(), 0);
+        }
+        for LoggedWrite { change, .. } in writes {
+            if self.wanted.contains(&change.lsn) && !self.fetched.contains_key(&change.lsn) {
+                // Copy the bytes, which would otherwise keep their whole block in memory.
+                let (key, value) =
+                    (Bytes::copy_from_slice(&change.key), Bytes::copy_from_slice(&change.value));
+                let end_key = change.end_key.as_deref().map(Bytes::copy_from_slice);
+                self.bytes += size_of::<Change>() + key.len() + value.len();
+                self.fetched.insert(change.lsn, Change { key, value, end_key, ..change });
+            }
+        }
+    }
 }
 
 impl std::fmt::Debug for Conflicts {
@@ -122,7 +150,7 @@ impl Tree {
             writes: Vec::new(),
             recalling: None,
             found: VecDeque::new(),
-            fetched: Vec::new(),
+            older_losers: OlderLosers::default(),
             marked: None,
         }
     }
@@ -151,7 +179,8 @@ impl Tree {
         writes
     }
 
-    /// Reads about `bytes` of the log from `from` on. Returns `None` if that position has been trimmed.
+    /// Reads about `bytes` of whole groups, starting with the one that contains `from`.
+    /// Returns `None` if that position has been trimmed.
     pub(super) async fn read_batch(&self, from: Lsn, bytes: usize) -> Result<Option<Batch>, Error> {
         if from < self.0.storage.bounds().first {
             return Ok(None);
@@ -161,8 +190,9 @@ impl Tree {
             Err(error) if error.kind() == StorageErrorKind::Trimmed => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        let end = groups.last().map(|last| self.cursor_at(last.next_lsn()));
-        Ok(end.map(|end| Batch::new(groups, self.cursor_at(from), end)))
+        let range =
+            groups.first().zip(groups.last()).map(|(first, last)| (first.first_lsn(), last.next_lsn()));
+        Ok(range.map(|(start, end)| Batch::new(groups, self.cursor_at(start), self.cursor_at(end))))
     }
 }
 
@@ -194,7 +224,7 @@ impl Conflicts {
     /// Examines the next batch of the log, or returns a `Resolved` event if one is due.
     async fn read_on(&mut self) -> Result<Option<ConflictEvent>, Error> {
         let (cursor, shown) = (self.reader.cursor(), self.tree.0.applied.shown());
-        (self.writes, self.fetched) = (Vec::new(), Vec::new());
+        (self.writes, self.older_losers) = (Vec::new(), OlderLosers::default());
         self.finder.shrink(self.memory_bytes, cursor.lsn);
         let needs_mark = cursor.lsn >= shown.next_lsn && self.marked.is_none_or(|(lsn, _)| lsn < cursor.lsn);
         let mark_at = self.marked.map_or_else(Instant::now, |(_, at)| at + MARK_EVERY);
@@ -239,6 +269,7 @@ impl Conflicts {
             };
             let found = self.finder.replay(write, unlogged);
             if write.change.lsn >= self.from.lsn {
+                self.older_losers.wanted.extend(found.iter().map(|found| found.loser));
                 self.found.extend(found);
             }
         }
@@ -272,7 +303,7 @@ impl Conflicts {
         let Some(loser) = self.found.front().map(|found| found.loser) else { return Ok(None) };
         if self.decoded(loser).is_none() {
             let batch = self.tree.read_batch(loser, FETCH_BYTES).await?;
-            self.fetched = batch.map(|batch| self.tree.logged_writes(&batch)).unwrap_or_default();
+            self.older_losers.keep(batch.map(|batch| self.tree.logged_writes(&batch)).unwrap_or_default());
         }
         let Some(FoundConflict { key, winner, revealed_at, .. }) = self.found.pop_front() else {
             return Ok(None);
@@ -284,9 +315,9 @@ impl Conflicts {
     }
 
     fn decoded(&self, lsn: Lsn) -> Option<&Change> {
-        [&self.writes, &self.fetched].into_iter().find_map(|writes| {
-            let at = writes.binary_search_by_key(&lsn, |write| write.change.lsn).ok()?;
-            Some(&writes[at].change)
-        })
+        match self.writes.binary_search_by_key(&lsn, |write| write.change.lsn) {
+            Ok(at) => Some(&self.writes[at].change),
+            Err(_) => self.older_losers.fetched.get(&lsn),
+        }
     }
 }
