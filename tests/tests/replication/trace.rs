@@ -10,7 +10,7 @@ use tidewire::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, SiteTrac
 use tidewire::{Cluster, ConflictEvent, ErrorKind, Operation, PutOptions, SinkOptions, Start, Tree};
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{MemDestination, SinkFaults};
-use tidewire_tests::{Workload, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{SharedSink, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -212,6 +212,42 @@ fn a_trace_shows_how_far_each_sink_and_reader_has_come() {
         let status = site.status();
         let reason = status.sinks[3].dead_letters_reason.as_ref().expect("it has a dead letter");
         assert!(status.health.reasons.contains(reason), "{status:?}");
+    });
+}
+
+#[test]
+fn a_trace_on_a_standby_follows_the_owner_and_survives_a_takeover() {
+    virtual_time(async {
+        use DeliveryState::{Passed, Pending};
+        let (mut world, sink) = (World::new(6, 2), SharedSink::new("out", "a", 1));
+        world.start_all().await;
+        sink.add_to_all(&world).await;
+        tree(&world, 0).put("old", "v").await.expect("written");
+        sleep(NOTICED).await;
+        cluster(&world, 0).pause_sink("t", "out").await.expect("paused");
+        tree(&world, 0).put("new", "v").await.expect("written");
+        sleep(10 * SECOND).await;
+        for (at, key, state, owner) in [
+            (0, "old", Passed, None),
+            (0, "new", Pending, None),
+            (1, "old", Passed, Some("a")),
+            (1, "new", Pending, Some("a")),
+        ] {
+            let found = trace(&world, at, key).await.sinks.remove(0);
+            assert_eq!(
+                (found.state, found.owner.as_deref()),
+                (state, owner),
+                "{key} on site {at}: {found:?}"
+            );
+        }
+
+        world.sites[0].crash().await;
+        sink.take_over(&world.sites[1]).await.expect("taken over");
+        sleep(NOTICED).await;
+        for key in ["old", "new"] {
+            let found = trace(&world, 1, key).await.sinks.remove(0);
+            assert_eq!((found.state, found.owner.as_deref()), (Passed, None), "{key}: {found:?}");
+        }
     });
 }
 

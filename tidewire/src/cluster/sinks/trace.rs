@@ -3,7 +3,7 @@
 use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::SinkName;
-use tidewire_core::sink::{DeadLetter, SinkHandle};
+use tidewire_core::sink::{DeadLetter, SinkHandle, SinkRole};
 use tidewire_core::tree::{LastWrite, Tree};
 
 use crate::cluster::handle::Cluster;
@@ -29,16 +29,28 @@ impl Cluster {
                 Ok(letters) if letters.count() > 0 => letters.list().await?,
                 _ => Vec::new(),
             };
+            let ownership = handle.as_ref().and_then(SinkHandle::ownership);
+            let delivers_here = ownership.as_ref().is_none_or(|ownership| ownership.role == SinkRole::Owner);
+            // After a takeover, the progress also covers the writes that the former owner delivered.
+            let progress = handle.as_ref().and_then(SinkHandle::owner_progress);
+            let owner_has_passed =
+                progress.and_then(|progress| progress.has_passed(write.version, write.dot));
             let (state, reason) = if handle.as_ref().is_some_and(|handle| !handle.wants(key)) {
                 (DeliveryState::LeftOut, None)
             } else if let Some(letter) = letters.into_iter().find(|letter| holds(letter, key, write)) {
                 (DeliveryState::SetAside, Some(letter.error))
-            } else if self.sink_has_passed(tree, &name, handle.as_ref(), write)? {
+            } else if owner_has_passed == Some(true)
+                || delivers_here && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
+            {
                 (DeliveryState::Passed, None)
+            } else if delivers_here || owner_has_passed.is_some() {
+                (DeliveryState::Pending, why_pending(&sink, handle.as_ref()))
             } else {
-                (DeliveryState::Pending, why_pending(&sink))
+                (DeliveryState::Unknown, sink.reason.clone())
             };
-            traces.push(DeliveryTrace { name: sink.name, state, reason, owner: None });
+            let standby_of = ownership.filter(|ownership| ownership.role == SinkRole::Standby);
+            let owner = standby_of.map(|ownership| ownership.owner.site.to_string());
+            traces.push(DeliveryTrace { name: sink.name, state, reason, owner });
         }
         Ok(traces)
     }
@@ -68,9 +80,16 @@ fn holds(letter: &DeadLetter, key: &[u8], write: &LastWrite) -> bool {
     has_key && letter.version == write.version
 }
 
-fn why_pending(sink: &SinkStatus) -> Option<String> {
-    let is_working = matches!(sink.state.as_str(), "running" | "caught_up");
-    sink.reason
-        .clone()
-        .or_else(|| (!is_working).then(|| format!("the sink is {}", sink.state.replace('_', " "))))
+fn why_pending(sink: &SinkStatus, handle: Option<&SinkHandle>) -> Option<String> {
+    if sink.reason.is_some() {
+        return sink.reason.clone();
+    }
+    if let Some(handle) = handle.filter(|handle| handle.replica_wait().is_some()) {
+        return Some(format!(
+            "the sink is waiting until {} sites have its next write",
+            handle.min_replicas()
+        ));
+    }
+    let is_working = matches!(sink.state.as_str(), "running" | "caught_up" | "standby");
+    (!is_working).then(|| format!("the sink is {}", sink.state.replace('_', " ")))
 }

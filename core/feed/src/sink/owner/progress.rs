@@ -89,6 +89,15 @@ impl SinkProgress {
         self.covers_span(&Span::of_dot(dot))
     }
 
+    /// Like [`covers`](Self::covers), for a write whose dot may be unknown. Returns `None` if the progress cannot tell.
+    pub fn has_passed(&self, version: Version, dot: Option<Dot>) -> Option<bool> {
+        match dot {
+            _ if self.is_incomplete => None,
+            Some(dot) => Some(self.covers(dot)),
+            None => self.covers_version(version).then_some(true),
+        }
+    }
+
     pub(super) fn covers_span(&self, span: &Span) -> bool {
         span.end <= self.passed(span.origin, span.partition)
             && !self.unsettled.iter().any(|unsettled| unsettled.overlaps(span))
