@@ -167,3 +167,21 @@ fn a_missing_wake_stream_shows_in_health_and_one_on_another_site_is_announced_to
         assert_eq!(world.tree(2).stream("wake").existing().expect("it exists").last.number, 2);
     });
 }
+
+#[test]
+fn a_worker_that_cannot_reach_the_home_shows_in_health() {
+    virtual_time(async {
+        let world = world_with(4, ConsumerOptions::new(Source::stream("s"))).await;
+        world.isolate(0);
+        let (tree, cluster) = (world.tree(1), world.sites[1].cluster().expect("it runs"));
+        tree.consume("c", Source::stream("s"), |_, _| async { Outcome::Ack }).await.expect("it starts");
+        let is_reported =
+            || cluster.status().health.reasons.iter().any(|it| it.contains("consumer c of tree t"));
+        sleep(Duration::from_secs(55)).await;
+        assert!(is_reported(), "{:?}", cluster.status().health);
+        world.network.heal_all();
+        sleep(Duration::from_secs(60)).await;
+        assert!(!is_reported(), "{:?}", cluster.status().health);
+        assert!(!tree.consumer("c").stream("s").expect("readable").is_pending);
+    });
+}

@@ -241,13 +241,13 @@ fn stalled_sink(sink: &SinkStatus, waited: Duration) -> Option<String> {
     ))
 }
 
-/// Describes the consumers whose background work keeps failing, for example because a wake stream is missing.
+/// Describes the consumers whose home cannot be reached, or whose background work keeps failing.
 fn failing_consumers(tree: &Tree) -> Vec<String> {
     let tree_name = &tree.identity().tree;
     let describe = |(name, waited, error): (String, Duration, String)| {
         format!(
-            "consumer {name} of tree {tree_name} could not be updated for {} s: {error}; the node retries every \
-             second, and `tidewire consumers show {name} --tree {tree_name}` shows the pending streams",
+            "consumer {name} of tree {tree_name} has been stuck for {} s: {error}; see also `tidewire consumers \
+             show {name} --tree {tree_name}`",
             waited.as_secs()
         )
     };

@@ -13,7 +13,7 @@ use super::keys::{self, Part};
 use super::metrics::{ConsumerGauges, ConsumerMetrics};
 use super::records::Placement;
 use super::sharing::StreamLease;
-use super::stalls::WorkerActivity;
+use super::stalls::{ForwardingFailures, WorkerActivity};
 use crate::id::{SeedNumber, TreeName};
 use crate::latest::Latest;
 use crate::record::{Group, Kind};
@@ -135,6 +135,7 @@ pub(in crate::tree) struct Consumers {
     /// The slots of the consumers that exist. Only these are kept without a handle, and follow their streams.
     pub(super) existing: Mutex<BTreeMap<Arc<str>, Arc<Slot>>>,
     pub(super) activity: WorkerActivity,
+    pub(super) unforwarded: ForwardingFailures,
     /// Whether any consumer was used. Until then, applied records are not inspected.
     is_used: AtomicBool,
     /// The consumers that the background task has to visit.
@@ -155,6 +156,7 @@ impl Consumers {
             by_name: Mutex::default(),
             existing: Mutex::default(),
             activity: WorkerActivity::default(),
+            unforwarded: ForwardingFailures::default(),
             is_used: AtomicBool::new(false),
             due: Mutex::default(),
             stirred: Latest::new(0),

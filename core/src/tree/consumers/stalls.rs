@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::handle::{Consumer, ConsumerState};
 use super::pending::Next;
+use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 
 /// A consumer that has completed an item this recently is not examined.
@@ -17,6 +18,9 @@ const EXAMINED_AFTER: Duration = Duration::from_secs(5);
 const RETURNS_WITHIN: Duration = Duration::from_secs(15);
 /// A consumer is no longer tracked after this long without a lease. It exceeds the longest lease.
 const ABANDONED_AFTER: Duration = Duration::from_mins(11);
+
+/// A worker whose call could not be forwarded counts as active for this long. It exceeds the time limit of a call.
+const RETRIES_WITHIN: Duration = Duration::from_secs(30);
 
 /// The first and the last activity of workers since a consumer last completed an item.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +43,32 @@ impl WorkerActivity {
     /// Records that a consumer has completed an item, or has none to complete.
     pub(super) fn clear(&self, name: &str) {
         self.0.lock().remove(name);
+    }
+}
+
+/// The consumers whose workers on this site cannot reach the home, with the latest error.
+#[derive(Debug, Default)]
+pub(super) struct ForwardingFailures(Mutex<BTreeMap<Arc<str>, (Activity, String)>>);
+
+impl ForwardingFailures {
+    /// Records the result of a worker's call to the consumer's home.
+    pub(super) fn note(&self, name: &Arc<str>, error: Option<&Error>) {
+        let (mut failures, now) = (self.0.lock(), Instant::now());
+        let earlier = failures.remove(name).filter(|(activity, _)| activity.last.elapsed() < RETRIES_WITHIN);
+        if let Some(error) = error.filter(|error| error.kind() == ErrorKind::Unavailable) {
+            let first = earlier.map_or(now, |(activity, _)| activity.first);
+            failures.insert(name.clone(), (Activity { first, last: now }, error.to_string()));
+        }
+    }
+
+    /// Returns the name, the time since the first failure and the error of each consumer whose workers keep trying.
+    fn current(&self) -> Vec<(String, Duration, String)> {
+        let mut failures = self.0.lock();
+        failures.retain(|_, (activity, _)| activity.last.elapsed() < RETRIES_WITHIN);
+        failures
+            .iter()
+            .map(|(name, (activity, error))| (name.to_string(), activity.first.elapsed(), error.clone()))
+            .collect()
     }
 }
 
@@ -68,17 +98,26 @@ impl Tree {
     }
 
     /// Returns the name, the time since the first failure and the error of each consumer whose background work, such as
-    /// announcing a lease, has been failing for `after`.
+    /// announcing a lease, has been failing for `after`, or whose workers could not get its items from the home for
+    /// that long.
     ///
     /// Call it every few seconds. It also starts the background task on a site that received its first consumer from a
     /// peer, so that the task is running when a consumer moves here.
     #[doc(hidden)]
     pub fn failing_consumers(&self, after: Duration) -> Vec<(String, Duration, String)> {
         self.announce_again();
-        let failing = self.0.consumers.failing.lock();
-        let failing =
-            failing.iter().map(|(name, (since, error))| (name.to_string(), since.elapsed(), error.clone()));
-        failing.filter(|(_, waited, _)| *waited >= after).collect()
+        let mut failing = self.0.consumers.unforwarded.current();
+        failing.retain(|(name, ..)| {
+            let consumer = self.consumer(name.as_str());
+            let has_work =
+                || consumer.describe().ok().flatten().is_some_and(|it| it.state != ConsumerState::Idle);
+            consumer.remote_home().is_some() && has_work()
+        });
+        for (name, (since, error)) in &*self.0.consumers.failing.lock() {
+            failing.push((name.to_string(), since.elapsed(), error.clone()));
+        }
+        failing.retain(|(_, waited, _)| *waited >= after);
+        failing
     }
 }
 

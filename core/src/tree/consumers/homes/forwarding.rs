@@ -137,6 +137,16 @@ impl Tree {
 
 impl RemoteHome<'_> {
     pub(in crate::tree::consumers) async fn claim(&self, worker: &str) -> Result<Claimed, Error> {
+        self.noted(self.try_claim(worker).await)
+    }
+
+    /// Records the result of a worker's call, for the site's health.
+    fn noted<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        self.consumer.tree.0.consumers.unforwarded.note(&self.consumer.name, result.as_ref().err());
+        result
+    }
+
+    async fn try_claim(&self, worker: &str) -> Result<Claimed, Error> {
         let own = &self.consumer.tree.identity().cluster;
         let reply = self.send(Call::new(Action::Claim, &remote_worker(worker, own.as_str()))).await?;
         if reply.item.is_some() && !self.may_deliver(reply.lease, &reply).await {
@@ -155,7 +165,7 @@ impl RemoteHome<'_> {
     /// Sends a call that reports the outcome of an item, and returns the next item.
     pub(in crate::tree::consumers) async fn settle(&self, call: Call) -> Result<Option<Delivery>, Error> {
         let epoch = call.lease;
-        let reply = self.send(call).await?;
+        let reply = self.noted(self.send(call).await)?;
         if self.may_deliver(epoch, &reply).await { reply.into_delivery() } else { Ok(None) }
     }
 
