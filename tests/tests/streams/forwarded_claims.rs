@@ -130,24 +130,26 @@ fn handlers_on_all_sites_have_each_effect_once_while_the_consumer_moves() {
 
 #[test]
 fn a_slow_handler_on_another_site_keeps_its_lease() {
-    virtual_time(async {
-        let options = ConsumerOptions { lease_millis: 1_000, ..ConsumerOptions::new(Source::stream("s")) };
-        let (world, runs) = (world_with(2, options).await, Arc::new(AtomicU64::new(0)));
-        for at in [1, 2] {
-            let (tree, runs) = (world.tree(at), runs.clone());
-            let handling = tree.consume("c", Source::stream("s"), move |_, _| {
-                runs.fetch_add(1, Ordering::Relaxed);
-                async {
-                    sleep(Duration::from_secs(5)).await;
-                    Outcome::Ack
-                }
-            });
-            handling.await.expect("it starts");
-        }
-        sleep(Duration::from_secs(8)).await;
-        assert_eq!(runs.load(Ordering::Relaxed), 1);
-        assert!(!world.tree(0).consumer("c").stream("s").expect("readable").is_pending);
-    });
+    for source in [Source::stream("s"), Source::stream("s").shared()] {
+        virtual_time(async {
+            let options = ConsumerOptions { lease_millis: 1_000, ..ConsumerOptions::new(source.clone()) };
+            let (world, runs) = (world_with(2, options).await, Arc::new(AtomicU64::new(0)));
+            for at in [1, 2] {
+                let (tree, runs) = (world.tree(at), runs.clone());
+                let handling = tree.consume("c", source.clone(), move |_, _| {
+                    runs.fetch_add(1, Ordering::Relaxed);
+                    async {
+                        sleep(Duration::from_secs(5)).await;
+                        Outcome::Ack
+                    }
+                });
+                handling.await.expect("it starts");
+            }
+            sleep(Duration::from_secs(8)).await;
+            assert_eq!(runs.load(Ordering::Relaxed), 1);
+            assert!(!world.tree(0).consumer("c").stream("s").expect("readable").is_pending);
+        });
+    }
 }
 
 #[test]
