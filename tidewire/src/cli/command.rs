@@ -52,7 +52,7 @@ pub(super) struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run three local sites, cut a link, kill a site, and check that their data matches
+    /// Run three local sites through a cut link, a crash and a lost site, and check their data
     Demo(DemoArgs),
     /// Run the server for one site
     Serve(ServeArgs),

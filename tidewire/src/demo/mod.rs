@@ -1,12 +1,14 @@
-//! `tidewire demo`: three sites in this process accept writes while a link is cut and one site is killed. At the end they
-//! must hold the same data.
+//! `tidewire demo`: three sites in this process accept writes while a link is cut and one site is killed. Then another
+//! is lost, retired and replaced. At the end, all must hold the same data.
 //!
-//! `script` runs the demo and `board` prints it. The text comes from pure functions in `story`, `table` and `summary`.
+//! `script` and `site_loss` run the demo and `board` prints it. The text comes from pure functions in `story`, `table`
+//! and `summary`.
 
 mod board;
 mod failure;
 mod layout;
 mod script;
+mod site_loss;
 mod stall;
 mod story;
 mod summary;

@@ -11,6 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::board::Board;
 use super::failure::DemoFailure;
+use super::site_loss::SiteLoss;
 use super::stall::StallDetector;
 use super::story::{self, StoryEvent};
 use super::summary::{self, Measurements};
@@ -95,7 +96,7 @@ pub(super) async fn play(
         started,
         last_entry: started,
     };
-    let passed = demo.play(seed).await?;
+    let passed = demo.play(seed, dir).await?;
     demo.tasks.join().await;
     for site in &mut demo.sites {
         site.shutdown().await?;
@@ -105,7 +106,7 @@ pub(super) async fn play(
 }
 
 impl Demo<'_> {
-    async fn play(&mut self, seed: u64) -> Result<bool, DemoFailure> {
+    async fn play(&mut self, seed: u64, dir: &Path) -> Result<bool, DemoFailure> {
         self.tell(&StoryEvent::SitesStarted { sites: NAMES })?;
         if let Some(topic) = self.topic.clone() {
             topic.feed_from(&self.sites[KILLED]).await?;
@@ -122,9 +123,14 @@ impl Demo<'_> {
             writers.start(&self.tasks, &self.probes, work);
         }
 
-        let checks = self.run_schedule(total).await?;
+        let mut checks = self.run_schedule(total).await?;
         let measurements = self.measure(seed, fingerprint, writing_since.elapsed());
         self.board.remove_table();
+        if checks.passed() {
+            self.tell(&StoryEvent::SitesAgree)?;
+            let loss = SiteLoss { board: self.board, started: self.started, dir, sites: &mut self.sites };
+            checks = loss.play(&checks).await?;
+        }
         let mut topic_check = None;
         if let Some(topic) = self.topic.clone() {
             if checks.passed() {

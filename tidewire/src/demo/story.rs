@@ -17,6 +17,11 @@ pub(super) enum StoryEvent<'a> {
     SiteRestarted { site: &'a str, behind: u64, has_sink: bool },
     CaughtUp { sites: &'a [&'a str], took: Duration },
     WritesFinished { total: u64 },
+    SitesAgree,
+    LastWrites { site: &'a str, writes: u64, copy: &'a str, cut_off: &'a str },
+    SiteLost { site: &'a str },
+    SiteRetired { site: &'a str, heir: &'a str },
+    SiteReplaced { site: &'a str, took: Duration },
     SinkCaughtUp,
     ReadingTopic,
     StillRunning { accepted: u64, total: u64, backlog: u64 },
@@ -28,7 +33,7 @@ pub(super) fn introduction(dir: &Path) -> Vec<Paragraph> {
     vec![
         Paragraph::plain(
             "Tidewire replicates a key-value store between sites, and every site accepts writes. This demo \
-             writes to three sites, cuts a link and kills a site, then checks that all three hold the same data.",
+             writes to three sites, cuts a link, kills a site and replaces a lost one, then checks the data.",
         ),
         Paragraph::blank(),
         Paragraph::plain(format!(
@@ -81,6 +86,23 @@ fn describe(event: &StoryEvent<'_>) -> String {
         StoryEvent::WritesFinished { total } => {
             format!("Finished all {}. Waiting for the last ones to be delivered.", count(total, "write"))
         }
+        StoryEvent::SitesAgree => "The three sites agree. Next, one of them is lost permanently.".to_owned(),
+        StoryEvent::LastWrites { site, writes, copy, cut_off } => format!(
+            "{site} made {} with two replicas. {copy} has them, but {cut_off} was cut off.",
+            count(writes, "write")
+        ),
+        StoryEvent::SiteLost { site } => {
+            format!("Lost {site} without warning. It was also the home of a stream.")
+        }
+        StoryEvent::SiteRetired { site, heir } => {
+            format!("Retired {site}. The survivors shared its last writes, and {heir} took the stream.")
+        }
+        StoryEvent::SiteReplaced { site, took } => {
+            format!(
+                "Added the empty site {site}. It fetched the data and was ready after {}.",
+                duration(took)
+            )
+        }
         StoryEvent::SinkCaughtUp => "The sink caught up: Kafka has confirmed every change.".to_owned(),
         StoryEvent::ReadingTopic => "Reading the topic back from Kafka to check it.".to_owned(),
         StoryEvent::StillRunning { accepted, total, backlog } => format!(
@@ -110,6 +132,11 @@ mod tests {
             StoryEvent::SiteRestarted { site, behind: figure, has_sink: true },
             StoryEvent::CaughtUp { sites: &["eu-west", "us-east"], took },
             StoryEvent::WritesFinished { total: figure },
+            StoryEvent::SitesAgree,
+            StoryEvent::LastWrites { site: "us-east", writes: figure, copy: "eu-west", cut_off: site },
+            StoryEvent::SiteLost { site },
+            StoryEvent::SiteRetired { site, heir: "eu-west" },
+            StoryEvent::SiteReplaced { site, took },
             StoryEvent::SinkCaughtUp,
             StoryEvent::ReadingTopic,
             StoryEvent::StillRunning { accepted: figure, total: figure, backlog: figure },

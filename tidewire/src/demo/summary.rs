@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::layout::{Paragraph, count, duration, number};
-use super::verdict::{Checks, TopicCheck};
+use super::verdict::{Checks, LossChecks, TopicCheck};
 
 /// The figures of one run.
 #[derive(Debug)]
@@ -84,12 +84,36 @@ pub(super) fn verified(checks: &Checks) -> Vec<Paragraph> {
         let text = format!("{}, checksum {:032x}", count(site.keys, "key"), site.digest);
         Paragraph::labelled(format!("{:10}{:<10}", "", site.name), text)
     }));
+    paragraphs.extend(checks.loss.iter().flat_map(loss_verified));
     if checks.sink_behind > 0 {
         let behind = count(checks.sink_behind, "change");
         paragraphs
             .push(check(false, format!("The Kafka sink is {behind} behind. Check the --kafka address.")));
     }
     paragraphs
+}
+
+fn loss_verified(loss: &LossChecks) -> [Paragraph; 3] {
+    let LossChecks { lost, heir, replacement, .. } = loss;
+    let survived = format!(
+        "{} of the last {} of {lost} survived, and are on every site.",
+        number(loss.survived),
+        count(loss.written, "write")
+    );
+    let handed_over = if loss.handed_over {
+        format!("{lost} is retired, and its stream continues on {heir}.")
+    } else {
+        format!("{heir} did not take over from {lost}.")
+    };
+    let health = match &loss.health_problem {
+        None => format!("{replacement} has replaced {lost}, and every site is ready and healthy."),
+        Some(problem) => format!("A site is not ready or not healthy. {problem}"),
+    };
+    [
+        check(loss.survived == loss.written, survived),
+        check(loss.handed_over, handed_over),
+        check(loss.health_problem.is_none(), health),
+    ]
 }
 
 /// The check of the Kafka topic against the site that feeds it.
@@ -102,7 +126,7 @@ pub(super) fn topic_verified(topic: &TopicCheck, site: &str) -> Paragraph {
 /// The last line of the demo.
 pub(super) fn conclusion(passed: bool) -> [Paragraph; 2] {
     let text = if passed {
-        "The demo passed: the sites agree despite a cut link and a killed site."
+        "The demo passed: the sites agree despite a cut link, a killed site and a lost site."
     } else {
         "The demo failed: see the checks marked FAILED."
     };
@@ -119,9 +143,33 @@ mod tests {
     use crate::demo::layout::{MAX_WIDTH, assert_fits, render};
     use crate::demo::verdict::SiteDigest;
 
+    fn replaced() -> LossChecks {
+        LossChecks {
+            lost: "d",
+            heir: "a",
+            replacement: "b",
+            written: 9,
+            survived: 9,
+            handed_over: true,
+            health_problem: None,
+        }
+    }
+
+    fn after(loss: LossChecks) -> Checks {
+        Checks { loss: Some(loss), ..passing() }
+    }
+
     fn passing() -> Checks {
         let digests = ["a", "b", "c"].map(|name| SiteDigest { name, digest: 0xab, keys: 4_200 }).into();
-        Checks { accepted: 900, total: 900, undelivered: 0, sink_behind: 0, digests, difference: None }
+        Checks {
+            accepted: 900,
+            total: 900,
+            undelivered: 0,
+            sink_behind: 0,
+            digests,
+            difference: None,
+            loss: Some(replaced()),
+        }
     }
 
     fn measurements(figure: u64, time: Duration) -> Measurements {
@@ -147,6 +195,9 @@ Checks
           a         4,200 keys, checksum 000000000000000000000000000000ab
           b         4,200 keys, checksum 000000000000000000000000000000ab
           c         4,200 keys, checksum 000000000000000000000000000000ab
+  ok      9 of the last 9 writes of d survived, and are on every site.
+  ok      d is retired, and its stream continues on a.
+  ok      b has replaced d, and every site is ready and healthy.
 ";
         assert!(passing().passed());
         assert_eq!(render(&verified(&passing()), MAX_WIDTH), expected);
@@ -161,6 +212,9 @@ Checks
             (Checks { undelivered: 5, ..passing() }, "links are 5 writes behind"),
             (Checks { sink_behind: 1, ..passing() }, "sink is 1 change behind"),
             (different, "different data: key 7"),
+            (after(LossChecks { survived: 8, ..replaced() }), "8 of the last 9 writes"),
+            (after(LossChecks { handed_over: false, ..replaced() }), "a did not take over from d"),
+            (after(LossChecks { health_problem: Some("b: stuck".to_owned()), ..replaced() }), "b: stuck"),
         ] {
             let text = render(&verified(&checks), MAX_WIDTH);
             let failed: Vec<&str> = text.lines().filter(|line| line.contains("FAILED")).collect();
@@ -197,6 +251,7 @@ Checks
             sink_behind: most,
             digests,
             difference,
+            loss: Some(LossChecks { written: most, health_problem: Some("p".repeat(1_000)), ..replaced() }),
         }));
         for passed in [true, false] {
             let topic = TopicCheck { matches: passed, keys: most, messages: most };

@@ -29,6 +29,29 @@ pub(super) struct Checks {
     pub(super) digests: Vec<SiteDigest>,
     /// The first key that differs, if the digests do.
     pub(super) difference: Option<String>,
+    /// `None` until a site has been lost, which happens only if the other checks have passed once.
+    pub(super) loss: Option<LossChecks>,
+}
+
+/// What became of the data and the work of the lost site.
+#[derive(Debug)]
+pub(super) struct LossChecks {
+    pub(super) lost: &'static str,
+    pub(super) heir: &'static str,
+    pub(super) replacement: &'static str,
+    /// The last writes of the lost site, and how many of them were confirmed by two sites and are on every site now.
+    pub(super) written: u64,
+    pub(super) survived: u64,
+    /// Whether the retirement is complete, and the heir has appended to the stream of the lost site.
+    pub(super) handed_over: bool,
+    /// Why a site is not ready or not healthy, if there is such a site.
+    pub(super) health_problem: Option<String>,
+}
+
+impl LossChecks {
+    fn passed(&self) -> bool {
+        self.survived == self.written && self.handed_over && self.health_problem.is_none()
+    }
 }
 
 /// The result of comparing the Kafka topic with the site that feeds it.
@@ -58,8 +81,15 @@ impl Checks {
             let digest = site.tree()?.digest();
             Some(SiteDigest { name: site.name(), digest: digest.digest, keys: digest.entries })
         });
-        let mut checks =
-            Self { accepted, total, undelivered, sink_behind, digests: digests.collect(), difference: None };
+        let mut checks = Self {
+            accepted,
+            total,
+            undelivered,
+            sink_behind,
+            digests: digests.collect(),
+            difference: None,
+            loss: None,
+        };
         if !checks.same_data() {
             checks.difference = first_difference(sites);
         }
@@ -71,9 +101,10 @@ impl Checks {
         self.digests.windows(2).all(|pair| (pair[0].digest, pair[0].keys) == (pair[1].digest, pair[1].keys))
     }
 
-    /// Whether every write was accepted and delivered, and the sites agree.
+    /// Whether every write was accepted and delivered, the sites agree, and a lost site has been replaced.
     pub(super) fn passed(&self) -> bool {
-        self.accepted == self.total && self.undelivered == 0 && self.sink_behind == 0 && self.same_data()
+        let is_delivered = self.accepted == self.total && self.undelivered == 0 && self.sink_behind == 0;
+        is_delivered && self.same_data() && self.loss.as_ref().is_none_or(LossChecks::passed)
     }
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct LocalSite {
     consistency: Consistency,
     /// The TLS files for links, or `None` for plaintext.
     tls: Option<TlsFiles>,
+    /// The peers in its configuration.
+    peers: Vec<Peer>,
     address: String,
     transport: CuttableTransport,
     cluster: Option<Cluster>,
@@ -37,9 +39,14 @@ impl LocalSite {
         Self::start_with(name, dir, Consistency::default()).await
     }
 
+    /// Starts an empty site that is not ready until it has caught up with `peers`.
+    pub(crate) async fn join(name: &'static str, dir: &Path, peers: Vec<Peer>) -> Result<Self, Error> {
+        Self::begin(name, dir, Consistency::default(), None, peers).await
+    }
+
     /// Starts a site whose links use TLS.
     pub(crate) async fn start_secured(name: &'static str, dir: &Path, tls: TlsFiles) -> Result<Self, Error> {
-        Self::begin(name, dir, Consistency::default(), Some(tls)).await
+        Self::begin(name, dir, Consistency::default(), Some(tls), Vec::new()).await
     }
 
     /// Starts a site with the given consistency.
@@ -48,7 +55,7 @@ impl LocalSite {
         dir: &Path,
         consistency: Consistency,
     ) -> Result<Self, Error> {
-        Self::begin(name, dir, consistency, None).await
+        Self::begin(name, dir, consistency, None, Vec::new()).await
     }
 
     async fn begin(
@@ -56,6 +63,7 @@ impl LocalSite {
         dir: &Path,
         consistency: Consistency,
         tls: Option<TlsFiles>,
+        peers: Vec<Peer>,
     ) -> Result<Self, Error> {
         let mut site = Self {
             name,
@@ -64,6 +72,7 @@ impl LocalSite {
             address: "127.0.0.1:0".to_owned(),
             transport: transport("127.0.0.1:0", tls.as_ref())?,
             tls,
+            peers,
             cluster: None,
             tree: None,
         };
@@ -75,6 +84,7 @@ impl LocalSite {
     pub(crate) async fn open(&mut self) -> Result<(), Error> {
         let mut config = ClusterConfig::new(self.name, self.dir.clone());
         config.trees = vec![TreeConfig { consistency: self.consistency, ..TreeConfig::new(TREE) }];
+        config.peers.clone_from(&self.peers);
         self.transport = transport(&self.address, self.tls.as_ref())?;
         let cluster = Cluster::builder(config).transport(Arc::new(self.transport.clone())).open().await?;
         self.address = cluster
