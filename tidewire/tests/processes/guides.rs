@@ -29,7 +29,7 @@ fn checkout() -> PathBuf {
 
 fn steps(guide: &str) -> Vec<Step> {
     let mut page = std::fs::read_to_string(checkout().join("docs/guides").join(guide)).expect("the guide");
-    for port in [7400, 7401, 7410, 7411, 9092] {
+    for port in [7400, 7401, 7410, 7411, 7420, 7421, 7430, 7431, 9092] {
         let free = free_port();
         page = page.replace(&format!(":{port}"), &format!(":{free}"));
         page = page.replace(&format!("--port {port}"), &format!("--port {free}"));
@@ -134,6 +134,11 @@ fn follow(guide: &str, seconds: u64) {
 #[test]
 fn the_guide_to_two_sites_works() {
     follow("two-sites.md", 60);
+}
+
+#[test]
+fn the_guide_to_losing_a_site_works() {
+    follow("losing-a-site.md", 60);
 }
 
 #[test]
