@@ -55,9 +55,15 @@ impl Api {
 
     /// A POST with headers and a body: status and response.
     pub(super) fn post(&self, path: &str, headers: &[(&str, &str)], body: &str) -> (u16, String) {
-        let request = self.agent.post(format!("{}{path}", self.base));
+        self.send("POST", path, headers, body).expect("the server answers")
+    }
+
+    /// A PUT or POST with headers and a body, to a server that may be down.
+    pub(super) fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
+        let url = format!("{}{path}", self.base);
+        let request = if method == "PUT" { self.agent.put(url) } else { self.agent.post(url) };
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        answer(request.send(body)).expect("the server answers")
+        answer(request.send(body))
     }
 
     pub(super) fn put(&self, key: &str, value: &[u8]) -> Answer {

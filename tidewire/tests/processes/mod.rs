@@ -67,9 +67,14 @@ fn sized(plain: usize, full: usize) -> usize {
     if std::env::var("TIDEWIRE_ACCEPTANCE").is_ok_and(|wanted| wanted == "full") { full } else { plain }
 }
 
+/// The seed that the environment gives, or 1.
+fn seed() -> u64 {
+    std::env::var("TIDEWIRE_SEED").ok().map_or(1, |text| text.parse().expect("a number"))
+}
+
 /// The random choices of a test, from a seed that is printed.
 fn random(claim: &str) -> Random {
-    let seed = std::env::var("TIDEWIRE_SEED").ok().map_or(1, |text| text.parse().expect("a number"));
+    let seed = seed();
     println!("{claim}: TIDEWIRE_SEED={seed}");
     Random::from_seed(seed)
 }

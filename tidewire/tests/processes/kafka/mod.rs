@@ -5,6 +5,7 @@ mod once;
 mod python;
 mod relay;
 mod replaced;
+mod site_loss;
 mod takeover;
 mod topic;
 

@@ -1,4 +1,4 @@
-//! [`Relay`]: stands between a server and the broker, and breaks their connections.
+//! [`Relay`]: stands between a server and the broker or a peer, and breaks their connections.
 #![expect(clippy::disallowed_methods, reason = "real connections need threads, and the ports are in a file")]
 
 use std::io;
@@ -12,7 +12,7 @@ use super::super::pause;
 /// The connections that are open, each from both ends.
 type Open = Arc<Mutex<Vec<TcpStream>>>;
 
-/// Hands on what a server and the broker say to each other, through the listener that the broker has for this.
+/// Forwards TCP connections. Dropping it closes them.
 pub(super) struct Relay {
     pub(super) address: String,
     open: Open,
@@ -22,11 +22,15 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    /// For the broker that keeps everything in this folder.
+    /// Forwards to the broker that keeps its files in `dir`, through the listener that the broker has for this.
     pub(super) fn to(dir: &str) -> Self {
         let ports = std::fs::read_to_string(format!("{dir}/relay")).expect("scripts/kafka has written it");
         let (broker, own) = ports.trim().split_once(' ').expect("two ports");
-        let (broker, address) = (format!("127.0.0.1:{broker}"), format!("127.0.0.1:{own}"));
+        Self::between(format!("127.0.0.1:{own}"), format!("127.0.0.1:{broker}"))
+    }
+
+    /// Listens on `address` and forwards to `target`.
+    pub(super) fn between(address: String, target: String) -> Self {
         let listener = TcpListener::bind(&address).expect("a free port");
         let (open, is_cut, ends) =
             (Open::default(), Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
@@ -36,9 +40,9 @@ impl Relay {
                 if over.load(Ordering::Acquire) {
                     return;
                 }
-                // A broker that is away looks like a cut.
+                // A target that is away looks like a cut.
                 if let Some(server) =
-                    TcpStream::connect(&broker).ok().filter(|_| !cut.load(Ordering::Acquire))
+                    TcpStream::connect(&target).ok().filter(|_| !cut.load(Ordering::Acquire))
                 {
                     connect(&client, &server, &conns);
                 }

@@ -30,6 +30,7 @@ impl Topic {
             .set("bootstrap.servers", brokers)
             .set("group.id", "claims")
             .set("enable.auto.commit", "false")
+            .set("isolation.level", "read_committed")
             .set("fetch.wait.max.ms", "100")
             .create()
             .expect("a consumer");
