@@ -109,7 +109,7 @@ impl Cluster {
         let (found, mut names) = (self.tree_of_consumers(tree)?, Vec::new());
         // Streams can move to a site of version 0.2. Their consumers then stay here, and keep working.
         let obstacle = to.and_then(|to| found.check_consumer_support(to).err());
-        for prefix in Tree::stream_prefixes(prefix) {
+        for prefix in super::stream_homes::prefixes_to_change(&found, prefix)? {
             match (to, &obstacle) {
                 (None, _) => names.extend(self.take_consumers_over(tree, prefix).await?),
                 (Some(to), None) => names.extend(self.move_consumers(tree, prefix, to).await?),
