@@ -57,14 +57,18 @@ pub(crate) struct Gaps {
     after: Duration,
     /// Whether the site has a new data directory that has not caught up yet.
     site_is_new: bool,
+    /// Whether the tree had no records at all when it was opened.
+    opened_empty: bool,
     rules: OriginRules,
     sources: BTreeMap<ClusterId, Source>,
     open: BTreeMap<OriginTag, Gap>,
 }
 
 impl Gaps {
-    pub(crate) fn new(after: Duration) -> Self {
-        Self { after, ..Self::default() }
+    /// Creates the table for a tree that was opened with the records in `here`.
+    pub(crate) fn new(after: Duration, here: &Watermarks) -> Self {
+        let opened_empty = here.iter().all(|(_, marks)| marks.covered() == 0);
+        Self { after, opened_empty, ..Self::default() }
     }
 
     pub(crate) fn set_site_is_new(&mut self, is_new: bool) {
@@ -96,7 +100,7 @@ impl Gaps {
         if !self.rules.senders.contains(&peer.tag()) {
             return;
         }
-        let fills_tree = self.site_is_new || !has_received;
+        let fills_tree = self.site_is_new || self.opened_empty && !has_received;
         let source = self.sources.entry(peer.clone()).or_insert_with(|| Source::new(fills_tree));
         (source.terms, source.disconnected_at) = (terms, None);
     }

@@ -31,7 +31,8 @@ fn having(records: u64) -> Progress {
 
 /// A table in which the peer `relay` has announced 10 records of `lost`.
 fn announced(rules: OriginRules, on_demand: bool, is_new: bool) -> (Gaps, Instant) {
-    let (mut gaps, now, nothing) = (Gaps::new(5 * SECOND), Instant::now(), Watermarks::default());
+    let (now, nothing) = (Instant::now(), Watermarks::default());
+    let mut gaps = Gaps::new(5 * SECOND, &nothing);
     gaps.set_rules(rules, &nothing, now);
     let terms = SourceTerms { is_complete: true, can_seed: true, on_demand, ..SourceTerms::default() };
     gaps.connected(&id("relay"), terms, !is_new);

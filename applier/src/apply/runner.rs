@@ -77,7 +77,7 @@ impl Applier {
         let shared = Arc::new(Shared {
             target,
             budget: Budget::new(settings.buffer_bytes, settings.max_page_bytes as u64),
-            gaps: Mutex::new(Gaps::new(settings.relay_after)),
+            gaps: Mutex::new(Gaps::new(settings.relay_after, &view.progress.watermarks)),
             settings,
             metrics: metrics.clone(),
             origins: Mutex::default(),

@@ -135,6 +135,8 @@ fn writes_from_the_future_reach_the_peers_once_every_site_has_accepted_them_and_
     virtual_time(async {
         let mut world = right_clocks(8, 2).await;
         // Alone it cuts nobody off, so nobody stops it.
+        // A new site would stay unready while it refuses its peer, so let both catch up first.
+        tokio::time::sleep(SECOND).await;
         world.sites[0].stop().await;
         let (b, month) = (world.sites[1].id().clone(), 30 * 24 * 3_600_000);
         world.sites[0].alone();
