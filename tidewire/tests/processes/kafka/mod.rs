@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use broker::Broker;
 use serde_json::{Value, json};
+use tidewire_core::id::{ClusterId, OriginTag};
 use topic::{Message, Topic, second_opinion};
 
 use super::api::Api;
@@ -164,13 +165,14 @@ fn needs_kafka_kills_of_the_server_and_the_broker_lose_and_reorder_nothing() {
     check_partitions(&broker, &name, &messages);
 }
 
-/// After dropping repeated dots each key's clock readings rise.
+/// Checks that the versions of each key rise. Writes from different sites can have the same timestamp.
 fn check_order(fresh: &[&Message]) {
-    let mut last: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut last: BTreeMap<&str, (u64, OriginTag)> = BTreeMap::new();
     for message in fresh {
         let hlc: u64 = message.headers["tw-hlc"].parse().expect("a number");
-        let before = last.insert(&message.key, hlc);
-        assert!(before.is_none_or(|before| before < hlc), "{message:?} comes after {before:?}");
+        let version = (hlc, ClusterId::new(&message.headers["tw-origin"]).expect("a site").tag());
+        let before = last.insert(&message.key, version);
+        assert!(before.is_none_or(|before| before < version), "{message:?} comes after {before:?}");
     }
 }
 

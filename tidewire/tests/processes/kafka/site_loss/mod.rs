@@ -226,6 +226,6 @@ fn check_topics(broker: &Broker, topics: &[String], site: &Server, tree: &BTreeM
         let readers: Vec<_> = topics.iter().map(|topic| scope.spawn(move || check(topic))).collect();
         readers.into_iter().map(|reader| reader.join().ok()).collect::<Option<Vec<usize>>>()
     });
-    let counts = counts.ok_or_else(|| site.tidewire(&["status"]).1);
-    counts.expect("the topics pass their checks").into_iter().sum()
+    assert!(counts.is_some(), "a topic failed its checks:\n{}", site.tidewire(&["status"]).1);
+    counts.into_iter().flatten().sum()
 }
