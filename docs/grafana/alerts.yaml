@@ -22,6 +22,13 @@ groups:
         annotations:
           summary: "{{ $labels.peer }}{{ $labels.sink }} is {{ $value | humanizeDuration }} behind {{ $labels.instance }} ({{ $labels.tree }})"
           description: The log is retained for this peer or sink, and grows until it catches up.
+      - alert: TidewireSinkWaitsForOtherSites
+        expr: tidewire_sink_waiting_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.sink }} on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for other sites ({{ $labels.tree }})"
+          description: The sink is waiting for its owner, for min_replicas or in a takeover. Run `tidewire sinks list` to see why.
       - alert: TidewireNothingFromOrigin
         expr: tidewire_frontier_age_seconds > 600
         for: 5m
