@@ -95,7 +95,7 @@ impl SharedSink {
                 continue;
             }
             let is_first = change.dot.is_none_or(|dot| dots.insert((dot, change.key.clone())));
-            assert!(is_first, "seed {seed}: change {at} arrived twice: {change:?}");
+            assert!(is_first, "seed {seed}: change {at} arrived twice: {:#?}", self.history(&change.key, at));
             if change.kind == Kind::DeleteRange {
                 ranges.push(change);
                 continue;
@@ -105,9 +105,16 @@ impl SharedSink {
             let last = deleted.chain(before.map(|(version, _)| version)).max();
             let rises = last
                 .is_none_or(|last| last < change.version || last == change.version && change.dot.is_none());
-            assert!(rises, "seed {seed}: change {at} follows version {last:?} of its key: {change:?}");
+            assert!(rises, "seed {seed}: change {at} is not newer: {:#?}", self.history(&change.key, at));
             newest.insert(change.key, (change.version, change.kind));
         }
+    }
+
+    /// Describes the last changes that affect a key, from the change number `last` backwards.
+    fn history(&self, key: &Bytes, last: usize) -> Vec<String> {
+        let changes = self.destination.changes().into_iter().enumerate().take(last + 1).rev();
+        let of_key = changes.filter(|(_, change)| change.key == *key || contains(change, key));
+        of_key.take(6).map(|(at, change)| format!("{at}: {change:?}")).collect()
     }
 
     /// Returns the keys and values that the destination's changes leave, without those that expire.

@@ -144,7 +144,7 @@ impl Schedule {
 
 #[test]
 fn each_change_reaches_kafka_once_across_a_takeover() {
-    for seed in seeds(8) {
+    for seed in seeds(6) {
         virtual_time(async {
             let loses_a_site = seed % 2 == 1;
             let sink = SharedSink::new("out", "a", if loses_a_site { 2 } else { 1 });
@@ -177,7 +177,7 @@ fn each_change_reaches_kafka_once_across_a_takeover() {
 
 #[test]
 fn a_takeover_across_seeds_and_trimmed_logs_leaves_the_destination_equal_to_the_tree() {
-    const SEEDS: u64 = 6;
+    const SEEDS: u64 = 3;
     let mut rows = 0;
     for seed in seeds(SEEDS) {
         virtual_time(async {

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::host::SinkHost;
-use super::progress::SinkProgress;
+use super::progress::{SinkProgress, Span};
 use crate::contract::{Change, decode_block};
 use crate::feed::{Batch, Cursor, FeedError};
 use crate::id::{Incarnation, Lsn, Version};
@@ -31,13 +31,16 @@ pub(super) struct Inherited {
     /// The newest of those covered writes for each key.
     keys: BTreeMap<Bytes, (Version, Kind)>,
     ranges: Vec<(Bytes, Bytes, Version)>,
+    /// Range deletes that must be repeated. The destination may already have the deletes of some of their keys.
+    unsettled_ranges: Vec<(Bytes, Bytes, Version)>,
     bytes: usize,
 }
 
 impl Inherited {
     /// Creates a filter that knows no covered writes yet.
     pub(super) fn new(progress: SinkProgress, until: Lsn) -> Self {
-        Self { progress, until, keys: BTreeMap::new(), ranges: Vec::new(), bytes: 0 }
+        let (ranges, unsettled_ranges) = (Vec::new(), Vec::new());
+        Self { progress, until, keys: BTreeMap::new(), ranges, unsettled_ranges, bytes: 0 }
     }
 
     /// Reads the covered writes from `from` on. Returns false if there are too many to remember.
@@ -53,11 +56,14 @@ impl Inherited {
             for write in &writes {
                 if !self.is_covered(write) {
                     has_met_uncovered = true;
+                    if write.dot.is_some_and(|dot| self.progress.is_unsettled(&Span::of_dot(dot))) {
+                        self.unsettled_ranges.extend(range_of(write));
+                    }
                 } else if has_met_uncovered {
                     self.remember(write);
                 }
             }
-            if self.bytes > MAX_BYTES || self.ranges.len() > MAX_RANGES {
+            if self.bytes > MAX_BYTES || self.ranges.len() + self.unsettled_ranges.len() > MAX_RANGES {
                 return Ok(false);
             }
             tokio::task::yield_now().await;
@@ -66,12 +72,8 @@ impl Inherited {
     }
 
     fn remember(&mut self, write: &Change) {
-        if let Some(end) = &write.end_key {
-            self.ranges.push((
-                Bytes::copy_from_slice(&write.key),
-                Bytes::copy_from_slice(end),
-                write.version,
-            ));
+        if let Some(range) = range_of(write) {
+            self.ranges.push(range);
         } else if let Some(newest) = self.keys.get_mut(&write.key) {
             if newest.0 < write.version {
                 *newest = (write.version, write.kind);
@@ -100,18 +102,19 @@ impl Inherited {
 
     /// Returns whether a covered write is newer for every key that `change` affects.
     fn is_obsolete(&self, change: &Change) -> bool {
-        let Some(end) = &change.end_key else { return self.has_newer(&change.key, change.version) };
+        let Some(end) = &change.end_key else {
+            // A delete must stay, because the repeated range delete leaves out the keys that were already gone.
+            let is_deleted =
+                change.kind == Kind::Set && deletes(&self.unsettled_ranges, &change.key, change.version);
+            return is_deleted || self.has_newer(&change.key, change.version);
+        };
         self.ranges
             .iter()
             .any(|(from, to, version)| *version > change.version && *from <= change.key && end <= to)
     }
 
     fn has_newer(&self, key: &[u8], than: Version) -> bool {
-        self.keys.get(key).is_some_and(|(version, _)| *version > than)
-            || self
-                .ranges
-                .iter()
-                .any(|(from, to, version)| *version > than && &from[..] <= key && key < &to[..])
+        self.keys.get(key).is_some_and(|(version, _)| *version > than) || deletes(&self.ranges, key, than)
     }
 
     /// Corrects one page of the keys that the range delete `range` removed here, so that it fits the destination.
@@ -136,6 +139,17 @@ impl Inherited {
         removed.extend(delivered.map(|(key, _)| key.clone()));
         removed.into_iter().filter(|key| !self.has_newer(key, range.version)).collect()
     }
+}
+
+/// Returns the bounds and the version of a range delete, without keeping its batch in memory.
+fn range_of(write: &Change) -> Option<(Bytes, Bytes, Version)> {
+    let end = write.end_key.as_ref()?;
+    Some((Bytes::copy_from_slice(&write.key), Bytes::copy_from_slice(end), write.version))
+}
+
+/// Returns whether one of the range deletes removes the version `of` of a key.
+fn deletes(ranges: &[(Bytes, Bytes, Version)], key: &[u8], of: Version) -> bool {
+    ranges.iter().any(|(from, to, version)| *version > of && &from[..] <= key && key < &to[..])
 }
 
 /// Numbers the changes of each atomic batch as if its `obsolete` changes had lost on arrival.

@@ -99,8 +99,11 @@ impl SinkProgress {
     }
 
     pub(super) fn covers_span(&self, span: &Span) -> bool {
-        span.end <= self.passed(span.origin, span.partition)
-            && !self.unsettled.iter().any(|unsettled| unsettled.overlaps(span))
+        span.end <= self.passed(span.origin, span.partition) && !self.is_unsettled(span)
+    }
+
+    pub(super) fn is_unsettled(&self, span: &Span) -> bool {
+        self.unsettled.iter().any(|unsettled| unsettled.overlaps(span))
     }
 
     pub(super) fn covers_group(&self, group: &Group) -> bool {
