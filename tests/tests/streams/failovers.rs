@@ -49,7 +49,7 @@ fn demand_kept(world: &World, path: &str, answered: &Items, story: &str) -> Stre
 /// append after a close.
 async fn misbehave(world: &mut World, step: u64) -> &'static str {
     let (stream, fork) = (world.tree(0).stream("s"), world.tree(0).stream("fork of a"));
-    let (action, _outcome) = match world.random.below(11) {
+    let (action, outcome) = match world.random.below(11) {
         0..=2 => ("append", stream.append(format!("extra {step}")).await.map(drop)),
         3 => ("trim", stream.trim(world.random.below(16)).await),
         4 => ("delete", stream.delete().await),
@@ -69,7 +69,7 @@ async fn misbehave(world: &mut World, step: u64) -> &'static str {
             ("restart", Ok(()))
         }
     };
-    action
+    if outcome.is_ok() { action } else { "nothing" }
 }
 
 /// Writes the stream `s` at `a` in several epochs, and lets `a` return to a copy from a random moment if `restores`.
@@ -125,9 +125,12 @@ fn an_item_that_the_heir_answered_stays() {
                 world.sites[0].cluster().expect("it runs").reseed(giver, None).await.expect("requested");
             }
             reunite(&mut world).await;
+            // A copy that has trimmed its log cannot tell which of its own writes it has lost, and its seeds delete them.
+            let filler = world.tree(0).get("filler").map(|found| found.version.origin);
+            let has_forgotten = restores && filler == Some(world.sites[0].id().tag());
 
-            let story = format!("seed {seed}, restored: {restores}, {actions:?}");
-            if !actions.contains(&"trim") && !actions.contains(&"delete") {
+            let story = format!("seed {seed}, restored: {restores}, {actions:?}, forgetful: {has_forgotten}");
+            if !has_forgotten && !actions.contains(&"trim") && !actions.contains(&"delete") {
                 answered.extend(inherited);
             }
             let info = demand_kept(&world, "s", &answered, &story);

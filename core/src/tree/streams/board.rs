@@ -66,6 +66,8 @@ pub(super) struct Slot {
     /// Held from the start of a new epoch until the epoch is visible.
     pub(super) beginning: tokio::sync::Mutex<()>,
     pub(super) chain: Mutex<Option<(Seen, Arc<Chain>)>>,
+    /// The number of an inherited item that a reader found missing, or zero.
+    pub(super) gap: AtomicU64,
     /// Whether the slot is in [`Streams::kept`].
     is_kept: AtomicBool,
     /// The index that lists this slot.
@@ -157,6 +159,7 @@ impl Streams {
             moved: Latest::new(Moved::default()),
             beginning: tokio::sync::Mutex::default(),
             chain: Mutex::default(),
+            gap: AtomicU64::new(0),
             is_kept: AtomicBool::new(false),
             index: self.slots.clone(),
         });
@@ -194,6 +197,11 @@ impl Streams {
         self.removals.load(Ordering::Acquire)
     }
 
+    /// Makes the streams with inherited items look for gaps again.
+    pub(super) fn count_removal(&self) {
+        self.removals.fetch_add(1, Ordering::AcqRel);
+    }
+
     /// Records the total size of all streams.
     pub(in crate::tree) fn set_bytes(&self, bytes: u64) {
         self.gauges.bytes.set(i64::try_from(bytes).unwrap_or(i64::MAX));
@@ -216,7 +224,7 @@ impl Streams {
                 continue;
             };
             if record.kind == Kind::DeleteRange {
-                self.removals.fetch_add(1, Ordering::AcqRel);
+                self.count_removal();
                 continue;
             }
             // A fork key changes the chain too, because it determines whether a deleted stream is kept.

@@ -1,6 +1,7 @@
 //! [`Stream`]: the handle of a stream, and queries of its state.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::board::{Seen, Slot};
 use super::chain::{Chain, Epoch, Stretch};
@@ -118,8 +119,8 @@ impl Tree {
         keys::parse(&row.key).map(|(path, ..)| path.to_owned())
     }
 
-    /// Reads the current epochs of a path.
-    fn chain_of(&self, path: &str) -> Result<Chain, Error> {
+    /// Reads the current epochs of a path. `gap` is a number at which a reader found no item.
+    fn chain_of(&self, path: &str, gap: u64) -> Result<Chain, Error> {
         let (prefix, mut after, mut epochs) = (keys::of_path(path), None, Vec::new());
         let has_all_keys = self.0.seeds.whole().is_some_and(|whole| whole.is_all());
         self.0.applied.settle();
@@ -135,7 +136,7 @@ impl Tree {
             after = Some([&prefix[..], &id.to_bytes(), &[u8::MAX]].concat());
         }
         let mut chain = Chain::of(&epochs);
-        chain.skip_removed(path, &epochs, &state, has_all_keys);
+        chain.skip_removed(path, &epochs, &state, has_all_keys, gap);
         chain.is_kept = chain.stretches.is_empty()
             && chain.gone.iter().any(|epoch| {
                 let forks = keys::of_part(path, *epoch, Part::Fork);
@@ -236,7 +237,7 @@ impl Stream {
         {
             return Ok(chain.clone());
         }
-        let chain = Arc::new(self.tree.chain_of(&self.path)?);
+        let chain = Arc::new(self.tree.chain_of(&self.path, self.slot.gap.load(Ordering::Acquire))?);
         *self.slot.chain.lock() = Some((seen, chain.clone()));
         if !chain.stretches.is_empty() {
             self.tree.0.streams.keep(&self.slot);

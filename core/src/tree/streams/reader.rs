@@ -162,6 +162,9 @@ impl StreamReader {
             }
             let first = self.stream.state(now)?.first;
             if number >= first {
+                if self.stream.notice_gap(&chain, number) {
+                    continue;
+                }
                 return Ok(None);
             }
             if self.from != StreamStart::Beginning {

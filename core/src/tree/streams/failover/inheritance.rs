@@ -5,6 +5,7 @@
 //! that this site has received all writes that the heir inherited. Otherwise the item may still be on its way.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 
 use crate::id::{Hlc, OriginTag, Version};
 use crate::tree::store::State;
@@ -14,6 +15,9 @@ use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
 use crate::tree::streams::records::{HoldRecord, WriteRecord, read};
 use crate::tree::streams::removing::FEW_FORKS;
+
+/// How many items before the last one of an epoch are always checked.
+const PROBED_AT_THE_END: u64 = 64;
 
 /// The part of a stream that a former home can remove. A fork of such a stream inherits too.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,13 +44,14 @@ impl Inheritance {
 
 impl Chain {
     /// Makes the stream start after the inherited items that were removed. `has_all_keys` is false while this site
-    /// lacks keys whose writes it has passed over.
+    /// lacks keys whose writes it has passed over. `noticed` is a number at which a reader found no item.
     pub(in crate::tree::streams) fn skip_removed(
         &mut self,
         path: &str,
         epochs: &[Epoch],
         state: &State,
         has_all_keys: bool,
+        noticed: u64,
     ) {
         if self.failover.is_none() && self.inheritance.is_none() {
             return;
@@ -62,7 +67,8 @@ impl Chain {
             let has = |write: &Version| frontier.get(write.origin) >= write.hlc;
             inheritance.has_arrived = has_all_keys && inheritance.writes.iter().all(has);
             if inheritance.has_arrived {
-                let search = GapSearch { path, state, epochs, first: first.max(1), last: inheritance.last };
+                let search =
+                    GapSearch { path, state, epochs, noticed, first: first.max(1), last: inheritance.last };
                 let after_gap = self.stretches.iter().rev().find_map(|stretch| search.after_gap(stretch));
                 let oldest_known = self.stretches.first().map_or(0, |oldest| oldest.after.saturating_add(1));
                 first = first.max(after_gap.unwrap_or(oldest_known));
@@ -102,6 +108,7 @@ struct GapSearch<'a> {
     path: &'a str,
     state: &'a State,
     epochs: &'a [Epoch],
+    noticed: u64,
     first: u64,
     last: u64,
 }
@@ -113,6 +120,9 @@ impl GapSearch<'_> {
     /// trim before 8 leaves `1 2 3 _ _ _ _ 8 9`. A gap therefore starts at the first item or after a fork's last one,
     /// and it ends at the last item or at a trim point. Only those numbers are probed. A binary search then finds the
     /// end of the highest gap.
+    ///
+    /// A seed from a restored copy of the former home can remove some of the newest items instead, so those are probed
+    /// too. Any other gap is found by the first reader that reaches it.
     fn after_gap(&self, stretch: &Stretch) -> Option<u64> {
         let (from, to) = (self.first.max(stretch.after.saturating_add(1)), self.last.min(stretch.last?));
         if from > to {
@@ -125,8 +135,12 @@ impl GapSearch<'_> {
         let after_forks =
             holds.iter().filter_map(|row| read::<HoldRecord>(owner, &row.value).ok()?.last.checked_add(1));
         let trimmed = self.epochs.iter().map(|epoch| epoch.first.saturating_sub(1));
-        let probes =
-            after_forks.chain(trimmed).chain([from, to]).filter(|number| (from..=to).contains(number));
+        let last_items = to.saturating_sub(PROBED_AT_THE_END)..=to;
+        let probes = after_forks
+            .chain(trimmed)
+            .chain(last_items)
+            .chain([from, self.noticed])
+            .filter(|number| (from..=to).contains(number));
         let (mut missing, mut present) =
             (probes.filter(|number| is_missing(*number)).max()?, to.saturating_add(1));
         while present - missing > 1 {
@@ -138,6 +152,19 @@ impl GapSearch<'_> {
 }
 
 impl Stream {
+    /// Reports that the item `number` is missing. Returns whether that is a new gap among the inherited items, in which
+    /// case the stream now starts after it.
+    pub(in crate::tree::streams) fn notice_gap(&self, chain: &Chain, number: u64) -> bool {
+        let inheritance = chain.inheritance.as_ref();
+        let is_removed =
+            inheritance.is_some_and(|inheritance| inheritance.has_arrived && number <= inheritance.last);
+        let is_new = is_removed && self.slot.gap.swap(number, Ordering::AcqRel) != number;
+        if is_new {
+            self.tree.0.streams.count_removal();
+        }
+        is_new
+    }
+
     /// Returns the newest write of each origin among the epochs of `chain` and their items up to `last`.
     pub(in crate::tree::streams) fn writes_up_to(&self, chain: &Chain, last: u64) -> Vec<WriteRecord> {
         let mut newest = BTreeMap::<OriginTag, Hlc>::new();

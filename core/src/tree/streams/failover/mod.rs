@@ -15,6 +15,9 @@ mod rank;
 mod rolled_back;
 mod takeover;
 
+#[cfg(test)]
+mod tests;
+
 pub(super) use copies::Copies;
 pub(super) use inheritance::Inheritance;
 pub(super) use lineage::{Failover, Lineages, oldest_unsealed};
