@@ -125,6 +125,8 @@ pub(super) struct ConflictFinder {
     forgotten: VersionVector,
     /// All forgotten writes are before this position.
     forgotten_until: Lsn,
+    /// The newest range delete of each origin.
+    newest_ranges: VersionVector,
 }
 
 impl ConflictFinder {
@@ -137,6 +139,7 @@ impl ConflictFinder {
             bytes: 0,
             forgotten: VersionVector::default(),
             forgotten_until: Lsn::ZERO,
+            newest_ranges: VersionVector::default(),
         }
     }
 
@@ -245,13 +248,23 @@ impl ConflictFinder {
         self.forgotten_until = self.forgotten_until.max(cutoff);
     }
 
-    /// Returns the keys of those `writes` that may conflict with a forgotten write, or `None` if there are none. Before
-    /// replaying them, pass the log up to [`forgotten_until`](Self::forgotten_until) to [`recall`](Self::recall).
-    pub(super) fn wanted<'a>(&self, writes: impl Iterator<Item = &'a LoggedWrite>) -> Option<WantedKeys> {
+    /// Looks ahead at the next `writes`, and returns the keys for which those at or after `from` need the forgotten
+    /// writes, if any. Before replaying them, pass the log up to [`forgotten_until`](Self::forgotten_until) to
+    /// [`recall`](Self::recall).
+    pub(super) fn wanted(&mut self, writes: &[LoggedWrite], from: Lsn) -> Option<WantedKeys> {
         let mut wanted: Option<WantedKeys> = None;
-        for write in writes.filter(|write| write.change.version.origin != self.own) {
-            let arriving = WriteSummary::of(write);
-            if self.forgotten.iter().all(|(origin, hlc)| arriving.has_seen(Version { hlc, origin })) {
+        for write in writes {
+            let Change { version, lsn, kind, .. } = write.change;
+            if kind == Kind::DeleteRange {
+                self.newest_ranges.raise(version.origin, version.hlc);
+            }
+            if self.forgotten.is_empty() || lsn < from || version.origin == self.own {
+                continue;
+            }
+            // A concurrent range delete looks like the latest write of a key that survived it and was then forgotten.
+            let (arriving, mut rivals) =
+                (WriteSummary::of(write), self.forgotten.iter().chain(self.newest_ranges.iter()));
+            if rivals.all(|(origin, hlc)| arriving.has_seen(Version { hlc, origin })) {
                 continue;
             }
             let (wanted, key) = (wanted.get_or_insert_default(), write.change.key.clone());

@@ -253,8 +253,7 @@ impl Conflicts {
 
     fn examine(&mut self, batch: &Batch) {
         self.writes = self.tree.logged_writes(batch);
-        let reported = self.writes.iter().filter(|write| write.change.lsn >= self.from.lsn);
-        self.recalling = self.finder.wanted(reported).map(|wanted| (wanted, Lsn::ZERO));
+        self.recalling = self.finder.wanted(&self.writes, self.from.lsn).map(|wanted| (wanted, Lsn::ZERO));
         if self.recalling.is_none() {
             self.replay_writes();
         }
