@@ -5,6 +5,7 @@ use std::time::Duration;
 use tidewire::config::{Consistency, Forward};
 use tidewire::connectors::KeyPrefixes;
 use tidewire::plugin::OnPoison;
+use tidewire::retirement::RetireOptions;
 use tidewire::status::SiteLink;
 use tidewire::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, SiteTraceState};
 use tidewire::{Cluster, ConflictEvent, ErrorKind, Operation, PutOptions, SinkOptions, Start, Tree};
@@ -256,7 +257,7 @@ fn remote_links(world: &World, at: usize) -> Vec<SiteLink> {
 }
 
 #[test]
-fn a_site_shows_the_links_between_the_others_until_one_is_sealed() {
+fn a_site_shows_the_links_between_the_others_until_one_is_retired() {
     virtual_time(async {
         let mut world = World::new(5, 3);
         let states = |world: &World| -> Vec<String> {
@@ -283,7 +284,9 @@ fn a_site_shows_the_links_between_the_others_until_one_is_sealed() {
         assert_eq!(states(&world), ["b>c connecting false", "c>b connecting false"]);
         assert!(remote_links(&world, 0).iter().all(|link| link.reported_by == "b" && link.reason.is_some()));
 
-        cluster(&world, 0).seal_peer("c").await.expect("sealed");
+        // The command runs on the other survivor.
+        cluster(&world, 1).retire_peers(&["c"], &RetireOptions::default()).await.expect("retired");
+        sleep(10 * SECOND).await;
         assert_eq!(remote_links(&world, 0), []);
         let found = trace(&world, 0, "k").await;
         assert_eq!(found.write.as_ref().map(|write| write.hlc_ms), Some(written.hlc.millis()));
