@@ -15,6 +15,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot accept writes to tree {{ $labels.tree }}"
           description: The disk is full or failing. Run `tidewire status` to see the cause.
+      - alert: TidewireRetired
+        expr: tidewire_retired > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is retired and accepts no writes"
+          description: Stop it, or run `tidewire peers resume` for it on one of the remaining sites.
       - alert: TidewireBehind
         expr: tidewire_lag_seconds > 300
         for: 5m
