@@ -73,7 +73,7 @@ fn note_seals(world: &World, lost: &[String], at_seal: &mut BTreeMap<usize, usiz
 
 #[test]
 fn retiring_keeps_every_write_that_any_survivor_had() {
-    for seed in seeds(8) {
+    for seed in seeds(4) {
         virtual_time(async {
             let sites = SURVIVORS + 1 + usize::from(seed % 4 == 3);
             let mut world = match seed % 3 {

@@ -105,6 +105,7 @@ fn sites_that_retire_each_other_both_keep_working_and_say_so() {
 
         cluster(&world, 0).resume_peer("b").await.expect("readmitted");
         sleep(5 * SECOND).await;
+        put(&world, 0, "readmitting b has not retired a").await;
         cluster(&world, 1).resume_peer("a").await.expect("readmitted");
         until_nobody_is_retired(&world).await;
         world.demand_convergence(60 * SECOND).await;

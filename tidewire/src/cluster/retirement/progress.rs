@@ -129,12 +129,12 @@ pub(super) fn disagreements(me: &ClusterId, sorted: &SortedNotices) -> Vec<Strin
         let (decision, Notice { by, site, .. }) = (decision(notice), notice);
         if site == me {
             return format!(
-                "{by} and this site have retired each other, and each ignores the other's notice; stop one of them \
+                "{by} and this site have retired each other, so this site ignores its notice; stop one of them \
                  permanently, or run `tidewire peers resume {by}` here and `tidewire peers resume {me}` on {by}"
             );
         }
         format!(
-            "{decision}, but this site ignores that because it has retired {by}; run `tidewire peers {}` here to \
+            "{decision}, but this site ignores that because {by} was retired itself; run `tidewire peers {}` here to \
              agree, or the opposite command to overrule it",
             command(notice)
         )

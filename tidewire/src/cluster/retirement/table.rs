@@ -57,7 +57,7 @@ pub(super) type HeardNotices = BTreeMap<Notice, BTreeSet<ClusterId>>;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct SortedNotices {
     pub(super) accepted: Vec<Notice>,
-    /// They come from a site that is retired here.
+    /// They come from a site that is retired here, or was when it issued them.
     pub(super) ignored: Vec<Notice>,
     /// The peers that delivered them lack the right.
     pub(super) declined: Vec<Notice>,
@@ -128,7 +128,7 @@ impl NoticeTable {
             if table.knows(notice) || !table.has_room_for(&notice.site) {
                 continue;
             }
-            let trusted: Vec<&ClusterId> = peers.iter().filter(|peer| !table.is_retired(peer)).collect();
+            let trusted: Vec<&ClusterId> = peers.iter().filter(|peer| table.trusts(peer, notice)).collect();
             if trusted.is_empty() || table.distrusts_issuer(notice) {
                 sorted.ignored.push(notice.clone());
             } else if is_authorized(notice, &trusted) {
@@ -148,6 +148,15 @@ impl NoticeTable {
 
     fn knows(&self, notice: &Notice) -> bool {
         self.get(&notice.site).is_some_and(|record| record.notice >= *notice)
+    }
+
+    /// Returns whether `peer` may deliver a notice, as far as its own retirement is concerned. Readmitting a site does not
+    /// endorse what it decided while it was cut off, or readmitting one side of a split would retire the other.
+    fn trusts(&self, peer: &ClusterId, notice: &Notice) -> bool {
+        self.get(peer).is_none_or(|NoticeRecord { notice: about_peer, .. }| {
+            let is_from_before = notice.retires && notice.by == *peer && notice.number <= about_peer.number;
+            !about_peer.retires && !is_from_before
+        })
     }
 
     /// A retired site's earlier notices remain valid, because a site that joins later needs them. Those that it issued
