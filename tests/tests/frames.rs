@@ -250,12 +250,14 @@ fn a_released_version_gets_no_more_than_it_can_read() {
             let Some(Body::Welcome(welcome)) = welcome.body else { unreachable!("it was looked for") };
             let packs = welcome.capabilities.iter().any(|capability| capability == "zstd");
             let reports = welcome.capabilities.iter().any(|capability| capability == "reports");
+            let holdings = welcome.capabilities.iter().any(|capability| capability == "holdings");
             let page = loop {
                 let frame = link.receiver.receive().await.expect(&name).expect("the link goes on");
                 match frame.body {
                     Some(Body::Page(page)) => break page,
                     Some(Body::Heartbeat(_)) => {}
                     Some(Body::Reports(_)) if reports => {}
+                    Some(Body::Holdings(_)) if holdings => {}
                     other => panic!("{name} does not know {other:?} here"),
                 }
             };

@@ -18,6 +18,9 @@ use tokio::time::Instant;
 use crate::admission::sources::{Source, SourceTerms};
 use crate::protocol::holdings::{Holdings, covered};
 
+/// How long a new tree waits for the direct link of a listed peer before it takes that peer's writes in a seed instead.
+const SEED_IN_PLACE_OF_LINK: Duration = Duration::from_secs(30);
+
 /// How the settings of this site treat other origins in one tree.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OriginRules {
@@ -197,7 +200,7 @@ impl Gaps {
         let marks = &here.watermarks;
         self.advance(marks, now);
         let mut overdue = Overdue::default();
-        for origin in self.open.keys().copied().filter(|origin| self.is_overdue(*origin, marks, now)) {
+        for (origin, _, waited) in self.all(now).filter(|(origin, ..)| self.is_overdue(*origin, marks, now)) {
             let is_sealed = self.rules.sealed.contains(&origin);
             if !is_sealed {
                 overdue.origins.insert(origin);
@@ -205,7 +208,8 @@ impl Gaps {
             let holders = self.sources.iter().filter(|(_, source)| {
                 source.terms.is_complete && source.is_connected(now) && source.is_ahead(origin, marks)
             });
-            if !is_sealed && holders.clone().any(|(_, source)| source.forwards()) {
+            let link_may_come = self.rules.senders.contains(&origin) && waited < SEED_IN_PLACE_OF_LINK;
+            if link_may_come || !is_sealed && holders.clone().any(|(_, source)| source.forwards()) {
                 continue;
             }
             let seeds = |(peer, source): &(&ClusterId, &Source)| {

@@ -90,6 +90,13 @@ fn only_a_new_tree_requests_a_seed_for_writes_that_cannot_be_forwarded_and_only_
 }
 
 #[test]
+fn a_new_tree_waits_30_s_for_a_listed_origin_before_it_requests_a_seed() {
+    let (mut gaps, start) = announced(peers(&["relay", "lost"]), false, true);
+    assert!(gaps.overdue(&having(0), start + 29 * SECOND).seed_from.is_empty());
+    assert_eq!(gaps.overdue(&having(0), start + 30 * SECOND).seed_from, [id("relay")]);
+}
+
+#[test]
 fn no_seed_is_requested_that_would_be_refused() {
     let (relay, lost) = (id("relay"), id("lost").tag());
     let (gaps, _) = announced(peers(&["relay"]), true, false);

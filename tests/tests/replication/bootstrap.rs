@@ -142,6 +142,8 @@ fn f46_f48_a_seed_that_is_cut_short_is_asked_for_again_and_said_so_meanwhile() {
             world.demand_convergence(Duration::from_secs(120)).await;
             assert_eq!(value(&world, 1, "key 0399"), Some(vec![7; 100]), "seed {seed}");
             assert!(world.sites[1].tree().expect("runs").seed_wish().is_none());
+            // A new site first stores that it has caught up.
+            sleep(Duration::from_secs(1)).await;
             world.sites[1].cluster().expect("runs").readiness().expect("it is whole");
         }
         println!("{interrupted} interrupted, {whole} whole when the crash came");

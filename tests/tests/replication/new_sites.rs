@@ -63,7 +63,7 @@ fn a_new_site_is_ready_only_with_every_write_including_those_of_a_lost_site() {
             for at in 0..LOST {
                 world.sites[at].cluster().expect("it runs").restart_peer("d").await.expect("restarted");
             }
-            let patience = if is_listed && !is_sealed { 35 } else { 10 };
+            let patience = if is_listed && !is_sealed { 40 } else { 10 };
             within(&world, patience, "the new site is ready", || is_ready(&world, NEW)).await;
             assert_eq!(world.tree(NEW).digest().digest, world.tree(0).digest().digest, "seed {seed}");
             assert!(reseeds(&world, NEW) <= 2, "seed {seed}: at most one seed from each peer");

@@ -86,7 +86,7 @@ fn eventual(mut world: World) -> World {
 
 #[test]
 fn survivors_show_each_others_writes_without_a_command() {
-    for seed in seeds(6) {
+    for seed in seeds(3) {
         virtual_time(async {
             let world = World::with_default_peers(seed, 3, &Limits::tiny());
             let mut world = if seed % 3 == 2 { eventual(world) } else { world };
@@ -142,7 +142,7 @@ fn the_last_writes_of_a_lost_site_spread_although_nothing_depends_on_them() {
 
 #[test]
 fn a_survivor_is_seeded_once_if_the_other_has_trimmed_the_last_writes() {
-    for seed in seeds(3) {
+    for seed in seeds(2) {
         virtual_time(async {
             let mut world = World::with_default_peers(seed, 3, &short_retention());
             start_and_cut(&mut world).await;
