@@ -104,12 +104,17 @@ fn told(api: &Api) -> Vec<Told> {
 
 /// Reads until every dot in `wanted` has been seen and nothing more comes.
 fn read(broker: &Broker, name: &str, wanted: &BTreeSet<&str>) -> Vec<Message> {
+    read_until_quiet(broker, name, wanted, 20)
+}
+
+/// Like [`read`], but stops after `polls` polls of 100 ms without a message.
+fn read_until_quiet(broker: &Broker, name: &str, wanted: &BTreeSet<&str>, polls: u32) -> Vec<Message> {
     let topic = Topic::open(&broker.address, name, PARTITIONS);
     let mut missing = wanted.clone();
     let mut messages: Vec<Message> = Vec::new();
     let (patience, mut quiet) = (Duration::from_secs(120), 0);
     let mut deadline = now() + patience;
-    while quiet < 20 || !missing.is_empty() {
+    while quiet < polls || !missing.is_empty() {
         assert!(now() < deadline, "{} dots are missing, {:?} for one", missing.len(), missing.first());
         match topic.next() {
             None => quiet += 1,

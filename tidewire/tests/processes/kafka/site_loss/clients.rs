@@ -18,7 +18,7 @@ pub(super) const SHARED: &str = "shared/";
 /// The prefix of effects. Every attempt at an item writes a key of its own, whose value is the item.
 pub(super) const EFFECTS: &str = "effect/";
 /// The pause after each request, which leaves the servers enough processor time on a small machine.
-const PACE_MILLIS: u64 = 20;
+const PACE_MILLIS: u64 = 30;
 /// A worker gives the lease back after this many items, so that it moves between the sites.
 const ITEMS_PER_LEASE: usize = 10;
 
@@ -91,13 +91,13 @@ impl Clients {
             if append(&api, stream, &item).is_ok() {
                 self.items.lock().expect("no client panics").push((stream, item));
             }
-            pause(2 * PACE_MILLIS);
+            // Items come more slowly than the workers complete them, so a backlog drains quickly.
+            pause(4 * PACE_MILLIS);
         });
         let api = site.api();
         self.repeat(scope, move |consumer| {
             let completed = work(&api, name, consumer);
             *self.completed.lock().expect("no client panics").entry(consumer).or_default() += completed;
-            pause(2 * PACE_MILLIS);
         });
     }
 
@@ -163,12 +163,13 @@ impl Clients {
             append(&site.api(), stream, &item).expect("every stream takes appends after the retirement");
             items.push(item);
         }
+        let (api, path) = (survivors[0].api(), format!("/v1/trees/{TREE}/keys?prefix={EFFECTS}&limit=10000"));
         wait_for("new items have their effects", || {
-            let tree = survivors[0].api().scan();
-            let waiting = items.iter().find(|item| !tree.values().any(|value| value == *item));
-            waiting.map_or(Ok(()), |item| {
-                Err(format!("{item}\n{}", survivors[0].tidewire(&["consumers", "list"]).1))
-            })
+            let page = api.json(&path).unwrap_or_default();
+            let effects = page["entries"].as_array().map_or(&[][..], Vec::as_slice);
+            let waiting =
+                items.iter().find(|item| !effects.iter().any(|effect| effect["value"] == item.as_str()));
+            waiting.map_or(Ok(()), |item| Err(format!("{item} has none")))
         });
         *self.later_items.lock().expect("no client panics") = items;
     }

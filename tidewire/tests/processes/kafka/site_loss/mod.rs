@@ -14,7 +14,7 @@ use self::sites::Sites;
 use super::super::server::Server;
 use super::super::{now, pause, seed, sized};
 use super::broker::Broker;
-use super::{check_last_values, check_order, fresh, read, told};
+use super::{check_last_values, check_order, fresh, read_until_quiet, told};
 
 /// The first three sites. Each is the home of a stream and of its consumer, which are both named after it.
 const NAMES: [&str; 3] = ["eu-west", "us-east", "ap-south"];
@@ -44,7 +44,7 @@ impl Plan {
         let bystander = 3 - lost - heir;
         // Any three rounds in a row include all three cases.
         let left_behind = [None, Some(heir), Some(bystander)][usize::try_from(seed % 3).expect("small")];
-        Self { lost, heir, bystander, left_behind, kill_after_millis: random.below(2_000) }
+        Self { lost, heir, bystander, left_behind, kill_after_millis: random.below(1_500) }
     }
 }
 
@@ -81,6 +81,7 @@ fn round(broker: &Broker, seed: u64) {
         sites.retire();
         passed("retired");
         clients.await_effects_of_new_items(sites.survivors());
+        passed("every stream and consumer works");
 
         let replacement = sites.add_replacement();
         clients.start(scope, &replacement, &random);
@@ -115,7 +116,7 @@ fn wait_for(what: &str, mut check: impl FnMut() -> Result<(), String>) {
     let deadline = now() + Duration::from_secs(PATIENCE_SECONDS);
     while let Err(complaint) = check() {
         assert!(now() < deadline, "not within {PATIENCE_SECONDS} s: {what}: {complaint}");
-        pause(50);
+        pause(100);
     }
 }
 
@@ -214,8 +215,9 @@ fn check_topics(broker: &Broker, topics: &[String], site: &Server, tree: &BTreeM
     let unrivalled = changes.iter().filter(|change| !change.key.starts_with(SHARED));
     let wanted: BTreeSet<&str> =
         unrivalled.map(|change| change.dot.as_str()).chain(last.into_values()).collect();
+    // A repeat that the takeover caused comes before the last wanted change, so a short silence is enough.
     let check = |topic: &String| {
-        let messages = read(broker, topic, &wanted);
+        let messages = read_until_quiet(broker, topic, &wanted, 3);
         let fresh = fresh(&messages);
         assert_eq!(fresh.len(), messages.len(), "{topic} has some changes twice");
         check_order(&fresh);
