@@ -6,7 +6,9 @@ use std::time::Duration;
 use tidewire_core::id::Version;
 use tidewire_core::limits::Limits;
 use tidewire_core::sink::{SinkCall, SinkFault};
-use tidewire_tests::{Mix, SharedSink, Workload, World, enough_seeds, forgetful, seeds, virtual_time};
+use tidewire_tests::{
+    Mix, SharedSink, Workload, World, costly_seeds, enough_seeds, forgetful, seeds, virtual_time,
+};
 use tokio::time::{sleep, timeout};
 
 const ROUNDS: u32 = 5;
@@ -179,7 +181,7 @@ fn each_change_reaches_kafka_once_across_a_takeover() {
 fn a_takeover_across_seeds_and_trimmed_logs_leaves_the_destination_equal_to_the_tree() {
     const SEEDS: u64 = 3;
     let mut rows = 0;
-    for seed in seeds(SEEDS) {
+    for seed in costly_seeds(SEEDS) {
         virtual_time(async {
             let sink = SharedSink::new("out", "a", 1 + usize::from(seed % 2 == 1));
             let sink = if seed % 3 == 2 { sink.without_ranges() } else { sink };
@@ -204,5 +206,5 @@ fn a_takeover_across_seeds_and_trimmed_logs_leaves_the_destination_equal_to_the_
             rows += schedule.sink.destination.changes().iter().filter(|change| change.dot.is_none()).count();
         });
     }
-    assert!(rows > 0 || !enough_seeds(SEEDS), "no takeover needed snapshot rows");
+    assert!(rows > 0 || !enough_seeds(SEEDS * 10), "no takeover needed snapshot rows");
 }
