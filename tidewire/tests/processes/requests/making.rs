@@ -36,6 +36,8 @@ const BEFORE: [(&str, &str); 10] = [
 ];
 /// A peer's address in the examples.
 const PLACEHOLDER: &str = "http://127.0.0.1:7410";
+/// A Kafka broker's address in the examples.
+const EXAMPLE_BROKER: &str = "localhost:9092";
 
 /// A request.
 #[derive(Debug)]
@@ -134,9 +136,9 @@ impl Operation {
 }
 
 impl Description {
-    /// Examples that name a peer's address get this one.
-    pub(super) fn new(document: Value, address: &str) -> Self {
-        let document = document.to_string().replace(PLACEHOLDER, address);
+    /// Replaces the addresses of the peer and the broker in the examples, so that the server connects only to the test.
+    pub(super) fn new(document: Value, address: &str, broker: &str) -> Self {
+        let document = document.to_string().replace(PLACEHOLDER, address).replace(EXAMPLE_BROKER, broker);
         let document: Value = serde_json::from_str(&document).expect("as it was");
         let mut operations = Vec::new();
         for (path, item) in document["paths"].as_object().expect("paths") {

@@ -151,7 +151,9 @@ fn requests_made_from_the_description_never_break_the_server() {
     let (mut server, peer) = world();
     let description = server.api().json("/openapi.json").expect("a description");
     let address = format!("http://127.0.0.1:{}", peer.replication_port());
-    let description = Description::new(description, &address);
+    let silent_broker = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let broker = silent_broker.local_addr().expect("an address").to_string();
+    let description = Description::new(description, &address, &broker);
     let kinds = description.error_kinds();
     reach_all(&server, &description, &kinds);
     let (port, begun) = (server.http_port(), now());
