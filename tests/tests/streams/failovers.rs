@@ -89,6 +89,8 @@ async fn lose_the_home(world: &mut World, restores: bool) -> Items {
     world.isolate(0);
     if restores {
         world.sites[0].crash().await;
+        // A copy needs its log to tell its new writes from the lost ones at the same offsets.
+        world.sites[0].limit(|limits| limits.wal_retention = 3_600 * SECOND);
         world.sites[0].restore(backups.swap_remove(usize::try_from(world.random.below(3)).expect("small")));
         world.start(0).await;
     }
@@ -125,12 +127,9 @@ fn an_item_that_the_heir_answered_stays() {
                 world.sites[0].cluster().expect("it runs").reseed(giver, None).await.expect("requested");
             }
             reunite(&mut world).await;
-            // A copy that has trimmed its log cannot tell which of its own writes it has lost, and its seeds delete them.
-            let filler = world.tree(0).get("filler").map(|found| found.version.origin);
-            let has_forgotten = restores && filler == Some(world.sites[0].id().tag());
 
-            let story = format!("seed {seed}, restored: {restores}, {actions:?}, forgetful: {has_forgotten}");
-            if !has_forgotten && !actions.contains(&"trim") && !actions.contains(&"delete") {
+            let story = format!("seed {seed}, restored: {restores}, {actions:?}");
+            if !actions.contains(&"trim") && !actions.contains(&"delete") {
                 answered.extend(inherited);
             }
             let info = demand_kept(&world, "s", &answered, &story);
