@@ -6,11 +6,13 @@
 
 mod appends;
 mod arrivals;
+mod client;
 mod clock;
 mod counters;
 mod demands;
 mod history;
 mod interests;
+mod movable_work;
 mod owned_sink;
 mod pending_work;
 mod promises;
@@ -28,6 +30,7 @@ mod world;
 use std::ops::Range;
 
 pub use appends::{Appends, CONTESTED, Items, stream_items};
+pub use client::Client;
 pub use clock::SimClock;
 pub use history::{Entry, History};
 pub use owned_sink::SharedSink;

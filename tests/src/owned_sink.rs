@@ -48,6 +48,8 @@ impl SharedSink {
         let Some(cluster) = site.cluster().filter(|_| self.status(site).is_none()) else { return };
         let sink = self.faults.wrap(self.destination.sink());
         cluster.add_sink_with(TREE, &self.name, sink, self.options.clone()).await.expect("a new sink");
+        let watched = (self.name.clone(), self.destination.clone());
+        site.probe().lock().run.as_mut().expect("it runs").movable.sinks.push(watched);
     }
 
     /// Adds the sink to every running site that does not have it.

@@ -9,14 +9,24 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidewire::config::Forward;
 use tidewire::{Cluster, Error, Tree};
-use tidewire_core::id::OriginTag;
+use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::MemDestination;
 use tidewire_core::tree::{ApplyTarget, LogView};
 
 use crate::arrivals::Arrivals;
+use crate::movable_work::MovableWork;
 use crate::sinks::values;
 use crate::site::TREE;
+
+/// A health reason that explains why a site cannot write contains one of these texts.
+pub(crate) const WRITES_FAIL: [&str; 5] = [
+    "the write did not happen",
+    "no write has succeeded",
+    "writes are rejected",
+    "writes hang",
+    "restored from a backup and accepts no writes",
+];
 
 /// A kind of component that can have pending work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,6 +45,8 @@ pub enum WorkKind {
     Consumer,
     /// Writers are waiting or getting errors.
     Writer,
+    /// Appends to a stream are waiting or getting errors.
+    Stream,
 }
 
 /// Work that a component has not finished.
@@ -73,12 +85,15 @@ impl WriteTally {
         result
     }
 
-    fn pending(&self) -> Option<PendingWork> {
+    /// Returns the number of acknowledged writes if any write is waiting, or has failed since the last call.
+    pub(crate) fn unfinished(&self) -> Option<u64> {
         let mut counts = self.0.lock();
         let has_work = std::mem::take(&mut counts.has_failed) || Arc::strong_count(&counts.in_progress) > 1;
-        let mentions =
-            ["the write did not happen", "no write has succeeded", "writes are rejected", "writes hang"];
-        has_work.then(|| work(WorkKind::Writer, TREE, counts.acknowledged, mentions.map(str::to_owned)))
+        has_work.then_some(counts.acknowledged)
+    }
+
+    fn pending(&self) -> Option<PendingWork> {
+        Some(work(WorkKind::Writer, TREE, self.unfinished()?, WRITES_FAIL.map(str::to_owned)))
     }
 }
 
@@ -90,6 +105,7 @@ pub(crate) struct SiteRun {
     pub(crate) sinks: Vec<(String, MemDestination)>,
     /// Each consumer reads the stream with its own name.
     pub(crate) consumers: Vec<String>,
+    pub(crate) movable: MovableWork,
 }
 
 /// The part of a site that the stall watcher observes.
@@ -106,7 +122,12 @@ pub(crate) fn completed_key(consumer: &str) -> String {
     format!("completed/{consumer}")
 }
 
-fn work(kind: WorkKind, name: &str, position: u64, mentions: impl Into<Vec<String>>) -> PendingWork {
+pub(crate) fn work(
+    kind: WorkKind,
+    name: &str,
+    position: u64,
+    mentions: impl Into<Vec<String>>,
+) -> PendingWork {
     PendingWork { kind, name: name.to_owned(), position, mentions: mentions.into() }
 }
 
@@ -146,12 +167,20 @@ impl SiteProbe {
         let mention = format!("dead letters of tree {TREE}");
         pending.extend((letters > 0).then(|| work(WorkKind::DeadLetters, TREE, letters, [mention])));
         pending.extend(run.consumers.iter().filter_map(|name| run.consumer(name)));
+        pending.extend(run.movable.pending(&run.cluster, &run.tree));
         pending.extend(self.writes.pending());
+        // A retired site does no work at all, and one reason says so.
+        pending.iter_mut().for_each(|work| work.mentions.push("has retired this site".to_owned()));
         pending
     }
 }
 
 impl SiteRun {
+    pub(crate) fn new(cluster: Cluster, tree: Tree, arrivals: Arrivals) -> Self {
+        let movable = MovableWork::default();
+        Self { cluster, tree, arrivals, sinks: Vec::new(), consumers: Vec::new(), movable }
+    }
+
     fn sending(&self, held: &BTreeMap<String, (OriginTag, RecordCounts)>) -> Vec<PendingWork> {
         let (here, own) = (record_counts(&self.tree), self.tree.identity().origin());
         let peers =
@@ -172,7 +201,11 @@ impl SiteRun {
 
     fn receiving(&self) -> Vec<PendingWork> {
         let marks = self.tree.progress().watermarks;
-        let behind = self.arrivals.by_peer().into_iter().filter_map(|(peer, ends)| {
+        let sealed = self.cluster.peers().into_iter().filter(|member| member.sealed);
+        let sealed: Vec<_> = sealed.filter_map(|member| ClusterId::new(&member.id).ok()).collect();
+        let behind = self.arrivals.by_peer().into_iter().filter_map(|(peer, mut ends)| {
+            // Whatever a sealed site has sent or written is refused on purpose.
+            ends.retain(|(origin, _), _| sealed.iter().all(|id| id.tag() != *origin && id.as_str() != peer));
             let applied =
                 |(origin, partition)| marks.origin(origin).map_or(0, |marks| marks.get(partition).next.get());
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();

@@ -1,19 +1,24 @@
 //! [`Site`]: one simulated cluster that can be killed and started again.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire::config::{Forward, TreeConfig};
 use tidewire::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
-use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
+use tidewire_core::clock::WallClock;
+use tidewire_core::disk::{Disk, DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
-use tidewire_core::id::ClusterId;
+use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
 use tidewire_core::random::Random;
+use tidewire_core::sink::restored_sinks;
 use tidewire_core::transport::MemNetwork;
+use tidewire_core::tree::settle_restored;
 use tidewire_core::wal::LogSource;
+use tidewire_core::wal::file::LogFiles;
 
 use crate::arrivals::Arrivals;
 use crate::clock::SimClock;
@@ -180,8 +185,7 @@ impl Site {
         }
         let tree = cluster.tree(TREE).await?;
         *self.tree.lock() = Some(tree.clone());
-        let run =
-            SiteRun { cluster: cluster.clone(), tree, arrivals, sinks: Vec::new(), consumers: Vec::new() };
+        let run = SiteRun::new(cluster.clone(), tree, arrivals);
         self.probe.lock().run = Some(run);
         self.cluster = Some(cluster);
         Ok(())
@@ -243,6 +247,20 @@ impl Site {
     pub fn restore(&mut self, backup: (MemDisk, MemMeta)) {
         assert!(self.cluster.is_none(), "files are put back while the site is down");
         (self.disk, self.meta) = backup;
+    }
+
+    /// Puts back a copy of its files as `tidewire restore --alone` does. Only while it is down.
+    pub async fn restore_alone(&mut self, (disk, meta): (MemDisk, MemMeta)) {
+        let dir = PathBuf::from(format!("/data/{}/trees/{TREE}", self.id));
+        let shared: Arc<dyn Disk> = Arc::new(disk.clone());
+        let log = LogFiles::open(shared.clone(), &dir.join("wal")).expect("a log");
+        let (incarnation, end) = (log.manifest().incarnation, log.end().expect("readable"));
+        let restored =
+            settle_restored(&shared, &dir, incarnation, end, self.clock.now_millis()).expect("settled");
+        let stored = meta.list("").await.expect("readable");
+        let tree = TreeName::new(TREE).expect("a name");
+        meta.commit(restored_sinks(&stored, &tree, &restored).expect("readable")).await.expect("stored");
+        self.restore((disk, meta));
     }
 
     /// The tree, while the site runs; shared with the writers.

@@ -59,6 +59,11 @@ impl StallWatcher {
         Self { seed, findings, task }
     }
 
+    pub(crate) fn demand_all_reported(&self) {
+        let unreported = self.findings.lock().unreported.take();
+        assert!(unreported.is_none(), "seed {}: {}", self.seed, unreported.unwrap_or_default());
+    }
+
     pub(crate) fn stalls(&self) -> BTreeSet<(usize, WorkKind)> {
         self.findings.lock().stalls.clone()
     }
@@ -67,8 +72,7 @@ impl StallWatcher {
 impl Drop for StallWatcher {
     fn drop(&mut self) {
         if !std::thread::panicking() {
-            let unreported = self.findings.lock().unreported.take();
-            assert!(unreported.is_none(), "seed {}: {}", self.seed, unreported.unwrap_or_default());
+            self.demand_all_reported();
             assert!(self.task.try_join_next().is_none(), "seed {}: the stall watcher panicked", self.seed);
         }
     }

@@ -147,6 +147,13 @@ impl World {
         self.watcher.get_or_insert_with(|| StallWatcher::start(self.seed, &self.sites));
     }
 
+    /// Fails now, instead of when the world is dropped, if the watcher has seen a stall that health did not report.
+    pub fn demand_no_silent_stall(&self) {
+        if let Some(watcher) = &self.watcher {
+            watcher.demand_all_reported();
+        }
+    }
+
     /// Returns the kinds of work that the watcher has seen stuck for a minute, each with the index of its site.
     pub fn stalls(&self) -> BTreeSet<(usize, WorkKind)> {
         self.watcher.as_ref().map(StallWatcher::stalls).unwrap_or_default()

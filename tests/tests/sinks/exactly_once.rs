@@ -2,19 +2,13 @@
 //! fell back to an older state, is noticed and ends complete.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire::SinkOptions;
 use tidewire::plugin::OnPositionLost;
-use tidewire_core::disk::{Disk, MemDisk};
-use tidewire_core::id::TreeName;
-use tidewire_core::meta::{MemMeta, MetaStore};
 use tidewire_core::record::Kind;
-use tidewire_core::sink::{TransactionalDestination, restored_sinks};
-use tidewire_core::tree::{Start, settle_restored};
-use tidewire_core::wal::file::LogFiles;
+use tidewire_core::sink::TransactionalDestination;
+use tidewire_core::tree::Start;
 use tidewire_tests::{Site, World, enough_seeds, forgetful, seeds, values, virtual_time};
 use tokio::time::{Instant, sleep};
 
@@ -121,19 +115,6 @@ fn each_change_arrives_once_and_a_destination_that_lost_data_is_noticed() {
     assert!(!enough_seeds(SEEDS) || resets > 0 && crashes > 0, "{resets} {crashes}");
 }
 
-/// Puts back a copy of the files of a site, as `tidewire restore --alone` does.
-async fn restore(site: &mut Site, (disk, meta): (MemDisk, MemMeta)) {
-    let dir = format!("/data/{}/trees/{TREE}", site.id());
-    let shared: Arc<dyn Disk> = Arc::new(disk.clone());
-    let log = LogFiles::open(shared.clone(), &Path::new(&dir).join("wal")).expect("a log");
-    let (incarnation, end) = (log.manifest().incarnation, log.end().expect("readable"));
-    let restored = settle_restored(&shared, Path::new(&dir), incarnation, end, 1).expect("settled");
-    let stored = meta.list("").await.expect("readable");
-    let tree = TreeName::new(TREE).expect("a name");
-    meta.commit(restored_sinks(&stored, &tree, &restored).expect("readable")).await.expect("stored");
-    site.restore((disk, meta));
-}
-
 #[test]
 fn a_destination_misses_nothing_of_a_restored_tree_whenever_it_comes_back() {
     const SEEDS: u64 = 12;
@@ -159,7 +140,7 @@ fn a_destination_misses_nothing_of_a_restored_tree_whenever_it_comes_back() {
             write(&world.sites[0], lost).await;
             assert_eq!(caught_up(seed, &world.sites[0]).await, 0);
             world.sites[0].crash().await;
-            restore(&mut world.sites[0], backup).await;
+            world.sites[0].restore_alone(backup).await;
             world.start_all().await;
             // The destination is away meanwhile.
             write(&world.sites[0], random.below(80)).await;

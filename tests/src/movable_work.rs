@@ -1,0 +1,95 @@
+//! Measures the pending work of streams, consumers and sinks that can move between sites.
+//!
+//! A stream or consumer is the work of its home. Once the home is sealed, it is the work of every site that has sealed it,
+//! because no link reports that site any more. A sink is the work of its owner and of each standby.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidewire::{Cluster, Tree, Version};
+use tidewire_core::sink::TransactionalDestination;
+
+use crate::pending_work::{PendingWork, WRITES_FAIL, WorkKind, WriteTally, work};
+use crate::site::TREE;
+
+/// What the clients of a site have asked for since it started.
+#[derive(Default)]
+pub(crate) struct ClientWork {
+    /// The last write that no other write competes with.
+    pub(crate) last_unique: Option<Version>,
+    /// The appends to each stream.
+    pub(crate) appends: BTreeMap<String, WriteTally>,
+}
+
+/// The watched streams, consumers and sinks of one run of a site.
+#[derive(Default)]
+pub(crate) struct MovableWork {
+    pub(crate) clients: Arc<Mutex<ClientWork>>,
+    /// Each consumer with the paths of its streams.
+    pub(crate) consumers: Vec<(String, Vec<String>)>,
+    pub(crate) sinks: Vec<(String, TransactionalDestination)>,
+}
+
+impl MovableWork {
+    pub(crate) fn pending(&self, cluster: &Cluster, tree: &Tree) -> Vec<PendingWork> {
+        let clients = self.clients.lock();
+        let streams = clients.appends.iter().filter_map(|(path, tally)| stream(cluster, tree, path, tally));
+        let consumers =
+            self.consumers.iter().filter_map(|(name, paths)| consumer(cluster, tree, name, paths));
+        let sinks = self
+            .sinks
+            .iter()
+            .filter_map(|(name, destination)| sink(cluster, name, destination, clients.last_unique?));
+        streams.chain(consumers).chain(sinks).collect()
+    }
+}
+
+/// Returns the texts that explain a stall of something with this home, or `None` if another site has to report it.
+fn mentions(cluster: &Cluster, home: &str, subject: String) -> Option<Vec<String>> {
+    if home == cluster.id().as_str() {
+        return Some(WRITES_FAIL.map(str::to_owned).into_iter().chain([subject]).collect());
+    }
+    let is_sealed = cluster.peers().iter().any(|member| member.sealed && member.id == home);
+    is_sealed.then(|| vec![subject, format!("the retirement of {home} is not finished")])
+}
+
+fn stream(cluster: &Cluster, tree: &Tree, path: &str, appends: &WriteTally) -> Option<PendingWork> {
+    let acknowledged = appends.unfinished()?;
+    let home = tree.stream(path).info().ok()??.home;
+    let mentions = mentions(cluster, &home, format!("stream {path:?}"))?;
+    Some(work(WorkKind::Stream, &format!("{path} at {home}"), acknowledged, mentions))
+}
+
+fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Option<PendingWork> {
+    let home = tree.consumer(name).info().ok()??.home;
+    let mentions = mentions(cluster, &home, format!("consumer {name} of tree {TREE}"))?;
+    let has_work = |path: &String| {
+        let last =
+            tree.stream(path).info().ok().flatten().map(|info| info.last).filter(|last| last.number > 0);
+        last.is_some_and(|last| tree.scan(format!("effect/{path}/{last}/").as_bytes(), None, 1).is_empty())
+    };
+    paths.iter().any(has_work).then(|| {
+        let effects = tree.scan(b"effect/", None, usize::MAX).len() as u64;
+        work(WorkKind::Consumer, &format!("{name} at {home}"), effects, mentions)
+    })
+}
+
+fn sink(
+    cluster: &Cluster,
+    name: &str,
+    destination: &TransactionalDestination,
+    written: Version,
+) -> Option<PendingWork> {
+    let changes = destination.changes();
+    if changes.iter().rev().any(|change| change.version == written) {
+        return None;
+    }
+    let owns = |site: &str| cluster.sinks_owned_by(site).iter().any(|sink| sink.name == name);
+    let owner = cluster.peers().into_iter().map(|member| member.id).find(|site| owns(site));
+    // On a standby, a broken link to the owner explains the stall too.
+    let link = owner.as_ref().map(|owner| format!("peer {owner} ({TREE}): "));
+    let mentions: Vec<String> = link.into_iter().chain([format!("sink {name} ({TREE})")]).collect();
+    let name = format!("{name} at {}", owner.as_deref().unwrap_or(cluster.id().as_str()));
+    Some(work(WorkKind::Sink, &name, changes.len() as u64, mentions))
+}
