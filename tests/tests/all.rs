@@ -5,6 +5,7 @@ mod golden;
 mod health;
 mod hours;
 mod minutes;
+mod operators;
 mod replication;
 mod retirement;
 mod simulation;

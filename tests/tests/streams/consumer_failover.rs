@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 /// Each site is the first home of the stream with its index.
-const STREAMS: [&str; 3] = ["of/a", "of/b", "of/c"];
+pub(crate) const STREAMS: [&str; 3] = ["of/a", "of/b", "of/c"];
 
 /// Starts three sites that forward each other's writes, so that the survivors get all that either has of a lost site.
 async fn three_relays(seed: u64) -> World {
@@ -31,7 +31,7 @@ fn count(tree: &Tree, path: &str) -> u64 {
 
 /// Processes items, sometimes more slowly than the lease allows. Every execution writes a key of its own, and adds one
 /// to a counter that it reads on its own site.
-async fn work(tree: Tree, random: Random) {
+pub(crate) async fn work(tree: Tree, random: Random) {
     let (consumer, name) = (tree.consumer("c"), tree.identity().cluster.to_string());
     loop {
         let Ok(Claimed::Leased(lease)) = consumer.claim_within(&name, Duration::from_secs(1)).await else {
@@ -69,7 +69,10 @@ async fn append_some(world: &World, sites: &[usize], items: u64) {
 }
 
 /// Returns the number of effects of each item of the streams, leaving out the effects for which `counts` is false.
-fn effects_by_item(tree: &Tree, counts: impl Fn(&tidewire::Row) -> bool) -> BTreeMap<String, usize> {
+pub(crate) fn effects_by_item(
+    tree: &Tree,
+    counts: impl Fn(&tidewire::Row) -> bool,
+) -> BTreeMap<String, usize> {
     let mut effects = BTreeMap::new();
     for path in STREAMS {
         let mut reader = tree.stream(path).read(StreamStart::Beginning).expect("readable");

@@ -1,7 +1,7 @@
 //! Claims about streams and their consumers.
 
 mod appending;
-mod consumer_failover;
+pub(crate) mod consumer_failover;
 mod consumers;
 mod dumps;
 mod epochs;

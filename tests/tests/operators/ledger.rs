@@ -1,0 +1,82 @@
+//! [`Ledger`]: what the clients were promised. [`Journal`]: what the operator did.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidewire::{Bytes, ClusterId, StreamPosition, Version};
+use tokio::time::Instant;
+
+use super::steps::Step;
+
+/// An acknowledged write of a key that is written only once.
+pub(super) struct Write {
+    pub(super) key: String,
+    pub(super) version: Version,
+    /// The sites that have shown the key.
+    pub(super) seen: BTreeSet<ClusterId>,
+    /// The sites that were counted as its replicas.
+    pub(super) counted: BTreeSet<ClusterId>,
+}
+
+/// An item of a stream.
+#[derive(Clone, Debug)]
+pub(super) struct Item {
+    pub(super) path: &'static str,
+    pub(super) position: StreamPosition,
+    pub(super) value: Bytes,
+}
+
+impl Item {
+    /// Returns whether `site` gave the item its position. A position contains the first half of that site's tag.
+    pub(super) fn was_answered_by(&self, site: &ClusterId) -> bool {
+        self.position.to_string()[16..24] == format!("{:08x}", site.tag().get() >> 32)
+    }
+}
+
+/// The answers that the clients have received.
+#[derive(Default)]
+pub(super) struct Ledger {
+    pub(super) writes: Vec<Write>,
+    /// The appends that were acknowledged in this round.
+    pub(super) answered: Vec<Item>,
+    /// The number of keys and items that were handed out, which makes each of them unique.
+    pub(super) issued: u64,
+    /// Whether clients start new writes and appends.
+    pub(super) is_open: bool,
+}
+
+#[derive(Default)]
+struct Entries {
+    lines: Vec<String>,
+    succeeded: BTreeSet<Step>,
+}
+
+/// The steps of a run and their outcomes. Clones share their state.
+#[derive(Clone)]
+pub(super) struct Journal {
+    began: Instant,
+    entries: Arc<Mutex<Entries>>,
+}
+
+impl Journal {
+    pub(super) fn new() -> Self {
+        Self { began: Instant::now(), entries: Arc::default() }
+    }
+
+    pub(super) fn note(&self, text: &str) {
+        self.entries.lock().lines.push(format!("{:7.2} {text}", self.began.elapsed().as_secs_f64()));
+    }
+
+    pub(super) fn succeed(&self, step: Step) {
+        self.entries.lock().succeeded.insert(step);
+    }
+
+    pub(super) fn succeeded(&self) -> BTreeSet<Step> {
+        self.entries.lock().succeeded.clone()
+    }
+
+    pub(super) fn text(&self) -> String {
+        self.entries.lock().lines.join("\n")
+    }
+}

@@ -1,0 +1,72 @@
+//! Every operator command is a random step, also in the middle of other commands, among cuts, crashes and restarts.
+//!
+//! A run has several rounds. In each round one site may be lost, permanently or for a while. After the random steps, the
+//! operator finishes what is left by following the manual, and then all promises are checked.
+
+mod checks;
+mod clients;
+mod commands;
+mod ledger;
+mod recovery;
+mod run;
+mod steps;
+
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::time::Duration;
+
+use tidewire_tests::{enough_seeds, seeds, virtual_time};
+
+use run::Run;
+use steps::{STEPS, Step};
+
+const SECOND: Duration = Duration::from_secs(1);
+const TREE: &str = "t";
+const CONSUMER: &str = "c";
+const SINK: &str = "out";
+
+const SEEDS: u64 = 4;
+const ROUNDS: usize = 2;
+const STEPS_PER_ROUND: usize = 36;
+
+/// Returns the steps that `TIDEWIRE_WITHOUT` names, separated by commas.
+fn excluded_steps() -> BTreeSet<Step> {
+    let names = std::env::var("TIDEWIRE_WITHOUT").unwrap_or_default();
+    let find = |name: &str| {
+        let mut steps = STEPS.iter().map(|(step, _)| *step);
+        steps.find(|step| format!("{step:?}") == name).expect("TIDEWIRE_WITHOUT lists names of steps")
+    };
+    names.split(',').filter(|name| !name.is_empty()).map(find).collect()
+}
+
+/// Runs one seed, and returns the steps that succeeded.
+async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
+    let mut run = Run::new(seed);
+    run.begin().await;
+    for _ in 0..ROUNDS {
+        run.begin_round();
+        for _ in 0..STEPS_PER_ROUND {
+            run.random_step(excluded).await;
+        }
+        run.recover().await;
+        run.check_round().await;
+    }
+    run.journal.succeeded()
+}
+
+#[test]
+fn every_promise_holds_with_operator_commands_as_random_steps() {
+    let (excluded, mut succeeded, mut failed) = (excluded_steps(), BTreeSet::new(), Vec::new());
+    for seed in seeds(SEEDS) {
+        // A long run lists all failing seeds instead of stopping at the first.
+        match catch_unwind(AssertUnwindSafe(|| virtual_time(Box::pin(simulate(seed, &excluded))))) {
+            Ok(steps) => succeeded.extend(steps),
+            Err(_) => failed.push(seed),
+        }
+    }
+    let steps = STEPS.iter().map(|(step, _)| *step);
+    let missing: Vec<Step> = steps.filter(|step| !succeeded.contains(step)).collect();
+    println!("steps that never succeeded: {missing:?}");
+    assert!(failed.is_empty(), "these seeds failed: {failed:?}");
+    assert!(missing.is_empty() || !excluded.is_empty() || !enough_seeds(SEEDS), "too little happened");
+}

@@ -1,0 +1,254 @@
+//! Ends a round: all faults stop, and the operator follows the manual until the sites agree and are healthy.
+
+use std::collections::BTreeMap;
+
+use tidewire::retirement::RetirementStage;
+use tidewire::status::HealthState;
+use tidewire::{ConsumerState, Start, StreamPosition, Tree};
+use tidewire_tests::stream_items;
+use tokio::time::Instant;
+
+use super::run::{Fate, PARTIAL, Run};
+use super::steps::Step;
+use super::{CONSUMER, SECOND, SINK, TREE};
+use crate::streams::consumer_failover::{STREAMS, effects_by_item};
+
+impl Run {
+    pub(super) async fn recover(&mut self) {
+        self.journal.note("== the faults end");
+        if self.round.fate == Fate::Stranded {
+            self.round.fate = Fate::Returned;
+        }
+        self.heal_links();
+        for at in self.members.clone() {
+            self.start(at).await;
+        }
+        self.replace().await;
+        self.pass(3 * SECOND).await;
+        self.ledger.lock().is_open = false;
+        let (began, mut calm_turns) = (Instant::now(), 0);
+        while calm_turns < 2 {
+            let is_late = began.elapsed() > 60 * SECOND;
+            for at in self.members.clone() {
+                if self.states[at].commands.is_empty() {
+                    self.attend_to_peers(at, is_late);
+                }
+                if self.states[at].commands.is_empty() {
+                    self.attend_to_dead_letters(at).await;
+                }
+                if self.states[at].commands.is_empty() && at != PARTIAL {
+                    self.attend_to_streams(at);
+                    self.attend_to_sink(at, is_late);
+                }
+            }
+            self.pass(3 * SECOND).await;
+            let unfinished = self.unfinished();
+            calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
+            let is_in_time = unfinished.is_none() || began.elapsed() < 180 * SECOND;
+            assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());
+        }
+    }
+
+    /// Resumes paused peers, and finishes the retirement or the readmission of the victim.
+    fn attend_to_peers(&mut self, at: usize, is_late: bool) {
+        let (victim, heir, cluster) = (self.round.victim, self.round.heir, self.cluster(at));
+        let is_destroyed = self.round.fate == Fate::Destroyed;
+        for peer in cluster.peers().into_iter().filter(|peer| peer.paused && !peer.sealed) {
+            if self.index(&peer.id).is_some_and(|other| self.members.contains(&other)) {
+                let (cluster, id) = (cluster.clone(), peer.id.clone());
+                self.issue((Step::ResumePeer, at, peer.id.as_str()), |_| true, async move {
+                    cluster.resume_peer(&id).await
+                });
+            }
+        }
+        if !is_destroyed && at != victim && (self.has_sealed(at, victim) || self.knows_retirement(at)) {
+            return self.readmit(at);
+        }
+        // A backup may bring back the seal of a site that has been readmitted since.
+        if self.round.restored == Some(at) {
+            for other in self.members_except(at) {
+                if self.has_sealed(at, other) {
+                    let (cluster, id) = (cluster.clone(), self.id(other));
+                    self.issue((Step::ResumePeer, at, ""), |_| true, async move {
+                        cluster.resume_peer(id.as_str()).await
+                    });
+                }
+            }
+        }
+        let reasons = cluster.status().health.reasons.join("\n");
+        for from in self.full_members() {
+            let advice = format!(
+                "earlier, so run `tidewire peers reseed {} --tree t` on {}",
+                self.id(from),
+                self.id(at)
+            );
+            if reasons.contains(&advice) && self.world.tree(at).seed_wish().is_none() {
+                self.reseed(at, from);
+            }
+        }
+        if is_destroyed && at == heir && !self.is_retired_everywhere() {
+            // Writes that only the site with fewer keys has cannot be fetched.
+            self.retire(at, heir, reasons.contains("so it cannot forward them"));
+        }
+        // A reseed from the destroyed site never ends by itself, and health advises asking another peer.
+        let giver = self.world.tree(at).seed_wish().and_then(|wish| wish.from);
+        if is_late && is_destroyed && giver == Some(self.id(victim)) && at != heir {
+            self.reseed(at, heir);
+        }
+    }
+
+    fn is_retired_everywhere(&self) -> bool {
+        let victim = self.id(self.round.victim);
+        let is_done = |at: &usize| {
+            let (cluster, tree) = (self.cluster(*at), self.world.tree(*at));
+            let is_home = |path: &&str| {
+                tree.stream(*path).info().expect("readable").is_some_and(|info| info.home == victim.as_str())
+            };
+            let owns = STREAMS.iter().any(is_home)
+                || !tree.consumers_with_home(victim.as_str()).expect("readable").is_empty()
+                || !cluster.sinks_owned_by(victim.as_str()).is_empty();
+            let retired = cluster.retirements().into_iter().find(|retired| retired.id == victim.as_str());
+            !owns && retired.is_some_and(|retired| retired.stage == RetirementStage::Complete)
+        };
+        self.members.iter().all(is_done)
+    }
+
+    /// Drops the dead letters that belong to no stream, and makes the other sites forget those writes too.
+    async fn attend_to_dead_letters(&mut self, at: usize) {
+        let tree = self.world.tree(at);
+        let mut letters = tree.dead_letters();
+        letters.retain(|letter| Tree::stream_of_letter(letter).is_none());
+        if letters.is_empty() {
+            return;
+        }
+        self.journal.note(&format!(
+            "{} drops {} dead letters: {}",
+            self.id(at),
+            letters.len(),
+            letters[0].reason
+        ));
+        assert!(self.round.fate != Fate::Present, "there are dead letters although no site was sealed");
+        self.round.has_dropped = true;
+        for letter in letters {
+            assert_eq!(
+                letter.origin,
+                self.id(self.round.victim).tag(),
+                "a survivor's write: {}",
+                letter.reason
+            );
+            let is_dropped = |key: &str| letter.parsed().any(|record| record.key == key.as_bytes());
+            self.ledger.lock().writes.retain(|write| !is_dropped(&write.key));
+            tree.drop_letter(letter.dot()).await.expect("dropped");
+        }
+        if at != PARTIAL {
+            for other in self.members_except(at) {
+                self.reseed(other, at);
+            }
+        }
+    }
+
+    /// Appends rolled-back items, and gets a paused consumer going again.
+    fn attend_to_streams(&mut self, at: usize) {
+        let tree = self.world.tree(at);
+        let letters = tree.dead_letters();
+        for path in STREAMS {
+            let has_letters = letters.iter().any(|letter| Tree::stream_of_letter(letter) == Some(path));
+            if has_letters || !tree.stream(path).left_out(1).expect("readable").is_empty() {
+                self.append_rolled_back(at, path);
+            }
+        }
+        let consumer = tree.consumer(CONSUMER);
+        let Some(info) = consumer.info().expect("readable") else { return };
+        if info.home != self.id(at).as_str() || !matches!(info.state, ConsumerState::Paused(_)) {
+            return;
+        }
+        let Some(path) = info.fell_off_in else {
+            return self.issue(
+                (Step::ResumeConsumer, at, ""),
+                |_| true,
+                async move { consumer.resume().await },
+            );
+        };
+        let is_possible = self.round.has_failover || self.round.restored.is_some();
+        assert!(is_possible, "the consumer lost its position in {path}, although nothing was rolled back");
+        let has_effect = |position: &StreamPosition| {
+            !tree.scan(format!("effect/{path}/{position}/").as_bytes(), None, 1).is_empty()
+        };
+        let behind = stream_items(&tree, &path).0.into_keys().take_while(has_effect).last();
+        let arguments = format!("by a restart in {path} after {behind:?}");
+        let command = async move { consumer.restart(&path, behind).await };
+        self.issue((Step::ResumeConsumer, at, arguments.as_str()), |_| false, command);
+    }
+
+    /// Resumes a sink that the operator paused. Resets one that has halted, which needs a second loss.
+    fn attend_to_sink(&mut self, at: usize, is_late: bool) {
+        let (cluster, status) =
+            (self.cluster(at), self.sink.status(&self.world.sites[at]).expect("it has the sink"));
+        if status.state == "paused" && self.states[at].has_paused_sink {
+            self.issue(
+                (Step::ResumeSink, at, ""),
+                |_| true,
+                async move { cluster.resume_sink(TREE, SINK).await },
+            );
+        } else if is_late && status.reason.as_ref().is_some_and(|reason| reason.contains("sinks reset")) {
+            let is_possible = self.round.restored.is_some() || self.round.has_dropped;
+            assert!(is_possible, "the sink needs a reset in spite of min_replicas = 2: {:?}", status.reason);
+            self.check_sink_so_far();
+            self.was_sink_reset = true;
+            let command = async move { cluster.reset_sink(TREE, SINK, Start::Beginning).await };
+            self.issue(
+                (Step::ResumeSink, at, format!("by a reset: {:?}", status.reason).as_str()),
+                |_| false,
+                command,
+            );
+        }
+    }
+
+    /// Describes the first thing that is not yet as it has to be at the end of a round.
+    fn unfinished(&self) -> Option<String> {
+        let first = self.world.tree(self.round.heir);
+        for at in self.members.iter().copied() {
+            let (id, tree, health) = (self.id(at), self.world.tree(at), self.cluster(at).status().health);
+            if health.state != HealthState::Ok || !self.states[at].commands.is_empty() {
+                return Some(format!("{id} is {:?}, or still runs a command", health.state));
+            }
+            if at == PARTIAL {
+                if tree.scan(b"eu/", None, usize::MAX) != first.scan(b"eu/", None, usize::MAX) {
+                    return Some(format!("{id} differs in the keys that it holds"));
+                }
+            } else if tree.digest().digest != first.digest().digest {
+                return Some(format!("the digest of {id} differs"));
+            }
+            let is_out = at != self.round.victim && self.has_sealed(at, self.round.victim)
+                || self.knows_retirement(at);
+            if is_out != (self.round.fate == Fate::Destroyed) {
+                return Some(format!("{id} has the wrong opinion of the victim"));
+            }
+        }
+        if self.round.fate == Fate::Destroyed && !self.is_retired_everywhere() {
+            return Some("the retirement is not complete".to_owned());
+        }
+        if STREAMS.iter().any(|path| !first.stream(*path).left_out(1).expect("readable").is_empty()) {
+            return Some("items are rolled back".to_owned());
+        }
+        let owner = self.sink.owner(&self.world).and_then(|at| self.sink.status(&self.world.sites[at]));
+        if owner.is_none_or(|status| status.state != "caught_up") {
+            return Some("the sink has not caught up".to_owned());
+        }
+        let unprocessed = effects_by_item(&first, |_| true).into_iter().find(|(_, effects)| *effects == 0);
+        unprocessed.map(|(item, _)| format!("there is no {item}"))
+    }
+
+    /// Lists some keys that not all sites have.
+    fn differing_keys(&self) -> String {
+        let mut holders: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for at in self.full_members() {
+            for row in self.world.tree(at).scan(b"", None, usize::MAX) {
+                let row = format!("{:?} {}", row.key, self.world.tree(at).origin_name(row.version.origin));
+                holders.entry(row).or_default().push(self.id(at).to_string());
+            }
+        }
+        holders.retain(|_, sites| sites.len() < self.full_members().len());
+        format!("; {} keys differ: {:?}", holders.len(), holders.iter().take(8).collect::<Vec<_>>())
+    }
+}
