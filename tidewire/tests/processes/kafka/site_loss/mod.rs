@@ -52,7 +52,9 @@ impl Plan {
 #[ignore = "needs Kafka: scripts/test services"]
 fn needs_kafka_losing_a_site_is_routine() {
     let broker = Broker::given();
-    for seed in (seed()..).take(sized(3, 50)) {
+    let rounds =
+        std::env::var("TIDEWIRE_ROUNDS").ok().map_or(sized(3, 50), |text| text.parse().expect("a number"));
+    for seed in (seed()..).take(rounds) {
         println!("losing a site: TIDEWIRE_SEED={seed}");
         round(&broker, seed);
     }
