@@ -209,6 +209,27 @@ fn a_former_home_neither_removes_nor_revives_a_consumer_of_its_heir() {
 }
 
 #[test]
+fn a_former_heir_does_not_remove_a_consumer_of_the_next_heir() {
+    virtual_time(async {
+        let mut world = three_relays(3).await;
+        let (former, heir) = (world.tree(0), world.tree(1));
+        heir.consumer("c").create(ConsumerOptions::new(Source::stream("s"))).await.expect("created");
+        world.demand_convergence(Duration::from_secs(30)).await;
+        former.consumer("c").take_over().await.expect("the first failover");
+        world.demand_convergence(Duration::from_secs(30)).await;
+        world.isolate(0);
+        assert_eq!(heir.take_over_consumers("a").await.expect("the second failover"), ["c"]);
+        sleep(Duration::from_secs(10)).await;
+        former.consumer("c").remove().await.expect("removed");
+        world.recover().await;
+        for at in 0..3 {
+            let home = world.tree(at).consumer("c").info().expect("readable").map(|info| info.home);
+            assert_eq!(home.as_deref(), Some("b"), "site {at}");
+        }
+    });
+}
+
+#[test]
 fn health_names_the_failover_that_a_consumer_of_a_sealed_site_needs() {
     virtual_time(async {
         let mut world = three_relays(2).await;

@@ -11,7 +11,7 @@ use super::claims::unless_changed;
 use super::effects::Outcome;
 use super::handle::{Consumer, check};
 use super::homes::{Action, Call};
-use super::keys::{self, ConsumerKeys, LATER_EPOCHS, Part};
+use super::keys::{self, ConsumerKeys, FAILOVERS, Part};
 use super::pending::{Found, LostPosition, Next};
 use super::records::{Checkpoint, ConsumerRecord, Skipped, read};
 use super::transfer::INCOMPLETE;
@@ -269,9 +269,15 @@ impl Consumer {
         let first = ConsumerKeys::new(&self.name, None).record;
         let mut mutations = vec![Mutation::delete(self.key()), keys::delete_below(&first)];
         if self.keys.epoch.is_some() {
-            // Remove the keys of all epochs. The records of the failovers stay.
             mutations.push(Mutation::delete(first));
-            mutations.push(keys::delete_below(&keys::of_prefix(LATER_EPOCHS, &self.name)));
+        }
+        // Remove only the epochs that this site knows. Another site may have taken over and begun a later one. The
+        // records of the failovers stay.
+        for row in self.rows(keys::of_name(FAILOVERS, &self.name)) {
+            if let Some((_, Some(epoch), _)) = keys::parse(&row.key) {
+                let key = ConsumerKeys::new(&self.name, Some(epoch)).record;
+                mutations.extend([keys::delete_below(&key), Mutation::delete(key)]);
+            }
         }
         let (write, _) = unless_changed(vec![(self.key(), Some(bytes))], mutations);
         self.tree.0.consumers.issued.fetch_max(record.epoch, Ordering::AcqRel);
