@@ -147,6 +147,32 @@ fn a_slow_consumer_and_one_without_a_worker_are_healthy() {
 }
 
 #[test]
+fn a_worker_that_disappears_with_an_item_is_reported_but_not_one_that_releases_it() {
+    for source in [Source::pattern("job*"), Source::pattern("job*").shared()] {
+        virtual_time(async {
+            let world = watched(World::new(7, 1)).await;
+            let consumer = world.tree(0).consumer("jobs");
+            consumer.create(ConsumerOptions::new(source)).await.expect("created");
+            world.tree(0).stream("jobs").append("item").await.expect("appended");
+            let claimed = consumer.claim("polite").await.expect("claimed");
+            let Claimed::Leased(lease) = claimed else { panic!("no lease") };
+            consumer.acknowledge(lease.epoch, &[], true).await.expect("released");
+            sleep(700 * SECOND).await;
+            assert_eq!(health(&world, 0).reasons, [""; 0]);
+
+            consumer.claim("killed").await.expect("claimed");
+            for seconds in [60, 900] {
+                sleep(seconds * SECOND).await;
+                let reasons = health(&world, 0).reasons.join("; ");
+                assert!(reasons.contains("the worker \"killed\" has not finished"), "{reasons:?}");
+            }
+            consumer.skip("").await.expect("skipped");
+            assert_eq!(health(&world, 0).reasons, [""; 0]);
+        });
+    }
+}
+
+#[test]
 fn a_worker_that_only_renews_its_lease_is_reported_while_an_item_is_pending() {
     virtual_time(async {
         let world = watched(World::new(6, 1)).await;

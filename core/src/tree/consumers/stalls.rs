@@ -122,11 +122,15 @@ impl Tree {
 }
 
 impl Consumer {
-    /// Returns the state if a worker is busy with a pending item. Otherwise updates or removes the consumer's entry.
+    /// Returns the state if a worker is busy with a pending item, or has disappeared with it. Otherwise updates or removes
+    /// the consumer's entry.
     fn busy_state(&self, activity: Activity) -> Option<ConsumerState> {
         let (tracked, inactive) = (&self.tree.0.consumers.activity, activity.last.elapsed());
         let current = self.own_record().and_then(|(record, _)| {
-            Ok((self.state(&record)?, !matches!(self.next(&record, None)?, Next::Nothing)))
+            let (state, has_item) =
+                (self.state(&record)?, !matches!(self.next(&record, None)?, Next::Nothing));
+            let vanished = if state == ConsumerState::Waking { self.vanished_worker(record) } else { None };
+            Ok((vanished.map_or(state, ConsumerState::Leased), has_item))
         });
         match current {
             Ok((state @ (ConsumerState::Leased(_) | ConsumerState::BackingOff { .. }), true)) => {

@@ -54,6 +54,24 @@ impl Consumer {
         record.is_abandoned = is_abandoned;
     }
 
+    /// Returns the last worker if a lease was never released. The consumer must have no active worker.
+    pub(super) fn vanished_worker(&self, mut record: ConsumerRecord) -> Option<String> {
+        // An expired lease on a stream is removed, but its attempt stays without an outcome.
+        let has_open_attempt = |path: &str| {
+            self.stored_checkpoint(path)
+                .is_ok_and(|(checkpoint, _)| checkpoint.attempts > checkpoint.failures)
+        };
+        let has_vanished = if record.is_shared {
+            let source = record.options().source;
+            let mut pending = self.in_turn(&source).take(COUNTED_STREAMS);
+            pending.any(|path| has_open_attempt(&path))
+        } else {
+            !record.holder.is_empty()
+        };
+        self.add_departures(&mut record);
+        has_vanished.then_some(record.last_worker)
+    }
+
     /// Stores the departures that no other write has stored, so that the other sites show them too.
     pub(super) async fn store_departures(&self) -> Result<(), Error> {
         let (stored, bytes) = self.own_record()?;
