@@ -213,9 +213,13 @@ impl Cluster {
             PeerAction::Restart => self.restart_peer(id).await?,
             PeerAction::Resume => {
                 let was_retired = self.retirements().iter().any(|retired| retired.id == id);
+                let was_sealed = self.peers().iter().any(|member| member.sealed && member.id == id);
                 self.resume_peer(id).await?;
                 if was_retired {
                     answer["readmitted"] = json!(true);
+                }
+                // The consumers and streams of a site that is only sealed can have failed over too.
+                if was_retired || was_sealed {
                     answer["warning"] = json!(format!(
                         "{id} may bring effects of consumers that only it had, and its heir may have repeated those \
                          items; stream items that only {id} had are listed by `tidewire streams rolled-back`"
