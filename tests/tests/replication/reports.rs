@@ -175,6 +175,38 @@ fn a_site_keeps_no_log_for_a_peer_that_it_only_receives_from() {
 }
 
 #[test]
+fn a_hub_that_does_not_forward_keeps_no_log_for_its_spokes() {
+    virtual_time(async {
+        let edges = [(1, 0), (2, 0), (0, 1), (0, 2)].map(|(from, to)| Edge { from, to, forward: false });
+        let mut world = World::of_edges(4, 3, &edges, &Limits::tiny());
+        let (b, c) = (world.sites[1].id().clone(), world.sites[2].id().clone());
+        world.sites[1].forget(&c);
+        world.sites[2].forget(&b);
+        world.start_all().await;
+        sleep(5 * SECOND).await;
+        fill(&world, 1).await;
+        assert!(tree(&world, 2).get("key 0").is_none(), "c never gets the writes of b");
+        let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(pass.trimmed_records > 150, "{pass:?}");
+    });
+}
+
+#[test]
+fn a_site_keeps_no_log_for_a_site_behind_a_relay_that_never_reports() {
+    virtual_time(async {
+        let mut world = chain(3);
+        // Like an older version, `c` and `d` are never heard from, although `a` lists `c`.
+        let b = world.sites[1].id().clone();
+        world.sites[0].exchange(&b, |peer| peer.accept_forwarded = false);
+        world.start_all().await;
+        fill(&world, 1).await;
+        assert_eq!(status(&world, 0).sites_without_report, ["c"]);
+        let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
+        assert!(pass.trimmed_records > 150, "{pass:?}");
+    });
+}
+
+#[test]
 fn a_second_replica_costs_one_round_trip() {
     virtual_time(async {
         let (mut world, one_way) = (World::new(5, 3), Duration::from_millis(40));

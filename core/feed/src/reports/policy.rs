@@ -39,6 +39,11 @@ impl ReportPolicy {
         self.peers.get(site).is_some_and(|role| role.may_read && (role.writes || role.is_sent_to))
     }
 
+    /// Returns whether the tree is sent to a site, or may be once all peers are loaded.
+    pub(super) fn may_send_to(&self, site: &ClusterId) -> bool {
+        self.starting || self.peers.get(site).is_some_and(|role| role.is_sent_to)
+    }
+
     /// Returns whether the log keeps the writes that a site lacks. `is_direct` says whether there has been a link with it.
     ///
     /// Keeping them would be useless if this site sends to nobody, or only receives from that site. Writes in such

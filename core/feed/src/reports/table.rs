@@ -164,7 +164,22 @@ impl ReportTable {
         if let Some(policy) = &self.policy {
             sites.retain(|site| policy.keeps_log_for(site.name, self.capable.contains_key(site.name)));
         }
-        minimum(&sites, own)
+        let of_origin = |(origin, here): (OriginTag, Hlc)| {
+            let receivers = sites.iter().filter(|site| self.may_receive(site, origin));
+            (origin, minimum_of_origin(receivers, origin, here))
+        };
+        own.iter().map(of_origin).collect()
+    }
+
+    /// Returns whether a site can be expected to get the writes of `origin`.
+    ///
+    /// Some sites never get them, such as the spokes of a hub that does not forward, and some never say so, such as an
+    /// older version behind a relay. A log that waited for them would grow forever. So a site must have shown that it
+    /// hears from the origin, unless it is a peer that cannot be asked at the moment.
+    fn may_receive(&self, site: &CountedSite<'_>, origin: OriginTag) -> bool {
+        let is_linked = self.entries.get(site.name).is_some_and(|entry| entry.session.is_some());
+        site.copy.is_some_and(|copy| copy.frontier.get(origin) > Hlc::ZERO)
+            || !is_linked && self.policy.as_ref().is_none_or(|policy| policy.may_send_to(site.name))
     }
 
     /// Returns the other sites that may hold all keys of `interest`, each with the HLC up to which it has the writes of
@@ -177,13 +192,16 @@ impl ReportTable {
 
 /// Returns the pointwise minimum of `own` and the frontiers of `sites`.
 fn minimum(sites: &[CountedSite<'_>], own: &VersionVector) -> BTreeMap<OriginTag, StableOrigin> {
-    let of_origin = |(origin, here): (OriginTag, Hlc)| {
-        let lowest = sites.iter().map(|site| (site.holds_until(origin), site.name)).min();
-        let stable = match lowest {
-            Some((hlc, name)) if hlc < here => StableOrigin { hlc, slowest: Some(name.clone()) },
-            _ => StableOrigin { hlc: here, slowest: None },
-        };
-        (origin, stable)
-    };
-    own.iter().map(of_origin).collect()
+    own.iter().map(|(origin, here)| (origin, minimum_of_origin(sites.iter(), origin, here))).collect()
+}
+
+fn minimum_of_origin<'a, 'b: 'a>(
+    sites: impl Iterator<Item = &'a CountedSite<'b>>,
+    origin: OriginTag,
+    here: Hlc,
+) -> StableOrigin {
+    match sites.map(|site| (site.holds_until(origin), site.name)).min() {
+        Some((hlc, name)) if hlc < here => StableOrigin { hlc, slowest: Some(name.clone()) },
+        _ => StableOrigin { hlc: here, slowest: None },
+    }
 }
