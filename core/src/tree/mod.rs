@@ -54,7 +54,7 @@ pub use read::token::Token;
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;
 pub use replication::seed::{LateRows, SeedLack};
-pub use replication::stability::OriginStability;
+pub use replication::stability::{OriginStability, UnstableWrites};
 pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
     Replica, SumTerms, Verified,

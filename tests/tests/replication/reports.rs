@@ -162,6 +162,20 @@ fn the_age_limit_and_a_seal_release_writes_that_are_not_stable() {
 }
 
 #[test]
+fn health_names_the_site_for_which_the_log_has_long_been_kept() {
+    virtual_time(async {
+        let world = with_writes_that_c_lacks(|_| {}).await;
+        let reasons = || cluster(&world, 0).status().health.reasons;
+        sleep(620 * SECOND).await;
+        let is_about_c = |reason: &String| reason.contains("c has confirmed no writes of b");
+        assert!(reasons().iter().any(is_about_c), "{:?}", reasons());
+        world.network.heal_all();
+        sleep(60 * SECOND).await;
+        assert!(reasons().is_empty(), "{:?}", reasons());
+    });
+}
+
+#[test]
 fn a_site_keeps_no_log_for_a_peer_that_it_only_receives_from() {
     virtual_time(async {
         let edges = [(1, 0), (2, 0), (0, 1)].map(|(from, to)| Edge { from, to, forward: false });

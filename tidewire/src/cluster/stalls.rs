@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::tree::{ConsumerState, Tree};
+use tidewire_core::tree::{ConsumerState, LogView, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
 use super::handle::Cluster;
@@ -20,13 +20,16 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(5);
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// The same for consumers, whose workers may need a while for one item.
 const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
+/// The same for a log that is kept for another site. That only costs disk space, and the site reports its own stall.
+const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
 
-/// A link or sink, by its tree and its name.
+/// A link, a sink or an origin whose writes another site lacks, by its tree and its name.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Delivery {
     Send(String, String),
     Receive(String, String),
     Sink(String, String),
+    Origin(String, String),
 }
 
 impl Cluster {
@@ -79,14 +82,38 @@ impl Cluster {
         });
         let sink_positions =
             sinks.iter().map(|sink| (Delivery::Sink(sink.tree.clone(), sink.name.clone()), sink.delivered));
-        let positions: Vec<_> = link_positions.chain(sink_positions).collect();
+        let held = self.held_writes();
+        let held_positions = held.iter().map(|(tree, writes)| {
+            (
+                Delivery::Origin(tree.identity().tree.to_string(), writes.origin.clone()),
+                writes.held_until.get(),
+            )
+        });
+        let positions: Vec<_> = link_positions.chain(sink_positions).chain(held_positions).collect();
         let waited = self.0.stall_timers.lock().observe(positions, Instant::now());
-        let (of_links, of_sinks) = waited.split_at(links.len());
+        let (of_links, of_others) = waited.split_at(links.len());
+        let (of_sinks, of_held) = of_others.split_at(sinks.len());
         let stalled_links = links.iter().zip(of_links).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
+        let long_held = held.iter().zip(of_held).filter(|(_, waited)| **waited >= LOG_HELD_AFTER);
+        reasons.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
         reasons
+    }
+
+    /// Returns the writes that logs without an age limit keep for other sites.
+    fn held_writes(&self) -> Vec<(Tree, UnstableWrites)> {
+        let mut held = Vec::new();
+        for tree in self.trees() {
+            let consumers = self.0.links.consumers_of(tree.identity().tree.as_str());
+            if consumers.is_some_and(|consumers| consumers.bounds.age().is_none()) {
+                let kept =
+                    tree.unstable_writes().into_iter().filter(|writes| writes.from < tree.bounds().next);
+                held.extend(kept.map(|writes| (tree.clone(), writes)));
+            }
+        }
+        held
     }
 
     /// Describes a link that has made no progress, unless another health reason already does.
@@ -207,6 +234,18 @@ fn stalled_snapshot(tree: &Tree) -> Option<String> {
              cause, and the node retries automatically"
         )
     })
+}
+
+/// Describes a log that cannot be trimmed because another site does not get the writes of a third.
+fn held_log(tree: &Tree, writes: &UnstableWrites, waited: Duration) -> String {
+    let (name, UnstableWrites { origin, site, from, .. }) = (&tree.identity().tree, writes);
+    format!(
+        "tree {name}: {site} has confirmed no writes of {origin} for {} s, so {} bytes of the log are retained for \
+         it; run `tidewire status` on {site} to see why, run `tidewire peers retire {site}` if it is lost, or set \
+         wal_retention if it is not meant to get them",
+        waited.as_secs(),
+        tree.bytes_after(*from)
+    )
 }
 
 /// Describes the streams that an interrupted `load` has left without some of their items.

@@ -22,6 +22,20 @@ pub struct OriginStability {
     pub age: Duration,
 }
 
+/// Writes of another origin that the log keeps because a site lacks them.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnstableWrites {
+    /// The name of their origin.
+    pub origin: String,
+    /// The site that is furthest behind.
+    pub site: ClusterId,
+    /// The timestamp up to which that site has the origin's writes.
+    pub held_until: Hlc,
+    /// A log position at or before the first write that it lacks.
+    pub from: Lsn,
+}
+
 impl Tree {
     /// Returns the stable frontier of each origin, with the site that holds it back. Sealed origins are left out once
     /// all their writes are stable.
@@ -85,13 +99,20 @@ impl Tree {
     /// The positions that peers acknowledge do not protect these writes, because a link that does not forward skips
     /// them. If their origin is lost, this log may have the only copy that can be forwarded.
     pub(crate) fn first_unstable(&self) -> Option<(Lsn, ClusterId)> {
+        self.unstable_writes().into_iter().map(|writes| (writes.from, writes.site)).min()
+    }
+
+    /// Returns the writes that the log keeps for other sites, for each origin except this site.
+    #[doc(hidden)]
+    pub fn unstable_writes(&self) -> Vec<UnstableWrites> {
         let (own, storage) = (self.0.identity.origin(), &self.0.storage);
         let others =
             self.0.reports.supplied(&self.last_writes()).into_iter().filter(|(origin, _)| *origin != own);
         let holds = others.filter_map(|(origin, StableOrigin { hlc, slowest })| {
             let site = slowest?;
-            Some((storage.first_uncovered(origin, None).max(storage.first_at_or_above(hlc.next())), site))
+            let from = storage.first_uncovered(origin, None).max(storage.first_at_or_above(hlc.next()));
+            Some(UnstableWrites { origin: self.origin_name(origin), site, held_until: hlc, from })
         });
-        holds.min()
+        holds.collect()
     }
 }
