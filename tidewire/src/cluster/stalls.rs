@@ -66,6 +66,7 @@ impl Cluster {
         for tree in self.trees() {
             reasons.extend(failing_consumers(&tree));
             reasons.extend(self.stranded_consumers(&tree));
+            reasons.extend(self.stranded_streams(&tree));
             reasons.extend(stalled_writer(&tree));
             reasons.extend(stalled_snapshot(&tree));
             reasons.extend(stalled_load(&tree));

@@ -109,6 +109,8 @@ pub(in crate::tree) struct Streams {
     pub(super) released: Mutex<BTreeSet<Arc<str>>>,
     pub(super) fork_search: ForkSearch,
     pub(super) loads: UnfinishedLoads,
+    /// The latest streams for which an append could not be forwarded.
+    pub(super) unforwarded: Mutex<VecDeque<String>>,
     pub(super) gauges: StreamGauges,
     pub(super) largest: tokio::sync::Mutex<Largest>,
     /// The last reading of the clock before the tree was opened.
@@ -136,6 +138,7 @@ impl Streams {
             released: Mutex::default(),
             fork_search: ForkSearch::default(),
             loads: UnfinishedLoads::default(),
+            unforwarded: Mutex::default(),
             gauges: config.tree_metrics.streams.of(&config.name, state.stream_bytes()),
             largest: tokio::sync::Mutex::default(),
             opened: config.clock.last(),

@@ -128,6 +128,19 @@ impl Cluster {
         Ok(json!({"items": shown.collect::<Vec<_>>(), "total": total, "appended": appended}))
     }
 
+    /// Returns a health reason for each stream that has rejected an append and whose home is sealed.
+    pub(in crate::cluster) fn stranded_streams(&self, tree: &Tree) -> Vec<String> {
+        let name = &tree.identity().tree;
+        let describe = |(path, home): (String, String)| {
+            format!(
+                "stream {path:?} of tree {name} accepts no appends, because its home {home} is sealed; run `tidewire \
+                 streams failover {path:?} --tree {name}` on one of the remaining sites"
+            )
+        };
+        let unforwarded = tree.unforwarded_streams().into_iter();
+        unforwarded.filter(|(_, home)| self.0.links.is_sealed(home)).map(describe).collect()
+    }
+
     fn tree_of_streams(&self, name: &str) -> Result<Tree, Error> {
         let missing = || Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}", self.id()));
         self.find_tree(name).ok_or_else(missing)
