@@ -73,9 +73,10 @@ test('a file that cannot be written names the sink', async () => {
 });
 
 test('a peer that is gone and holds a gigabyte of the log is named with what it holds', async () => {
-  const near = await site('eu-west');
-  // Its port was free a moment ago, and stays so.
-  await near.start(ORDERS + peer('us-east', (await site('us-east')).replication));
+  const [near, far] = [await site('eu-west'), await site('us-east')];
+  // A new site is not ready until it has reached its peer.
+  await Promise.all([far.start(ORDERS + peer('eu-west', near.replication)), near.start(ORDERS + peer('us-east', far.replication))]);
+  await far.kill();
   const value = 'x'.repeat(1_000_000);
   for (let number = 0; number < 1_000; number += 1) await near.put('orders', `order-${number % 10}`, value);
   const { page } = await openPage(browser, near.url);
