@@ -1,6 +1,7 @@
 //! [`Settings`]: the limits and timeouts of a shipper.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tidewire_core::latest::Latest;
@@ -52,6 +53,9 @@ pub struct Settings {
     /// Signalled whenever the peer refuses the link because it has sealed or retired this site.
     #[doc(hidden)]
     pub sealed: Option<Arc<Latest<()>>>,
+    /// Set when the peer refuses the link because it has paused this site, and cleared when it accepts a link.
+    #[doc(hidden)]
+    pub paused: Option<Arc<AtomicBool>>,
     /// The settings of the pump that drives the shipper. By default, an error that needs a change to the settings or to
     /// the peer is retried every 30 s.
     pub pump: PumpSettings,
@@ -72,6 +76,7 @@ impl Default for Settings {
             canary: None,
             certificate: None,
             sealed: None,
+            paused: None,
             pump: PumpSettings { halted_retry: Some(Duration::from_secs(30)), ..PumpSettings::default() },
         }
     }

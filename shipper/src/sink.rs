@@ -5,6 +5,7 @@ mod renewal;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use tidewire_core::error::{LinkError, SinkError, SinkErrorKind};
@@ -100,7 +101,16 @@ impl Shipper {
         if matches!(&error, ShipError::Refused { kind, .. } if kind == "sealed") {
             self.config.settings.sealed.iter().for_each(|signal| signal.set(()));
         }
+        if matches!(&error, ShipError::Refused { kind, .. } if kind == "paused") {
+            self.set_paused(true);
+        }
         error.into()
+    }
+
+    fn set_paused(&self, is_paused: bool) {
+        if let Some(flag) = &self.config.settings.paused {
+            flag.store(is_paused, Ordering::Relaxed);
+        }
     }
 
     /// Connects and opens a session. Seeds the peer first if the log lacks records that it needs.
@@ -124,6 +134,7 @@ impl Shipper {
     async fn call(&mut self, log: &Arc<dyn LogView>) -> Result<Dialed, ShipError> {
         let (me, peer) = (log.identity(), self.peer().clone());
         let DialedPeer { link, welcomed, forwarded, held } = self.greet(log).await?;
+        self.set_paused(false);
         log.hear_clock(&peer, welcomed.clock_ms);
         let reports = Reporting::begin(log.as_ref(), &peer, &welcomed);
         let whole = log.whole().is_some_and(|whole| whole.includes(&welcomed.interest));

@@ -8,6 +8,8 @@
 //! cannot be forwarded, because their origin is sealed here or because no peer forwards.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tidewire_core::causal::Watermarks;
@@ -31,6 +33,8 @@ pub(crate) struct OriginRules {
     pub(crate) sealed: BTreeSet<OriginTag>,
     /// The origins that may not write to the tree.
     pub(crate) barred: BTreeSet<OriginTag>,
+    /// The peers that this site has paused.
+    pub(crate) paused: BTreeSet<OriginTag>,
 }
 
 /// The records of one origin that another peer has and this site lacks.
@@ -65,6 +69,8 @@ pub(crate) struct Gaps {
     rules: OriginRules,
     sources: BTreeMap<ClusterId, Source>,
     open: BTreeMap<OriginTag, Gap>,
+    /// Whether each peer has paused this site. The shipper to that peer owns and sets the flag.
+    paused_by: BTreeMap<OriginTag, Weak<AtomicBool>>,
 }
 
 impl Gaps {
@@ -89,6 +95,17 @@ impl Gaps {
         self.find_gaps(here, now);
     }
 
+    pub(crate) fn watch_pause(&mut self, peer: OriginTag, flag: Weak<AtomicBool>) {
+        self.paused_by.retain(|_, flag| flag.strong_count() > 0);
+        self.paused_by.insert(peer, flag);
+    }
+
+    /// Whether either this site or `origin` has paused the other. Requesting its writes from a relay would undo that.
+    pub(crate) fn is_paused(&self, origin: OriginTag) -> bool {
+        let flag = self.paused_by.get(&origin).and_then(Weak::upgrade);
+        self.rules.paused.contains(&origin) || flag.is_some_and(|flag| flag.load(Ordering::Relaxed))
+    }
+
     pub(crate) fn sources(&self) -> impl Iterator<Item = (&ClusterId, &Source)> {
         self.sources.iter()
     }
@@ -102,6 +119,9 @@ impl Gaps {
     pub(crate) fn connected(&mut self, peer: &ClusterId, terms: SourceTerms, has_received: bool) {
         if !self.rules.senders.contains(&peer.tag()) {
             return;
+        }
+        if let Some(paused) = self.paused_by.get(&peer.tag()).and_then(Weak::upgrade) {
+            paused.store(false, Ordering::Relaxed);
         }
         let fills_tree = self.site_is_new || self.opened_empty && !has_received;
         let source = self.sources.entry(peer.clone()).or_insert_with(|| Source::new(fills_tree));
@@ -192,13 +212,18 @@ impl Gaps {
         // No direct link can bring the writes of a site that is not a peer, so a new tree does not wait for one. If it
         // did, it might remove tombstones in the meantime and then have to refuse those writes as too old.
         let cannot_come = !self.rules.senders.contains(&origin) && self.is_needed_to_fill(origin, here);
-        cannot_come || now - gap.since >= self.after
+        (cannot_come || now - gap.since >= self.after) && !self.is_paused(origin)
     }
 
     /// Returns the gaps that should be acted on.
     pub(crate) fn overdue(&mut self, here: &Progress, now: Instant) -> Overdue {
         let marks = &here.watermarks;
         self.advance(marks, now);
+        // The time counts from the end of a pause, so that the direct link gets its chance first.
+        let paused: Vec<_> = self.open.keys().copied().filter(|origin| self.is_paused(*origin)).collect();
+        for origin in paused {
+            self.open.entry(origin).and_modify(|gap| gap.since = now);
+        }
         let mut overdue = Overdue::default();
         for (origin, _, waited) in self.all(now).filter(|(origin, ..)| self.is_overdue(*origin, marks, now)) {
             let is_sealed = self.rules.sealed.contains(&origin);
@@ -240,7 +265,8 @@ impl Gaps {
         let source = self.sources.get(peer)?;
         let counts = |origin: OriginTag| {
             let is_obtainable = !self.rules.sealed.contains(&origin) || self.may_seed(peer, origin, here);
-            origin == peer.tag() || source.terms.is_complete && !self.rules.excludes(origin) && is_obtainable
+            let is_wanted = !self.rules.excludes(origin) && !self.is_paused(origin);
+            origin == peer.tag() || source.terms.is_complete && is_wanted && is_obtainable
         };
         let missing = source.initial.as_ref()?.iter().filter(|(origin, _)| counts(**origin));
         let missing =

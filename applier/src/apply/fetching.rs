@@ -1,6 +1,8 @@
 //! Applies the tree's current state to the decisions of [`Gaps`] about which missing writes to request.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use parking_lot::MutexGuard;
 use tidewire_core::id::{ClusterId, OriginTag};
@@ -29,15 +31,26 @@ impl Applier {
         overdue
     }
 
-    /// Removes the origins that are never requested: those that are sealed, barred or held up by a dead letter.
+    /// Removes the origins that are never requested: those that are sealed, barred, paused or held up by a dead letter.
     pub(crate) fn retain_requestable(&self, origins: &mut BTreeSet<OriginTag>) {
         if origins.is_empty() {
             return;
         }
         origins.retain(|origin| !self.has_dead_letters(*origin));
         let gaps = self.gaps();
-        origins
-            .retain(|origin| !gaps.rules().sealed.contains(origin) && !gaps.rules().barred.contains(origin));
+        let rules = gaps.rules();
+        origins.retain(|origin| {
+            !rules.sealed.contains(origin) && !rules.barred.contains(origin) && !gaps.is_paused(*origin)
+        });
+    }
+
+    /// Returns a flag for the shipper to `peer` to set while that peer has paused this site. The peer's writes are not
+    /// requested from relays until the flag is cleared or dropped.
+    #[doc(hidden)]
+    pub fn pause_flag(&self, peer: &ClusterId) -> Arc<AtomicBool> {
+        let flag = Arc::new(AtomicBool::new(false));
+        self.gaps().watch_pause(peer.tag(), Arc::downgrade(&flag));
+        flag
     }
 
     pub(crate) fn has_dead_letters(&self, origin: OriginTag) -> bool {

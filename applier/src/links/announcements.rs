@@ -86,7 +86,11 @@ impl Running {
 
     /// Ends the session if the tree needs a seed from this peer, because only a Welcome can request one.
     pub(crate) fn check_seed_request(&self, view: &View) -> Result<(), End> {
-        if view.seed_from.as_ref() == Some(&self.port.peer) && !self.announcements.seed_requested {
+        if view.seed_from.as_ref() != Some(&self.port.peer) || self.announcements.seed_requested {
+            return Ok(());
+        }
+        // The view may be outdated. If the next Welcome did not request the seed, that session would end here too.
+        if self.applier.overdue(&self.applier.target().progress()).seed_from.contains(&self.port.peer) {
             return Err(End::Here(Ending::Goodbye("the tree asks for a snapshot")));
         }
         Ok(())
@@ -118,7 +122,7 @@ impl ServerInner {
 }
 
 impl Enrolled {
-    /// Tells every tree which origins it may request. Call this after changing peers, seals or rights.
+    /// Tells every tree which origins it may request. Call this after changing peers, pauses, seals or rights.
     pub(crate) fn update_gaps(&self) {
         self.trees.values().for_each(|applier| self.update_gaps_of(applier));
     }
@@ -134,6 +138,7 @@ impl Enrolled {
             non_senders: peers(false),
             sealed: self.sealed.iter().map(ClusterId::tag).collect(),
             barred: self.rights.barred(tree).iter().map(ClusterId::tag).collect(),
+            paused: self.peers.iter().filter(|(_, peer)| peer.paused).map(|(name, _)| name.tag()).collect(),
         };
         for slot in self.peers.values().filter_map(|peer| peer.slots.get(tree)) {
             slot.forget_origins(&rules.sealed);

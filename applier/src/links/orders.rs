@@ -15,7 +15,7 @@ use crate::protocol::rights::PeerRights;
 impl Server {
     /// Pauses a peer. Its sessions end, and new ones are refused until [`resume`](Self::resume) is called.
     ///
-    /// Pages that have already arrived are still applied.
+    /// Pages that have already arrived are still applied. Other peers are not asked to forward its writes.
     pub fn pause(&self, peer: &ClusterId) {
         let detail = format!("{} has paused its links with {peer}", self.inner.config.cluster);
         let mut state = self.inner.state.lock();
@@ -24,12 +24,14 @@ impl Server {
         for slot in entry.slots.values() {
             slot.end(Ending::Refused(Refusal::new(RefusalKind::Paused, detail.clone())));
         }
+        state.update_gaps();
     }
 
     /// Accepts links from a paused peer again.
     pub fn resume(&self, peer: &ClusterId) {
-        if let Some(entry) = self.inner.state.lock().peers.get_mut(peer) {
-            entry.paused = false;
+        let mut state = self.inner.state.lock();
+        if state.peers.get_mut(peer).is_some_and(|entry| std::mem::take(&mut entry.paused)) {
+            state.update_gaps();
         }
     }
 

@@ -32,6 +32,7 @@ impl Enrolled {
     fn explain(&self, applier: &Applier, missing: &MissingWrites) -> String {
         let (name, tree) = (applier.name(missing.origin), &applier.identity().tree);
         let rules = applier.gaps().rules().clone();
+        let is_paused = applier.gaps().is_paused(missing.origin);
         let peer = self.peers.iter().find(|(id, _)| id.tag() == missing.origin).map(|(_, peer)| peer);
         let slot = peer.and_then(|peer| peer.slots.get(tree));
         let retire = || Some(format!("If {name} is lost, run `tidewire peers retire {name}`."));
@@ -45,6 +46,11 @@ impl Enrolled {
             _ if peer.is_some_and(|peer| peer.paused) => {
                 (", which is paused", Some(format!("To resume it, run `tidewire peers resume {name}`.")))
             }
+            _ if is_paused => {
+                let me = &applier.identity().cluster;
+                let resume = format!("To resume it, run `tidewire peers resume {me}` on {name}.");
+                (", which has paused this site", retire().map(|retire| format!("{resume} {retire}")))
+            }
             None => (", which has no link to this site", retire()),
             Some(slot) if slot.is_refused() => (", whose link is refused", retire()),
             Some(slot) if !slot.is_reachable() => (", which is unreachable", retire()),
@@ -57,7 +63,7 @@ impl Enrolled {
                 "They are not requested from other peers until the dead letters from {name} are replayed or \
                  dropped; see `tidewire dead-letters list {tree}`."
             ));
-        } else if !cause.is_empty() && !rules.barred.contains(&missing.origin) {
+        } else if !cause.is_empty() && !is_paused && !rules.barred.contains(&missing.origin) {
             sentences.extend(self.advise_relay(applier, missing, rules.sealed.contains(&missing.origin)));
         }
         sentences.extend(remedy);

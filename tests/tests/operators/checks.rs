@@ -112,9 +112,19 @@ impl Run {
             keys.push(key);
         }
         self.demand_within(10, "the survivors show each other's writes", |run| {
-            survivors.iter().all(|at| keys.iter().all(|key| run.world.tree(*at).get(key).is_some()))
+            survivors.iter().all(|at| {
+                keys.iter().all(|key| run.world.tree(*at).get(key).is_some())
+                    || run.waits_for_paused_site(*at)
+            })
         })
         .await;
+    }
+
+    /// Whether a site says that it holds writes back because of a pause, which relays do not bypass.
+    fn waits_for_paused_site(&self, at: usize) -> bool {
+        let mut reasons = self.cluster(at).status().peers.into_iter().filter_map(|link| link.reason);
+        reasons
+            .any(|reason| reason.contains("which is paused") || reason.contains("which has paused this site"))
     }
 
     async fn demand_within(&mut self, seconds: u32, what: &str, holds: impl Fn(&Self) -> bool) {

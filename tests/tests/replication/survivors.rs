@@ -255,6 +255,51 @@ fn an_origin_that_is_barred_or_has_a_dead_letter_is_never_requested() {
 }
 
 #[test]
+fn a_pause_is_not_bypassed_through_a_third_site() {
+    const C: usize = 2;
+    for is_causal in [true, false] {
+        virtual_time(async {
+            let world = World::with_default_peers(4, 3, &Limits::tiny());
+            let mut world = if is_causal { world } else { eventual(world) };
+            world.start_all().await;
+            sleep(2 * SECOND).await;
+            world.sites[A].cluster().expect("it runs").pause_peer("c").await.expect("paused");
+            write(&world, A, "from a", 1).await;
+            write(&world, C, "from c", 1).await;
+            within(&world, 2, "b gets both", || has(&world, B, "from a 0") && has(&world, B, "from c 0"))
+                .await;
+            write(&world, B, "effect", 1).await;
+            let are_apart = |world: &World| !has(world, A, "from c 0") && !has(world, C, "from a 0");
+            sleep(40 * SECOND).await;
+            assert!(are_apart(&world), "{}", world.account());
+            assert_eq!([A, C].map(|at| has(&world, at, "effect 0")), [!is_causal; 2]);
+            if is_causal {
+                let (at_a, at_c) = (health(&world, A), health(&world, C));
+                assert!(at_a.contains("which is paused") && !at_a.contains("could forward"), "{at_a}");
+                assert!(at_c.contains("`tidewire peers resume c` on a"), "{at_c}");
+            }
+
+            for at in [A, C] {
+                world.sites[at].crash().await;
+                sleep(40 * SECOND).await;
+                world.start(at).await;
+                sleep(20 * SECOND).await;
+                assert!(are_apart(&world), "after a crash of site {at}: {}", world.account());
+            }
+
+            // After the pause, a cut link is bypassed as usual.
+            world.sites[A].cluster().expect("it runs").resume_peer("c").await.expect("resumed");
+            world.demand_convergence(60 * SECOND).await;
+            cut(&world, A, C);
+            write(&world, A, "later a", 1).await;
+            write(&world, C, "later c", 1).await;
+            let are_forwarded = || has(&world, A, "later c 0") && has(&world, C, "later a 0");
+            within(&world, 15, "b forwards again", are_forwarded).await;
+        });
+    }
+}
+
+#[test]
 fn f51_both_ends_of_a_link_report_the_same_lag_while_its_writes_wait() {
     fn lag(world: &World, at: usize, peer: &str, direction: Direction) -> Lag {
         let links = world.sites[at].cluster().expect("it runs").status().peers;

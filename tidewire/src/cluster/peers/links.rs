@@ -293,6 +293,7 @@ impl Links {
                 settings: tidewire_shipper::Settings {
                     certificate,
                     sealed: Some(self.changes.clone()),
+                    paused: Some(missing.enrolled.applier.pause_flag(&place.0)),
                     ..self.flows.settings(&place.0, &missing.settings, &place.1)
                 },
                 wall: self.wall.clone(),
