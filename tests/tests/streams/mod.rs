@@ -5,6 +5,7 @@ pub(crate) mod consumer_failover;
 mod consumers;
 mod dumps;
 mod epochs;
+mod failover_retention;
 mod failovers;
 mod forwarded_appends;
 mod forwarded_claims;
