@@ -28,7 +28,7 @@ async fn next_turn(ledger: &Mutex<Ledger>, random: &Random, longest_millis: u64)
 pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Random) {
     let tree = &client.tree;
     loop {
-        let number = next_turn(&ledger, &random, 2_000).await;
+        let number = next_turn(&ledger, &random, 2_500).await;
         let shared = format!("shared/{}", random.below(3));
         match random.below(6) {
             0 => _ = tree.delete(shared).await,
@@ -54,7 +54,7 @@ pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Ra
 /// Appends items to one stream, wherever its home is. An append that fails may have happened, and is not repeated.
 pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mutex<Ledger>>, random: Random) {
     loop {
-        let number = next_turn(&ledger, &random, 7_000).await;
+        let number = next_turn(&ledger, &random, 10_000).await;
         let value = format!("{}-{number}", client.tree.identity().cluster);
         if let Ok(position) = client.append(path, value.clone()).await {
             ledger.lock().answered.push(Item { path, position, value: value.into() });

@@ -51,6 +51,9 @@ async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
         run.recover().await;
         run.check_round().await;
     }
+    if std::env::var_os("TIDEWIRE_SHOW_STEPS").is_some() {
+        run.show();
+    }
     run.journal.succeeded()
 }
 

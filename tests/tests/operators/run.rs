@@ -85,9 +85,14 @@ pub(super) struct Run {
     pub(super) next_spare: usize,
     /// A careful operator names one heir, accepts no loss, and fails over only when the survivors are level.
     pub(super) is_careful: bool,
+    /// Whether to avoid seeds that contain writes of a sealed site which are older than the taker's removed tombstones.
+    /// The taker refuses such a seed, and its advice to rewrite those keys cannot be followed for items and checkpoints.
+    pub(super) avoids_late_seeds: bool,
     pub(super) round: Round,
     pub(super) sink: SharedSink,
     pub(super) was_sink_reset: bool,
+    /// A long wait costs as much as a whole round, so a run has only one.
+    pub(super) has_waited: bool,
     pub(super) ledger: Arc<Mutex<Ledger>>,
     pub(super) journal: Journal,
     /// What all sites had at the end of the last round.
@@ -116,9 +121,11 @@ impl Run {
             members: Vec::new(),
             next_spare: 3,
             is_careful: seed % 5 != 3,
+            avoids_late_seeds: seed % 2 == 1 && std::env::var_os("TIDEWIRE_LATE_SEEDS").is_none(),
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
+            has_waited: false,
             ledger: Arc::default(),
             journal: Journal::new(),
             settled: Kept::default(),
@@ -277,6 +284,11 @@ impl Run {
         kept
     }
 
+    #[allow(clippy::print_stdout, reason = "a failing run shows its steps and the state of its sites")]
+    pub(super) fn show(&self) {
+        println!("the steps of seed {}:\n{}", self.world.seed, self.describe());
+    }
+
     fn describe(&self) -> String {
         let mut text = format!("{}\n{:?}, careful: {}", self.journal.text(), self.round, self.is_careful);
         for at in self.running(&self.members) {
@@ -310,10 +322,9 @@ fn describe_homes(tree: &Tree) -> String {
 }
 
 impl Drop for Run {
-    #[allow(clippy::print_stdout, reason = "a failing run shows its steps and the state of its sites")]
     fn drop(&mut self) {
         if std::thread::panicking() {
-            println!("the steps of seed {}:\n{}", self.world.seed, self.describe());
+            self.show();
         }
     }
 }

@@ -52,10 +52,10 @@ pub(super) const STEPS: [(Step, usize); 31] = [
     (Step::Delay, 2),
     (Step::Crash, 3),
     (Step::Restart, 8),
-    (Step::Wait, 1),
+    (Step::Wait, 2),
     (Step::Calm, 2),
-    (Step::Destroy, 5),
-    (Step::Strand, 6),
+    (Step::Destroy, 6),
+    (Step::Strand, 8),
     (Step::Return, 3),
     (Step::Replace, 4),
     (Step::Backup, 3),
@@ -69,8 +69,8 @@ pub(super) const STEPS: [(Step, usize); 31] = [
     (Step::ResumeSink, 6),
     (Step::PauseConsumer, 2),
     (Step::ResumeConsumer, 6),
-    (Step::MoveStreams, 4),
-    (Step::MoveConsumer, 3),
+    (Step::MoveStreams, 10),
+    (Step::MoveConsumer, 8),
     (Step::FailOverStreams, 12),
     (Step::FailOverConsumer, 12),
     (Step::AppendRolledBack, 2),
@@ -84,7 +84,10 @@ impl Run {
     /// Takes a step. The pause after it is often shorter than a command takes, so that commands overlap.
     pub(super) async fn random_step(&mut self, excluded: &BTreeSet<Step>) {
         let allowed = STEPS.iter().filter(|(step, _)| !excluded.contains(step));
-        let lots: Vec<Step> = allowed.flat_map(|(step, weight)| vec![*step; *weight]).collect();
+        // Steps that have not succeeded yet are preferred, so that a few seeds cover all of them.
+        let succeeded = self.journal.succeeded();
+        let factor = |step: &Step| if succeeded.contains(step) { 1 } else { 3 };
+        let lots: Vec<Step> = allowed.flat_map(|(step, weight)| vec![*step; weight * factor(step)]).collect();
         for _ in 0..100 {
             let step = self.pick(&lots).expect("some steps are allowed");
             if self.take(step).await.is_some() {
@@ -123,7 +126,10 @@ impl Run {
                 }
             }
             Step::Restart if !is_up => self.start(at).await,
-            Step::Wait => self.pass(66 * SECOND).await,
+            Step::Wait if !self.has_waited && self.round.fate != Fate::Present => {
+                self.has_waited = true;
+                self.pass(66 * SECOND).await;
+            }
             Step::Calm if self.round.restored.is_none() => self.check_survivors_keep_going().await,
             Step::Destroy if self.round.fate == Fate::Present => self.lose(Fate::Destroyed).await,
             Step::Strand if self.round.fate == Fate::Present => self.lose(Fate::Stranded).await,
