@@ -14,6 +14,8 @@ use tidewire_core::sink::{MemDestination, SinkFaults};
 use tidewire_tests::{SharedSink, Workload, World, enough_seeds, seeds, virtual_time};
 use tokio::time::sleep;
 
+use super::survivors::{has, reseeds, short_retention, within, write};
+
 const SECOND: Duration = Duration::from_secs(1);
 /// Long enough for both ends to notice a cut link, and for their reports to spread.
 const NOTICED: Duration = Duration::from_secs(40);
@@ -175,6 +177,54 @@ fn a_trace_follows_a_dead_letter_through_its_replay_to_sinks_and_readers() {
         let delivered = trace(&world, 1, "large").await;
         for deliveries in [&delivered.sinks, &delivered.readers] {
             assert_eq!(delivery_states(deliveries), [DeliveryState::Passed], "{delivered:?}");
+        }
+    });
+}
+
+#[test]
+fn a_replayed_dead_letter_is_not_mistaken_for_the_first_record_of_the_log() {
+    virtual_time(async {
+        let mut world = World::new(3, 2);
+        world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+        world.start_all().await;
+        tree(&world, 0).put("large", vec![1; 4_096]).await.expect("written");
+        sleep(20 * SECOND).await;
+        world.sites[1].stop().await;
+        world.sites[1].limit(|limits| limits.max_record_bytes = 64 * 1024);
+        world.start(1).await;
+        let (site, here) = (cluster(&world, 1), tree(&world, 1));
+        site.add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        sleep(5 * SECOND).await;
+        site.pause_sink("t", "out").await.expect("paused");
+        here.replay_letter(here.dead_letters()[0].dot()).await.expect("replayed");
+        let replayed = trace(&world, 1, "large").await;
+        assert_eq!(delivery_states(&replayed.sinks), [DeliveryState::Pending], "{replayed:?}");
+    });
+}
+
+#[test]
+fn a_trace_tells_a_trimmed_record_from_a_row_of_a_seed() {
+    virtual_time(async {
+        let mut world = World::with_limits(5, 2, &short_retention());
+        world.start(0).await;
+        write(&world, 0, "k", 200).await;
+        within(&world, 60, "the log is trimmed", || tree(&world, 0).bounds().first.get() > 1).await;
+        world.start(1).await;
+        within(&world, 60, "b is seeded", || has(&world, 1, "k 199") && reseeds(&world, 1) > 0).await;
+        cluster(&world, 1).add_sink("t", "out", MemDestination::new().sink()).await.expect("added");
+        sleep(10 * SECOND).await;
+        for key in ["k 0", "k 1"] {
+            let (trimmed, row) = (trace(&world, 0, key).await, trace(&world, 1, key).await);
+            for (found, seeded) in [(&trimmed, false), (&row, true)] {
+                let last = found.write.as_ref().expect("a write");
+                assert_eq!(
+                    (found.state, &last.dot, last.seeded),
+                    (KeyState::Live, &None, seeded),
+                    "{found:?}"
+                );
+                assert!(found.sites.iter().all(|site| site.state == SiteTraceState::Has), "{found:?}");
+            }
+            assert_eq!(delivery_states(&row.sinks), [DeliveryState::Passed], "{row:?}");
         }
     });
 }

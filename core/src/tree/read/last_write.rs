@@ -39,8 +39,7 @@ impl Tree {
             return Err(Error::new(ErrorKind::Invalid, "this key is reserved for streams and consumers"));
         }
         let Some((write, lsn)) = self.last_write_in_state(key) else { return Ok(None) };
-        let record = self.record_at(lsn).await?.filter(|record| record.version == write.version);
-        // Entries that are not in the log share the first position with the first record.
+        let record = self.record_at(lsn).await?.filter(|record| self.is_source(record, key, &write));
         let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;
         Ok(Some(LastWrite {
             kind: record.as_ref().map_or(write.kind, |record| record.kind),
@@ -48,6 +47,22 @@ impl Tree {
             dot: record.and_then(|record| record.dot),
             ..write
         }))
+    }
+
+    /// Returns whether the state got `write` from `record`. Entries that are not in the log share its first position,
+    /// and can even have the version of the record there: a replayed dead letter does, and so does a tombstone that a
+    /// seed has left in place of a value.
+    fn is_source(&self, record: &Change, key: &[u8], write: &LastWrite) -> bool {
+        let lsn = record.lsn;
+        let without_effect = self.0.applied.read().superseded_records().within(lsn..lsn.next());
+        let has_key = match &record.end_key {
+            Some(end) => record.key[..] <= *key && *key < end[..],
+            None => record.key[..] == *key,
+        };
+        has_key
+            && record.version == write.version
+            && (record.kind == Kind::Set) == (write.kind == Kind::Set)
+            && (lsn > Lsn::ZERO || !without_effect.contains(lsn))
     }
 
     fn last_write_in_state(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
