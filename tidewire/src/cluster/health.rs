@@ -5,6 +5,7 @@ use tidewire_core::wal::LogState;
 
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
+use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
@@ -27,7 +28,7 @@ impl Cluster {
                 refused: self.0.links.refused_callers(),
             },
             health: self.health(&peers, &sinks),
-            trees: self.trees().iter().map(|tree| self.tree_status(tree, &peers)).collect(),
+            trees: self.tree_statuses(&links_by_tree(&peers)),
             peers,
             members: self.peers(),
             retirements: self.retirements(),
@@ -163,7 +164,11 @@ impl Cluster {
         self.trees().iter().flat_map(of_tree).collect()
     }
 
-    fn tree_status(&self, tree: &Tree, links: &[PeerStatus]) -> TreeStatus {
+    fn tree_statuses(&self, links: &LinksByTree<'_>) -> Vec<TreeStatus> {
+        self.trees().iter().map(|tree| self.tree_status(tree, links)).collect()
+    }
+
+    fn tree_status(&self, tree: &Tree, links: &LinksByTree<'_>) -> TreeStatus {
         let size = tree.size();
         let frontier = tree.frontier();
         TreeStatus {

@@ -13,6 +13,6 @@ mod registry;
 mod reports;
 mod rights;
 mod seals;
-mod site_links;
+pub(super) mod site_links;
 pub(super) mod transports;
 mod updates;

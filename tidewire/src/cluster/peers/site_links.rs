@@ -31,13 +31,21 @@ const CLOSED: [PeerState; 4] =
 /// The links that each site has described, by the name of the site or tree.
 pub(in crate::cluster) type LinkLists = BTreeMap<String, Vec<LinkReport>>;
 
+/// This site's own links, by the name of their tree.
+pub(in crate::cluster) type LinksByTree<'a> = BTreeMap<&'a str, Vec<&'a PeerStatus>>;
+
+pub(in crate::cluster) fn links_by_tree(links: &[PeerStatus]) -> LinksByTree<'_> {
+    let mut by_tree = LinksByTree::new();
+    for link in links {
+        by_tree.entry(link.tree.as_str()).or_default().push(link);
+    }
+    by_tree
+}
+
 impl Cluster {
     /// Attaches the states of this site's links to the reports of each tree.
     pub(in crate::cluster) fn report_links(&self, links: &[PeerStatus]) {
-        let (now, mut by_tree) = (self.0.clock.wall_millis(), BTreeMap::<&str, Vec<&PeerStatus>>::new());
-        for link in links {
-            by_tree.entry(&link.tree).or_default().push(link);
-        }
+        let (now, by_tree) = (self.0.clock.wall_millis(), links_by_tree(links));
         let (before, mut reported) = (self.0.links.state.lock().reported_links.clone(), LinkLists::new());
         for tree in self.trees() {
             let name = tree.identity().tree.as_str();
@@ -55,20 +63,20 @@ impl Cluster {
     }
 
     /// Returns the links of a tree between other sites. `links` are this site's own.
-    pub(in crate::cluster) fn remote_links(&self, tree: &Tree, links: &[PeerStatus]) -> Vec<SiteLink> {
+    pub(in crate::cluster) fn remote_links(&self, tree: &Tree, links: &LinksByTree<'_>) -> Vec<SiteLink> {
         let mut all = self.site_links(tree, links);
         all.retain(|link| link.from != self.id().as_str() && link.to != self.id().as_str());
         all
     }
 
     /// Returns all known links of a tree, except those of sealed sites.
-    fn site_links(&self, tree: &Tree, links: &[PeerStatus]) -> Vec<SiteLink> {
+    fn site_links(&self, tree: &Tree, links: &LinksByTree<'_>) -> Vec<SiteLink> {
         let (name, received) = (tree.identity().tree.as_str(), tree.reports().received());
         let mut lists: LinkLists =
             received.iter().filter_map(|received| links_in(&received.report)).collect();
         let state = self.0.links.state.lock();
         let earlier = state.reported_links.get(name).map_or(&[][..], Vec::as_slice);
-        let own = links.iter().filter(|link| link.tree == name);
+        let own = links.get(name).into_iter().flatten();
         let own = own.map(|link| LinkReport { reason: reason_of(link), ..describe(link, earlier, 0) });
         lists.insert(self.id().to_string(), own.collect());
         let mut all = combine(self.id().as_str(), &lists);
@@ -85,8 +93,8 @@ impl Cluster {
         key: &[u8],
         version: Version,
     ) -> Vec<SiteTrace> {
-        let (links, origin) =
-            (self.site_links(tree, &self.0.links.status()), tree.origin_name(version.origin));
+        let own = self.0.links.status();
+        let (links, origin) = (self.site_links(tree, &links_by_tree(&own)), tree.origin_name(version.origin));
         let links_to = |site: &str| {
             let incoming = links.iter().filter(|link| link.to == site);
             let (direct, others): (Vec<SiteLink>, Vec<SiteLink>) =
