@@ -105,7 +105,8 @@ fn site_table(sites: &[SiteTrace]) -> Table {
 fn link_text(link: &SiteLink) -> String {
     let since = link.since_ms.map(|since| format!(" since {}", utc(since))).unwrap_or_default();
     let reason = link.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
-    format!("link from {}: {}{since}{reason}", link.from, link.state.replace('_', " "))
+    let stale = if link.stale { " (last known)" } else { "" };
+    format!("link from {}{stale}: {}{since}{reason}", link.from, link.state.replace('_', " "))
 }
 
 fn delivery_table(heading: &str, deliveries: &[DeliveryTrace]) -> Table {
@@ -159,6 +160,7 @@ mod tests {
                 {"site": "eu", "state": "has", "links": []},
                 {"site": "us", "state": "lacks", "links": [
                     {"from": "eu", "to": "us", "state": "connecting", "reason": "no\nroute", "since_ms": 1_000, "reported_by": "eu"},
+                    {"from": "ap", "to": "us", "state": "working", "reported_by": "ap", "stale": true},
                 ]},
             ],
             "sinks": [{"name": "out", "state": "pending", "owner": "us"}],
@@ -171,6 +173,7 @@ mod tests {
             "written  1970-01-02 00:00:00 UTC on eu\n",
             "trimmed from the log",
             "lacks it  link from eu: connecting since 1970-01-01 00:00:01 UTC: no\\nroute\n",
+            "link from ap (last known): working\n",
             "pending  us delivers",
             "delete range",
             "dead letter ap/1/2: stale",
