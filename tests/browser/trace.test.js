@@ -90,6 +90,25 @@ test('the overview shows that two other sites have lost their link', async () =>
   await context.close();
 });
 
+test('a retirement that waits for another site is not shown as done', async () => {
+  const { page, context } = await openPage(browser, 'about:blank');
+  await page.route('**/retire', (route) => route.fulfill({ json: { state: 'blocked', sites: [], obstacles: ['us-east is away'], warnings: [] } }));
+  // The button is offered for a lost site that retains much of the log.
+  await page.route('**/v1/status?*', async (route) => {
+    const json = await eu.status();
+    json.trees[0].log.pinned_by = { consumer: 'peer ap-south', bytes: 1 << 30, since: '1' };
+    await route.fulfill({ json });
+  });
+  await page.goto(eu.url);
+  await page.getByRole('button', { name: 'Retire site' }).click();
+  await page.getByText(`tidewire peers retire ap-south --url ${eu.url}`).waitFor();
+  await page.getByRole('dialog').getByRole('button', { name: 'Retire site' }).click();
+  await page.getByText('us-east is away').waitFor();
+  assert.equal(await page.getByText('Done.').count(), 0);
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+  await context.close();
+});
+
 test('the command line shows the same trace and the same conflict', async () => {
   const [known, unknown] = [tidewire('trace', 'orders', 'late'), tidewire('trace', 'orders', 'never')];
   assert.deepEqual([known.status, unknown.status], [0, 1], known.stderr + unknown.stderr);

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 const from = (name) => import(`${process.env.PAGE_FILES}/${name}`);
 const { affects, bytes, dump, escaped, exactMoment, indented, millisOf, moment, quoted, sentence, span, visible, withTimes } = await from('words.js');
 const { causes, remoteLinks } = await from('causes.js');
-const { command, dropSinkLetter } = await from('orders.js');
+const { command, dropSinkLetter, retirePeer, sealPeer } = await from('orders.js');
 
 const link = (more) => ({ id: 'us-east', tree: 'orders', direction: 'send', state: 'caught_up', reason: null,
   lag: { entries: 0, bytes: 0, seconds: 0 }, last_ack: 1, dead_letters: 0, ...more });
@@ -87,7 +87,7 @@ test('who holds much of a log is named with it', () => {
   const away = link({ state: 'connecting', reason: 'connection refused' });
   const [cause] = causes(status({ trees, peers: [away] }));
   assert.equal(cause.title, 'us-east is unreachable and is retaining 98 MiB of log');
-  assert.deepEqual(cause.orders.map(({ words }) => words[1]), ['restart', 'seal']);
+  assert.deepEqual(cause.orders.map(({ words }) => words[1]), ['restart', 'retire', 'seal']);
   assert.deepEqual(titles(status({ trees, peers: [link()] })), ['peer us-east is retaining 98 MiB of the orders log']);
   assert.deepEqual(titles(status(), { full_in_seconds: 7200, free_bytes: 9 }), ['The disk will be full in 2 h at the current rate']);
 });
@@ -145,6 +145,13 @@ test('dead letters and paused sinks are listed once, with or without a link and 
     '2 records from relayed could not be applied', 'The destination of to-kafka rejected 1 record from orders', reasons[3],
     'Sink to-kafka is paused',
   ]);
+});
+
+test('a seal or a retirement shows what it could not do', () => {
+  assert.deepEqual(sealPeer('us-east').outcome({ unfetched: ['3 writes are missing'] }), ['Done.', '3 writes are missing']);
+  const [state, ...problems] = retirePeer('us-east').outcome({ state: 'blocked', obstacles: ['ap-south is away'], warnings: [] });
+  assert.match(state, /blocked/);
+  assert.deepEqual(problems, ['ap-south is away']);
 });
 
 test('the links between other sites are grouped by state, and broken ones come first', () => {

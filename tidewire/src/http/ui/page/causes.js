@@ -2,7 +2,8 @@
 // depend on the wording of the node's messages.
 
 import {
-  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, sealPeer, skipItem, takeOverSink,
+  collect, restartPeer, restartSink, resumeConsumer, resumePeer, resumeSink, retirePeer, sealPeer, skipItem,
+  takeOverSink,
 } from './orders.js';
 import { bytes, many, moment, span, withTimes } from './words.js';
 
@@ -129,7 +130,7 @@ function ofPeer(status, id, links) {
     title,
     why: withTimes(reasons),
     facts: [`Trees: ${list(troubled.map((link) => link.tree))}.`, waits, held.words].filter(Boolean),
-    orders: state === 'paused' ? [resumePeer(id)] : held.isMuch && state === 'connecting' ? [restartPeer(id), sealPeer(id)] : [restartPeer(id)],
+    orders: state === 'paused' ? [resumePeer(id)] : held.isMuch && state === 'connecting' ? [restartPeer(id), retirePeer(id), sealPeer(id)] : [restartPeer(id)],
     page: '#/delivery',
   };
 }

@@ -37,7 +37,7 @@ export const orderButton = (order, done) =>
   el('button', { type: 'button', onclick: () => confirm(order, done) }, order.button);
 
 function confirm(order, done) {
-  const outcome = el('p', { role: 'status', class: 'outcome' });
+  const outcome = el('div', { role: 'status', class: 'outcome' });
   const yes = el('button', { type: 'button', class: 'yes' }, order.button);
   const no = el('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel');
   const dialog = open('order',
@@ -51,8 +51,9 @@ function confirm(order, done) {
     yes.disabled = true;
     outcome.textContent = 'Working\u2026';
     try {
-      await ask(order.path, { method: order.method });
-      outcome.textContent = 'Done.';
+      const answer = await ask(order.path, { method: order.method });
+      const lines = order.outcome?.(await answer.json()) ?? ['Done.'];
+      show(outcome, lines.map((line) => el('p', null, line)));
       yes.remove();
       no.textContent = 'Close';
       no.focus();

@@ -1,4 +1,5 @@
 // The actions that an operator can run. Each has its dialog text, its HTTP request and the equivalent command.
+// If a successful response can still report problems, `outcome` turns it into the lines to show.
 
 import { quoted } from './words.js';
 
@@ -36,7 +37,22 @@ const peerOrder = (verb, title, effect) => (id) => ({
 export const pausePeer = peerOrder('pause', 'Pause replication', 'Replication stops in both directions until you resume it, even across restarts. The logs are retained for the peer in the meantime.');
 export const resumePeer = peerOrder('resume', 'Resume replication', 'Replication continues where it stopped. If the site was sealed, its writes are accepted again.');
 export const restartPeer = peerOrder('restart', 'Reconnect', 'The node closes its links to the peer and reconnects. This clears any recorded refusal.');
-export const sealPeer = peerOrder('seal', 'Seal site', 'Seal a site only if it is permanently gone. This site then retains no log for it, does not wait for it, and accepts none of its writes. Writes that exist only on the sealed site are lost.');
+
+export const sealPeer = (id) => ({
+  ...peerOrder('seal', 'Seal site', 'Seal a site only if it is permanently gone. This site then retains no log for it, does not wait for it, and accepts none of its writes. Other sites are not affected. Writes that exist only on the sealed site are lost.')(id),
+  outcome: ({ unfetched }) => ['Done.', ...unfetched],
+});
+
+const RETIREMENT_STATES = {
+  complete: 'Done.',
+  in_progress: 'The remaining sites are still exchanging its last writes. The retirement continues by itself.',
+  blocked: 'The retirement is blocked. It continues by itself once these obstacles are gone:',
+};
+
+export const retirePeer = (id) => ({
+  ...peerOrder('retire', 'Retire site', 'Retire a site only if it is permanently gone. The remaining sites share its last writes and seal it, and this site takes over its streams, consumers and sinks. Writes that exist only on the retired site are lost.')(id),
+  outcome: ({ state, obstacles, warnings }) => [RETIREMENT_STATES[state] ?? state, ...obstacles, ...warnings],
+});
 
 export const collect = (tree) => ({
   title: `Trim the log of ${tree}`,
