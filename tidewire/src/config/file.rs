@@ -98,10 +98,26 @@ pub(super) fn read<'a>(
     let problems = std::mem::take(&mut reader.problems);
     reader.invalid_keys.iter().for_each(|(path, key)| leave_out(&mut values, path, key));
     reader.unreadable.leave_out(&mut values);
-    match values.try_into() {
-        Ok(config) => Ok((config, problems, reader)),
+    let plugin_settings = take_plugin_settings(&mut values, types);
+    match values.try_into::<ClusterConfig>() {
+        Ok(mut config) => {
+            for (sink, settings) in config.sinks.iter_mut().zip(plugin_settings) {
+                sink.settings.extend(settings);
+            }
+            Ok((config, problems, reader))
+        }
         Err(error) => ConfigError::unless_empty(problems).and(Err(Problem::new("", error.message()).into())),
     }
+}
+
+/// Removes and returns, for each sink, the settings of its plugin that would be mistaken for those of every sink.
+fn take_plugin_settings(values: &mut toml::Table, types: &Types) -> Vec<toml::Table> {
+    let Some(toml::Value::Array(sinks)) = values.get_mut("sinks") else { return Vec::new() };
+    let take = |sink: &mut toml::Table| -> toml::Table {
+        let keys = types.keys_kept_by_plugin(sink).into_iter();
+        keys.filter_map(|key| Some((key.to_owned(), sink.remove(key)?))).collect()
+    };
+    sinks.iter_mut().filter_map(toml::Value::as_table_mut).map(take).collect()
 }
 
 /// Removes a key from the section at `path`, such as `limits` or `trees[0]`.
@@ -202,7 +218,7 @@ impl ConfigReader<'_> {
         // If the type is unknown, so are its keys. Only the type is reported in that case.
         let known = section.keys_of(plain, self.types);
         let takes_any = known.is_none();
-        let keys = known.unwrap_or_else(|| section.keys.clone());
+        let keys = known.unwrap_or_else(|| section.common_keys(plain, self.types));
         let mut entries: Vec<_> = table.iter().collect();
         entries.sort_by_key(|(name, _)| name.span().start);
         for (name, value) in entries {

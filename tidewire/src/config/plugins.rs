@@ -21,6 +21,10 @@ use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
 type BuildResult<T> = Result<T, InvalidSettings>;
 
+/// The settings that every sink has had since version 0.3. Older plugins may use these names for their own settings.
+#[cfg(feature = "server")]
+const NEWER_SINK_KEYS: [&str; 2] = ["owner", "min_replicas"];
+
 /// A registered plugin, which creates a `T` from a table of settings.
 struct PluginType<T> {
     name: &'static str,
@@ -218,6 +222,14 @@ impl Types {
         &self,
     ) -> impl Iterator<Item = (&'static str, Option<&'static [&'static str]>)> {
         self.sinks.iter().map(|own| (own.name, own.keys))
+    }
+
+    /// Returns the keys of a `[[sinks]]` table that go to its plugin, although every sink has a setting of that name.
+    #[cfg(feature = "server")]
+    pub(super) fn keys_kept_by_plugin(&self, sink: &toml::Table) -> Vec<&'static str> {
+        let kind = sink.get("type").and_then(toml::Value::as_str);
+        let Some(plugin) = self.sinks.iter().find(|own| Some(own.name) == kind) else { return Vec::new() };
+        NEWER_SINK_KEYS.into_iter().filter(|key| plugin.keys.is_none_or(|keys| keys.contains(key))).collect()
     }
 
     /// Returns the name and keys of each plugin log provider.

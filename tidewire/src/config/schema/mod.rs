@@ -104,10 +104,16 @@ impl SectionSchema {
         self.keys.iter().find(|key| key.name == name)
     }
 
+    /// Returns the keys of one table of this section, without those that a plugin reads instead.
+    pub(crate) fn common_keys(&self, table: &toml::Table, types: &Types) -> Vec<SettingSchema> {
+        let kept = if self.open { types.keys_kept_by_plugin(table) } else { Vec::new() };
+        self.keys.iter().filter(|key| !kept.contains(&key.name)).cloned().collect()
+    }
+
     /// Returns the keys that one table of this section may have, including those of its `type` in an open section.
     /// Returns `None` if any key is accepted.
     pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<SettingSchema>> {
-        let mut keys = self.keys.clone();
+        let mut keys = self.common_keys(table, types);
         let plugin_setting = SettingSchema::of_plugin;
         if let Some(kind) = table.get("type").and_then(toml::Value::as_str).filter(|_| self.open) {
             match types.plugin_sinks().find(|(name, _)| *name == kind) {

@@ -2,4 +2,5 @@
 
 mod declarations;
 mod every_setting;
+mod plugin_keys;
 mod wrong_files;
