@@ -159,9 +159,13 @@ impl Clients {
     pub(super) fn await_effects_of_new_items(&self, survivors: [&Server; 2]) {
         let mut items = Vec::new();
         for (site, stream) in survivors.into_iter().flat_map(|site| NAMES.map(|stream| (site, stream))) {
-            let item = unique(site.id());
-            append(&site.api(), stream, &item).expect("every stream takes appends after the retirement");
-            items.push(item);
+            // The other survivor learns of the failover through replication, which can take a moment.
+            wait_for("every stream takes appends after the retirement", || {
+                let item = unique(site.id());
+                append(&site.api(), stream, &item)?;
+                items.push(item);
+                Ok(())
+            });
         }
         let (api, path) = (survivors[0].api(), format!("/v1/trees/{TREE}/keys?prefix={EFFECTS}&limit=10000"));
         wait_for("new items have their effects", || {
