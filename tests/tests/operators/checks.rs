@@ -183,7 +183,7 @@ impl Run {
             }
         }
         let stays = |item: &Item| streams[item.path].get(&item.position) == Some(&item.value);
-        let is_of = |item: &Item, sites: &[usize]| sites.iter().any(|at| item.was_answered_by(&self.id(*at)));
+        let is_among = |home: &str, sites: &[usize]| self.index(home).is_some_and(|at| sites.contains(&at));
         for item in &self.settled.items {
             assert!(stays(item), "{item:?} was on every site and is gone");
         }
@@ -193,10 +193,10 @@ impl Run {
             assert!(stays(item), "a survivor had {item:?}, and it is gone");
         }
         let answered = std::mem::take(&mut self.ledger.lock().answered);
-        for item in answered.iter().filter(|item| !is_of(item, &lost_disks)) {
+        for (item, home) in answered.iter().filter(|(_, home)| !is_among(home, &lost_disks)) {
             assert!(values.contains(&(item.path, &item.value)), "the acknowledged {item:?} is lost");
-            let may_move = round.has_rivals || is_of(item, &self.former_homes());
-            assert!(may_move || stays(item), "{item:?} was rolled back, although a survivor answered it");
+            let may_move = round.has_rivals || is_among(home, &self.former_homes());
+            assert!(may_move || stays(item), "{item:?} was rolled back, although {home} answered it");
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire::{StreamPosition, StreamStart, Tree};
 use tidewire_core::random::Random;
 use tidewire_tests::Client;
 use tokio::time::sleep;
@@ -56,8 +57,21 @@ pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mute
     loop {
         let number = next_turn(&ledger, &random, 10_000).await;
         let value = format!("{}-{number}", client.tree.identity().cluster);
+        let asked = home(&client.tree, path);
         if let Ok(position) = client.append(path, value.clone()).await {
-            ledger.lock().answered.push(Item { path, position, value: value.into() });
+            // The stream may have moved in the meantime, and the item may not have arrived here yet.
+            let home = writer_of(&client.tree, path, position).or(asked).expect("the stream exists");
+            ledger.lock().answered.push((Item { path, position, value: value.into() }, home));
         }
     }
+}
+
+fn home(tree: &Tree, path: &str) -> Option<String> {
+    tree.stream(path).info().expect("readable").map(|info| info.home)
+}
+
+fn writer_of(tree: &Tree, path: &str, position: StreamPosition) -> Option<String> {
+    let mut reader = tree.stream(path).read(StreamStart::Beginning).ok()?;
+    let item = std::iter::from_fn(|| reader.take().ok()?).find(|item| item.position == position)?;
+    Some(tree.origin_name(item.version.origin))
 }

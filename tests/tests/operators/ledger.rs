@@ -27,19 +27,12 @@ pub(super) struct Item {
     pub(super) value: Bytes,
 }
 
-impl Item {
-    /// Returns whether `site` gave the item its position. A position contains the first half of that site's tag.
-    pub(super) fn was_answered_by(&self, site: &ClusterId) -> bool {
-        self.position.to_string()[16..24] == format!("{:08x}", site.tag().get() >> 32)
-    }
-}
-
 /// The answers that the clients have received.
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) writes: Vec<Write>,
-    /// The appends that were acknowledged in this round.
-    pub(super) answered: Vec<Item>,
+    /// The appends that were acknowledged in this round, each with the name of the home that answered.
+    pub(super) answered: Vec<(Item, String)>,
     /// The number of keys and items that were handed out, which makes each of them unique.
     pub(super) issued: u64,
     /// Whether clients start new writes and appends.

@@ -41,10 +41,11 @@ impl Run {
                     self.attend_to_sink(at, is_late);
                 }
             }
+            self.share_drops();
             self.pass(3 * SECOND).await;
             let unfinished = self.unfinished();
             calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
-            let is_in_time = unfinished.is_none() || began.elapsed() < 180 * SECOND;
+            let is_in_time = unfinished.is_none() || began.elapsed() < 120 * SECOND;
             assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());
         }
     }
@@ -113,7 +114,7 @@ impl Run {
         self.members.iter().all(is_done)
     }
 
-    /// Drops the dead letters that belong to no stream, and makes the other sites forget those writes too.
+    /// Drops the dead letters that belong to no stream.
     async fn attend_to_dead_letters(&mut self, at: usize) {
         let tree = self.world.tree(at);
         let mut letters = tree.dead_letters();
@@ -141,9 +142,23 @@ impl Run {
             tree.drop_letter(letter.dot()).await.expect("dropped");
         }
         if at != PARTIAL {
-            for other in self.members_except(at) {
-                self.reseed(other, at);
-            }
+            self.round.unshared_drops.insert(at);
+        }
+    }
+
+    /// Makes the other sites forget the writes that one site has dropped. A seed does that only once its giver has no
+    /// dead letters left.
+    fn share_drops(&mut self) {
+        let is_busy = |at: &usize| {
+            let tree = self.world.tree(*at);
+            !tree.dead_letters().is_empty() || tree.seed_wish().is_some()
+        };
+        if self.members.iter().any(is_busy) {
+            return;
+        }
+        let Some(giver) = self.round.unshared_drops.pop_first() else { return };
+        for other in self.members_except(giver) {
+            self.reseed(other, giver);
         }
     }
 
