@@ -108,34 +108,13 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         }
     };
     server.register_source(&applier, &caller, &port);
-    let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
     let mut view = applier.view();
     let now = view.get();
     if !port.is_of(now.epoch) {
         let anew = wire::Goodbye { reason: ANEW.to_owned() };
         return farewell(link.sender, link.receiver, vec![Frame::new(0, Body::Goodbye(anew))]).await;
     }
-    // Read this after the epoch, so that a session that sees a changed interest belongs to an outdated epoch.
-    let held = applier.target().interest();
-    let credit = applier.credit(&port, &now).min(applier.settings().initial_credit_bytes);
-    let identity = applier.identity();
-    let mut welcome = wire::Welcome {
-        session: port.number.get(),
-        protocol: caller.protocol,
-        cluster: identity.cluster.to_string(),
-        boot_id: server.config.boot.get(),
-        incarnation: identity.incarnation.get(),
-        watermarks: encode_watermarks(&now.progress.watermarks),
-        frontier: encode_vector(&now.progress.frontier),
-        credit_bytes: credit,
-        forwarded: taken,
-        not_forwarded: refused,
-        snapshot: server.snapshot_request(&applier, &caller, &origins),
-        capabilities: caller.capabilities.clone(),
-        interest: held.prefixes().to_vec(),
-        clock_ms: applier.target().reported_millis(),
-        ..wire::Welcome::default()
-    };
+    let mut welcome = welcome(&caller, &applier, &port, &now, (&origins, refused), server);
     let reports = reporting::begin(&applier, &port, &mut welcome);
     let barred = server.barred(tree);
     let session = begin(&caller, &applier, &port, &now, (origins, barred), &welcome);
@@ -160,6 +139,40 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         Err(end) => end,
     };
     running.finish(end, &caller).await;
+}
+
+/// Builds the Welcome for a link that carries `origins` and refuses the origins in `refused`.
+fn welcome(
+    caller: &Caller,
+    applier: &Applier,
+    port: &Port,
+    now: &View,
+    (origins, refused): (&BTreeMap<OriginTag, (ClusterId, Incarnation)>, Vec<wire::OriginRefusal>),
+    server: &ServerInner,
+) -> wire::Welcome {
+    let peer = &caller.peer;
+    // Read this after the epoch, so that a session that sees a changed interest belongs to an outdated epoch.
+    let held = applier.target().interest();
+    let credit = applier.credit(port, now).min(applier.settings().initial_credit_bytes);
+    let identity = applier.identity();
+    let taken = origins.keys().filter(|origin| **origin != peer.tag()).map(|origin| origin.get()).collect();
+    wire::Welcome {
+        session: port.number.get(),
+        protocol: caller.protocol,
+        cluster: identity.cluster.to_string(),
+        boot_id: server.config.boot.get(),
+        incarnation: identity.incarnation.get(),
+        watermarks: encode_watermarks(&now.progress.watermarks),
+        frontier: encode_vector(&now.progress.frontier),
+        credit_bytes: credit,
+        forwarded: taken,
+        not_forwarded: refused,
+        snapshot: server.snapshot_request(applier, caller, origins),
+        capabilities: caller.capabilities.clone(),
+        interest: held.prefixes().to_vec(),
+        clock_ms: applier.target().reported_millis(),
+        ..wire::Welcome::default()
+    }
 }
 
 /// The session that a welcome opens.

@@ -265,15 +265,15 @@ pub struct Refusal {
     /// - "interest": a relay does not hold all keys that the applier holds.
     /// - "two_copies": two processes claim to be the same site.
     /// - "wrong_certificate": the caller's certificate does not prove its name.
-    /// - "sealed": the caller is sealed. If it is retired, the detail starts with its notice, in the form
-    ///    "SITE was retired by ISSUER (notice NUMBER, heir HEIR)".
+    /// - "sealed": the caller is sealed or retired.
     /// - "own_origin": records came back to their origin.
     /// - "malformed": a frame is invalid.
     /// - "busy": a snapshot is arriving on another link.
     /// - "shutting_down": the applier is shutting down.
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
-    /// A human-readable sentence with the finding, the expectation and the remedy.
+    /// A human-readable sentence with the finding, the expectation and the remedy. For a retired caller, it starts with the
+    /// notice: "SITE was retired by ISSUER (notice NUMBER, heir HEIR)".
     #[prost(string, tag = "2")]
     pub detail: ::prost::alloc::string::String,
     /// Whether the same Hello may succeed later without operator action.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::append::{Append, Appended, Creates, MAX_SEQUENCE_BYTES, Wanted};
+use super::append::{Append, Appended, Creates, MAX_SEQUENCE_BYTES, StreamProducer, Wanted};
 use super::chain::Chain;
 use super::failover::Copies;
 use super::handle::{Stream, StreamOptions};
@@ -169,34 +169,10 @@ impl Decision {
         // Until a new epoch has an item, the last position is in the previous epoch.
         let last = StreamPosition { epoch: old.unwrap_or(epoch), number: now.last };
         let Append { items, producer, sequence, closes, .. } = &self.wanted.append;
-        if let Some(by) = producer {
-            let known = match self.last_sent(look)? {
-                // Copies that were rolled back themselves are made again.
-                Some((_, false)) if self.is_copy => None,
-                Some((_, true)) if self.is_copy => {
-                    return self.say(Appended::Repeated { last, sequence: 0, is_closed: now.closed });
-                }
-                // The producer's last append was rolled back, and it is unknown which earlier ones were too.
-                Some((known, false)) if by.epoch <= known.epoch => {
-                    return self.say(Appended::Fenced(known.epoch));
-                }
-                known => known.map(|(known, _)| known),
-            };
-            match &known {
-                Some(known) if by.epoch < known.epoch => {
-                    return self.say(Appended::Fenced(known.epoch));
-                }
-                Some(known) if by.epoch == known.epoch && by.sequence <= known.sequence => {
-                    let (sequence, is_closed) = (known.sequence, now.closed);
-                    return self.say(Appended::Repeated { last, sequence, is_closed });
-                }
-                _ => {}
-            }
-            let begins = known.as_ref().is_some_and(|known| by.epoch > known.epoch);
-            let expected = known.filter(|_| !begins).map_or(0, |known| known.sequence + 1);
-            if !now.closed && by.sequence != expected {
-                return self.say(Appended::Gap { expected, begins });
-            }
+        if let Some(by) = producer
+            && let Some(outcome) = self.check_producer(by, look, last, now.closed)?
+        {
+            return self.say(outcome);
         }
         if now.closed {
             let asks_again = *closes && items.is_empty() && producer.is_none();
@@ -235,6 +211,38 @@ impl Decision {
         }
         *self.said.lock() = Some(Verdict::Said(Appended::Done(StreamPosition { epoch, number: now.last })));
         Ok(mutations)
+    }
+
+    /// Returns the outcome of an append that is not the producer's next one, or `None` if the append may go ahead.
+    fn check_producer(
+        &self,
+        by: &StreamProducer,
+        look: Lookup<'_>,
+        last: StreamPosition,
+        is_closed: bool,
+    ) -> Result<Option<Appended>, Error> {
+        let known = match self.last_sent(look)? {
+            // Copies that were rolled back themselves are made again.
+            Some((_, false)) if self.is_copy => None,
+            Some((_, true)) if self.is_copy => {
+                return Ok(Some(Appended::Repeated { last, sequence: 0, is_closed }));
+            }
+            // The producer's last append was rolled back, and it is unknown which earlier ones were too.
+            Some((known, false)) if by.epoch <= known.epoch => {
+                return Ok(Some(Appended::Fenced(known.epoch)));
+            }
+            known => known.map(|(known, _)| known),
+        };
+        match &known {
+            Some(known) if by.epoch < known.epoch => return Ok(Some(Appended::Fenced(known.epoch))),
+            Some(known) if by.epoch == known.epoch && by.sequence <= known.sequence => {
+                return Ok(Some(Appended::Repeated { last, sequence: known.sequence, is_closed }));
+            }
+            _ => {}
+        }
+        let begins = known.as_ref().is_some_and(|known| by.epoch > known.epoch);
+        let expected = known.filter(|_| !begins).map_or(0, |known| known.sequence + 1);
+        Ok((!is_closed && by.sequence != expected).then_some(Appended::Gap { expected, begins }))
     }
 
     /// Returns the producer's latest state, and whether its last append is still part of the stream.
