@@ -327,6 +327,9 @@ impl Tree {
 
     /// Compares a receiver's marks for an origin with the local history. Returns each partition that conflicts, with
     /// the receiver's mark and the local mark. A receiver may be ahead for any origin except this site.
+    ///
+    /// A mark below the local one is only compared while the log has its record. A restored copy that has reused that
+    /// offset and trimmed it is therefore not detected.
     pub(super) async fn differences(
         &self,
         origin: OriginTag,
