@@ -237,10 +237,7 @@ impl ClusterBuilder {
         directory.pin_cluster(&disk, &meta.store(), &id).await?;
         let logs = LogProviders::open(log, meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
-        let ceiling = Arc::new(StoredCeiling::new(meta.store()));
-        let clock = HybridClock::open(wall.clone(), ceiling, limits.max_clock_skew).await?;
-        let clock = Arc::new(if self.accept_clock { clock.accepting().await? } else { clock });
-        clock.declare_peers(None);
+        let clock = open_clock(wall.clone(), &meta, &limits, self.accept_clock).await?;
         let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
         let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
         let metrics = Metrics::default();
@@ -291,6 +288,20 @@ impl ClusterBuilder {
         };
         Cluster::start(inner).await
     }
+}
+
+/// Opens the site's clock. `accept` is the value of [`ClusterBuilder::accept_clock`].
+async fn open_clock(
+    wall: Arc<dyn WallClock>,
+    meta: &Meta,
+    limits: &Limits,
+    accept: bool,
+) -> Result<Arc<HybridClock>, Error> {
+    let ceiling = Arc::new(StoredCeiling::new(meta.store()));
+    let clock = HybridClock::open(wall, ceiling, limits.max_clock_skew).await?;
+    let clock = Arc::new(if accept { clock.accepting().await? } else { clock });
+    clock.declare_peers(None);
+    Ok(clock)
 }
 
 /// Validates the configuration, and returns it with the log provider that it names.

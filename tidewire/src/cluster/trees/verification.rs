@@ -44,11 +44,6 @@ impl Links {
         Ok(shipper.ok_or_else(|| Error::new(ErrorKind::NotFound, said()))?.replica())
     }
 
-    /// Whether a peer gets a tree from here.
-    pub(in crate::cluster) fn sends(&self, peer: &ClusterId, tree: &TreeName) -> bool {
-        self.state.lock().roll.sends(peer, tree)
-    }
-
     /// Whether a cluster was sealed out.
     pub(super) fn is_sealed(&self, cluster: &str) -> bool {
         self.state.lock().roll.sealed().any(|sealed| sealed.as_str() == cluster)
