@@ -93,8 +93,10 @@ async function follow() {
         if (done) break;
         const lines = (rest + value).split('\n');
         rest = lines.pop();
-        take(lines.filter(Boolean));
+        const error = take(lines.filter(Boolean));
         drawSoon();
+        // Reconnecting would scan the log again and fail in the same way.
+        if (error?.kind === 'too_large') return;
       }
       view.said = `${view.said || 'The node closed the change stream.'} Reconnecting\u2026`;
     } catch (error) {
@@ -108,17 +110,21 @@ async function follow() {
   }
 }
 
+/** Adds lines of the change stream to the view. Returns the error that ended the stream, if there is one. */
 function take(lines) {
   const changes = [];
+  let error;
   for (const line of lines) {
     const change = JSON.parse(line);
-    if (change.error) view.said = sentence(change.error.message);
+    error ??= change.error;
     if (change.cursor) view.cursor = change.cursor;
     if (change.resolved) view.isCaughtUp = true;
     if (change.op && affects(change, view.prefix)) changes.push(change);
   }
   view.seen += changes.length;
   view.rows = [...changes.slice(-KEPT).reverse(), ...view.rows].slice(0, KEPT);
+  if (error) view.said = sentence(error.message);
+  return error;
 }
 
 /** Puts the selection in the URL, so that it can be shared. */
