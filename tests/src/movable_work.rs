@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Cluster, Tree, Version};
+use tidewire::{Cluster, StreamStart, Tree, Version};
 use tidewire_core::sink::TransactionalDestination;
 
 use crate::pending_work::{PendingWork, WRITES_FAIL, WorkKind, WriteTally, work};
@@ -65,8 +65,9 @@ fn consumer(cluster: &Cluster, tree: &Tree, name: &str, paths: &[String]) -> Opt
     let home = tree.consumer(name).info().ok()??.home;
     let mentions = mentions(cluster, &home, format!("consumer {name} of tree {TREE}"))?;
     let has_work = |path: &String| {
-        let last =
-            tree.stream(path).info().ok().flatten().map(|info| info.last).filter(|last| last.number > 0);
+        // After a move, the stream's own last position is in the new epoch, and so is not that of its last item.
+        let Ok(mut reader) = tree.stream(path).read(StreamStart::Beginning) else { return false };
+        let last = std::iter::from_fn(|| reader.take().ok()?).last().map(|item| item.position);
         last.is_some_and(|last| tree.scan(format!("effect/{path}/{last}/").as_bytes(), None, 1).is_empty())
     };
     paths.iter().any(has_work).then(|| {

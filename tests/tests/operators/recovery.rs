@@ -114,7 +114,7 @@ impl Run {
         self.members.iter().all(is_done)
     }
 
-    /// Drops the dead letters that belong to no stream.
+    /// Replays or drops the dead letters that belong to no stream.
     async fn attend_to_dead_letters(&mut self, at: usize) {
         let tree = self.world.tree(at);
         let mut letters = tree.dead_letters();
@@ -123,7 +123,7 @@ impl Run {
             return;
         }
         self.journal.note(&format!(
-            "{} drops {} dead letters: {}",
+            "{} replays or drops {} dead letters: {}",
             self.id(at),
             letters.len(),
             letters[0].reason
@@ -137,6 +137,10 @@ impl Run {
                 "a survivor's write: {}",
                 letter.reason
             );
+            // A restart can bring tombstones back. The record is then no longer stale, and no seed would remove it.
+            if tree.replay_letter(letter.dot()).await.is_ok() {
+                continue;
+            }
             let is_dropped = |key: &str| letter.parsed().any(|record| record.key == key.as_bytes());
             self.ledger.lock().writes.retain(|write| !is_dropped(&write.key));
             tree.drop_letter(letter.dot()).await.expect("dropped");
