@@ -1,5 +1,7 @@
 //! Retiring, sealing and readmitting sites.
 
+#![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
+
 mod levelling;
 mod notices;
 mod obstacles;

@@ -7,6 +7,7 @@ use super::server::Server;
 fn a_write_with_two_replicas_survives_the_loss_of_its_site() {
     let [mut a, mut b] = Server::mesh(["a", "b"]);
     let file = a.dir().join("lines.jsonl");
+    #[expect(clippy::disallowed_methods, reason = "a file for a real process")]
     std::fs::write(&file, "{\"key\":\"loaded\",\"value\":\"1\"}\n").expect("written");
     let commands: [&[&str]; 5] = [
         &["put", "t", "gone", "1"],
