@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire::retirement::RetirementStage;
 use tidewire::status::HealthState;
-use tidewire::{ConsumerState, Start, StreamPosition, Tree};
+use tidewire::{ConsumerState, Row, Start, StreamPosition, Tree};
 use tidewire_tests::stream_items;
 use tokio::time::Instant;
 
@@ -232,7 +232,12 @@ impl Run {
                 return Some(format!("{id} is {:?}, or still runs a command", health.state));
             }
             if at == PARTIAL {
-                if tree.scan(b"eu/", None, usize::MAX) != first.scan(b"eu/", None, usize::MAX) {
+                // It keeps the writes of a destroyed site that only it had, and cannot pass them on.
+                let is_member =
+                    |row: &Row| self.members.iter().any(|at| self.id(*at).tag() == row.version.origin);
+                let mut rows = tree.scan(b"eu/", None, usize::MAX);
+                rows.retain(|row| is_member(row) || first.get(&row.key).is_some());
+                if rows != first.scan(b"eu/", None, usize::MAX) {
                     return Some(format!("{id} differs in the keys that it holds"));
                 }
             } else if tree.digest().digest != first.digest().digest {
