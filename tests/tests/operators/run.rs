@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use super::clients::{produce, write};
 use super::ledger::{Item, Journal, Ledger};
 use super::steps::Step;
-use super::{CONSUMER, ROUNDS, SECOND, SINK};
+use super::{CONSUMER, ROUNDS, SECOND, SINK, includes_known_faults};
 use crate::streams::consumer_failover::{STREAMS, work};
 
 /// The site that holds only the keys under `eu/`. It comes after the first three sites and their replacements.
@@ -123,7 +123,7 @@ impl Run {
             members: Vec::new(),
             next_spare: 3,
             is_careful: seed % 5 != 3,
-            avoids_late_seeds: seed % 2 == 1 && std::env::var_os("TIDEWIRE_LATE_SEEDS").is_none(),
+            avoids_late_seeds: seed % 2 == 1 && !includes_known_faults(),
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
