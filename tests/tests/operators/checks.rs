@@ -183,7 +183,9 @@ impl Run {
             }
         }
         let stays = |item: &Item| streams[item.path].get(&item.position) == Some(&item.value);
-        let is_among = |home: &str, sites: &[usize]| self.index(home).is_some_and(|at| sites.contains(&at));
+        let is_among = |home: Option<&str>, sites: &[usize]| {
+            home.and_then(|home| self.index(home)).is_some_and(|at| sites.contains(&at))
+        };
         for item in &self.settled.items {
             assert!(stays(item), "{item:?} was on every site and is gone");
         }
@@ -193,10 +195,11 @@ impl Run {
             assert!(stays(item), "a survivor had {item:?}, and it is gone");
         }
         let answered = std::mem::take(&mut self.ledger.lock().answered);
-        for (item, home) in answered.iter().filter(|(_, home)| !is_among(home, &lost_disks)) {
+        for (item, home) in answered.iter().filter(|(_, home)| !is_among(home.as_deref(), &lost_disks)) {
             assert!(values.contains(&(item.path, &item.value)), "the acknowledged {item:?} is lost");
-            let may_move = round.has_rivals || is_among(home, &self.former_homes());
-            assert!(may_move || stays(item), "{item:?} was rolled back, although {home} answered it");
+            let may_move =
+                round.has_rivals || home.is_none() || is_among(home.as_deref(), &self.former_homes());
+            assert!(may_move || stays(item), "{item:?} was rolled back, although {home:?} answered it");
         }
     }
 
