@@ -22,8 +22,9 @@ const AT_A_TIME: usize = 4;
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 5] = [
+const OUT_OF_REACH: [(&str, &str); 6] = [
     ("acknowledgeChanges", "no example knows a cursor of this log"),
+    ("takeOverSink", "no other site shares the sink"),
     ("skipSinkRecord", "a file takes every record"),
     ("getSinkDeadLetter", "a file takes every record"),
     ("dropSinkDeadLetter", "a file takes every record"),
