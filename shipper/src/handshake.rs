@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, ZSTD};
-use tidewire_core::tree::{Located, TreeIdentity};
+use tidewire_core::tree::{Located, LogView, TreeIdentity};
 
 use crate::error::ShipError;
 use crate::seed::SeedTerms;
@@ -23,6 +23,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) session: SessionNumber,
     /// The peer's watermarks for the local log, or `None` if it has no records from it.
     pub(crate) marks: Option<OriginMarks>,
+    /// How many records of the local log it has received, if it has not applied all of them, and otherwise 0.
+    pub(crate) received: u64,
     /// Its watermarks for every origin.
     pub(crate) watermarks: Watermarks,
     /// Up to which HLC it is complete, by origin.
@@ -175,6 +177,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         incomplete: if reports { welcome.incomplete } else { wants_seed },
         session: SessionNumber::new(welcome.session),
         marks,
+        received: welcome.received,
         watermarks,
         frontier,
         taken: welcome.forwarded.into_iter().map(OriginTag::new).collect(),
@@ -207,6 +210,23 @@ pub(crate) fn check_incarnation(
         Some(held) => Err(ShipError::IncarnationChanged { peer: peer.clone(), held, here: me.incarnation }),
         None => Ok(()),
     }
+}
+
+/// Checks that the peer is not about to apply writes that a restored log lacks. Its watermarks do not show them yet, and
+/// it would drop new writes at the same offsets as duplicates.
+pub(crate) fn check_received(
+    log: &dyn LogView,
+    welcomed: &PeerWelcome,
+    peer: &ClusterId,
+) -> Result<(), ShipError> {
+    if !log.is_catching_up() || welcomed.received <= log.tails().covered() {
+        return Ok(());
+    }
+    let detail = format!(
+        "it has received writes from this site that are newer than the backup, and has not applied them yet; \
+         `tidewire status` on {peer} shows what they are waiting for"
+    );
+    Err(ShipError::Refused { peer: peer.clone(), kind: "busy".to_owned(), detail, retry: true })
 }
 
 /// Returns the position at which shipping starts.

@@ -165,6 +165,7 @@ impl Shipper {
         }
         let from = handshake::start(located, &peer)?;
         log.meet(&peer, welcomed.knows_streams);
+        handshake::check_received(log.as_ref(), &welcomed, &peer)?;
         let mut route = Route::new(&me, own, from);
         match self.config.forward {
             Forward::Never if !welcomed.levels && self.asked.is_empty() => {}

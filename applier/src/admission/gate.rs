@@ -290,6 +290,13 @@ impl Gate {
         self.queues.iter().filter_map(waiting).collect()
     }
 
+    /// Returns the number of admitted offsets of each origin that has groups waiting or in flight.
+    pub(crate) fn received(&self, in_flight: &InFlight) -> BTreeMap<OriginTag, u64> {
+        let unapplied =
+            self.queues.iter().filter(|(origin, queue)| queue.bytes > 0 || in_flight.holds(**origin));
+        unapplied.map(|(origin, queue)| (*origin, queue.admitted.covered())).collect()
+    }
+
     /// Returns all waiting groups, each with the dependency that holds it up, given the applied frontier.
     pub(crate) fn queued(&self, frontier: &VersionVector) -> Vec<QueuedGroup> {
         let mut groups = Vec::new();

@@ -408,6 +408,8 @@ impl Runner {
         applier.retain_requestable(&mut wanted);
         let seed_from = overdue.seed_from.into_iter().next();
         let (stalled, epoch) = (self.stalled.clone(), self.epoch);
-        self.shared.view.set(Arc::new(View { progress, waiting, wanted, seed_from, stalled, closed, epoch }));
+        let received = self.gate.received(&self.in_flight);
+        let view = View { progress, waiting, received, wanted, seed_from, stalled, closed, epoch };
+        self.shared.view.set(Arc::new(view));
     }
 }

@@ -164,6 +164,7 @@ fn welcome(
         incarnation: identity.incarnation.get(),
         watermarks: encode_watermarks(&now.progress.watermarks),
         frontier: encode_vector(&now.progress.frontier),
+        received: now.received.get(&peer.tag()).copied().unwrap_or(0),
         credit_bytes: credit,
         forwarded: taken,
         not_forwarded: refused,

@@ -1,6 +1,6 @@
 //! The messages between sessions and their applier: sessions send [`Input`], and the applier publishes a [`View`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidewire_core::dead_letters::Letter;
@@ -28,6 +28,8 @@ pub(crate) struct View {
     pub(crate) progress: Progress,
     /// The groups that wait for dependencies.
     pub(crate) waiting: Vec<Waiting>,
+    /// For each origin with records that are not applied yet, the number of records received in all.
+    pub(crate) received: BTreeMap<OriginTag, u64>,
     /// The origins whose writes neighbours are asked for.
     pub(crate) wanted: BTreeSet<OriginTag>,
     /// The peer that is asked for a seed, to get writes that cannot be forwarded.

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use tidewire::ErrorKind;
 use tidewire::config::TreeConfig;
-use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::disk::MemDisk;
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
+use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -117,4 +120,141 @@ fn a_restored_site_waits_for_no_peer_that_is_sealed_out() {
         sleep(5 * SECOND).await;
         tree.put("new", "1").await.expect("nobody else is waited for");
     });
+}
+
+/// Crashes a site and puts a backup in its place, as `tidewire restore` does.
+async fn crash_and_restore(world: &mut World, at: usize, backup: (MemDisk, MemMeta)) {
+    world.sites[at].crash().await;
+    backup.1.commit(vec![MetaChange::put("restored", "1")]).await.expect("stored");
+    world.sites[at].restore(backup);
+}
+
+async fn put(world: &World, at: usize, key: &str) {
+    world.sites[at].tree().expect("it runs").put(key.to_owned(), "1").await.expect("written");
+}
+
+fn has(world: &World, at: usize, key: &str) -> bool {
+    world.sites[at].tree().expect("it runs").get(key).is_some()
+}
+
+/// Checks that every site accepts writes within two minutes, and that all of them then have `keys`.
+async fn demand_recovery(world: &mut World, keys: &[&str]) {
+    for at in 0..world.sites.len() {
+        let (tree, mut tries) = (world.sites[at].tree().expect("it runs"), 0);
+        while let Err(error) = tree.put(format!("new {at}"), "1").await {
+            tries += 1;
+            assert!(tries < 600, "{error}: {}", world.account());
+            sleep(SECOND / 5).await;
+        }
+    }
+    world.demand_convergence(120 * SECOND).await;
+    for key in keys {
+        assert!((0..world.sites.len()).all(|at| has(world, at, key)), "{key} is lost: {}", world.account());
+    }
+}
+
+#[test]
+fn a_lagging_peer_of_a_restored_site_still_gets_the_writes_that_the_backup_lacks() {
+    for (seed, reseeds) in seeds(1).flat_map(|seed| [(seed, false), (seed, true)]) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            let [a, b] = [0, 1].map(|at| world.sites[at].id().clone());
+            world.start_all().await;
+            put(&world, 0, "before").await;
+            world.demand_convergence(60 * SECOND).await;
+            let backup = world.sites[0].backup();
+            world.isolate(1);
+            put(&world, 0, "after").await;
+            let after = world.sites[0].tree().expect("it runs").last_local_version();
+            sleep(2 * SECOND).await;
+            assert!(has(&world, 2, "after") && !has(&world, 1, "after"));
+
+            crash_and_restore(&mut world, 0, backup).await;
+            world.isolate(2);
+            world.network.heal(&a, &b);
+            world.start(0).await;
+            if reseeds {
+                world.sites[1].cluster().expect("it runs").reseed("a", None).await.expect("requested");
+            }
+            sleep(30 * SECOND).await;
+            let lagging = world.sites[1].tree().expect("it runs");
+            assert!(lagging.seed_wish().is_none(), "a did not seed b: {}", world.account());
+            let closed = lagging.progress().frontier.get(after.origin);
+            assert!(closed < after.hlc, "b was told that it has every write of a up to {closed}");
+            drop(lagging);
+
+            world.network.heal_all();
+            demand_recovery(&mut world, &["before", "after"]).await;
+        });
+    }
+}
+
+#[test]
+fn a_restored_site_waits_for_its_writes_that_a_peer_has_received_but_not_applied() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            let [a, c] = [0, 2].map(|at| world.sites[at].id().clone());
+            world.start_all().await;
+            put(&world, 0, "before").await;
+            world.demand_convergence(60 * SECOND).await;
+            let backup = world.sites[0].backup();
+            world.sites[1].cluster().expect("it runs").pause_peer("c").await.expect("paused");
+            sleep(2 * SECOND).await;
+            put(&world, 2, "cause").await;
+            sleep(2 * SECOND).await;
+            world.network.cut(&a, &c);
+            put(&world, 0, "effect").await;
+            sleep(2 * SECOND).await;
+            assert!(has(&world, 0, "cause") && !has(&world, 1, "effect") && !has(&world, 2, "effect"));
+
+            crash_and_restore(&mut world, 0, backup).await;
+            world.network.heal_all();
+            world.start(0).await;
+            sleep(20 * SECOND).await;
+            let reason = refusal(&world).unwrap_or_default();
+            assert!(reason.contains("has not applied them yet"), "{reason:?}: {}", world.account());
+
+            world.sites[1].cluster().expect("it runs").resume_peer("c").await.expect("resumed");
+            demand_recovery(&mut world, &["before", "cause", "effect"]).await;
+        });
+    }
+}
+
+#[test]
+fn sites_that_are_all_restored_do_not_wait_for_each_other_forever() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            world.start_all().await;
+            let mut backups = Vec::new();
+            for round in 0..3 {
+                for at in 0..3 {
+                    put(&world, at, &format!("{round} from {at}")).await;
+                }
+                world.demand_convergence(60 * SECOND).await;
+                backups.push(world.sites[round].backup());
+            }
+            for (at, backup) in backups.into_iter().enumerate() {
+                crash_and_restore(&mut world, at, backup).await;
+            }
+            world.start_all().await;
+            demand_recovery(&mut world, &["0 from 0", "1 from 0", "2 from 0", "2 from 1", "2 from 2"]).await;
+        });
+    }
+}
+
+#[test]
+fn a_restored_site_that_is_the_only_one_with_data_fills_its_peers() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            world.start(0).await;
+            put(&world, 0, "before").await;
+            let backup = world.sites[0].backup();
+            crash_and_restore(&mut world, 0, backup).await;
+            world.start_all().await;
+            demand_recovery(&mut world, &["before"]).await;
+        });
+    }
 }

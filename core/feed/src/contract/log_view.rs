@@ -119,6 +119,11 @@ pub trait LogView: Send + Sync + 'static {
         Some(self.interest())
     }
 
+    /// Returns whether the log was restored from a backup and is still recovering its later writes from peers.
+    fn is_catching_up(&self) -> bool {
+        false
+    }
+
     /// Returns an estimate of the memory that a seed of all keys would occupy at its receiver, in bytes, or `None` if
     /// the log provides no seeds.
     fn seed_bytes(&self) -> Option<u64> {

@@ -6,6 +6,7 @@
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::contract::RestoredTree;
 use crate::disk::{Disk, OpenMode};
@@ -101,6 +102,27 @@ impl Tree {
     #[doc(hidden)]
     pub fn refuse_writes(&self, why: Option<String>) {
         self.0.seeds.refuse_writes(why);
+    }
+
+    /// Sets whether this site was restored and may still lack some of its own writes. While it does, it closes no new
+    /// timestamps, because the missing writes are older than its clock.
+    #[doc(hidden)]
+    pub fn set_catching_up(&self, is_catching_up: bool) {
+        self.0.seeds.catching_up.store(is_catching_up, Ordering::SeqCst);
+    }
+
+    /// Returns the highest timestamp that a restored site may close, or `None` if it is not catching up.
+    pub(in crate::tree) fn closed_limit(&self) -> Option<Hlc> {
+        let is_catching_up = self.0.seeds.catching_up.load(Ordering::SeqCst);
+        is_catching_up.then(|| self.0.applied.shown().claimed.frontier.get(self.0.identity.origin()))
+    }
+
+    /// Returns an HLC up to which every write of this site is applied, or zero if none can be given now.
+    pub(in crate::tree) async fn local_closed(&self) -> Hlc {
+        match self.closed_limit() {
+            Some(limit) => limit,
+            None => self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO),
+        }
     }
 
     /// Checks that this site may write, either for a client or on its own behalf.

@@ -109,6 +109,8 @@ impl FeedReader for TreeReader {
     }
 
     async fn idle(&mut self) -> Result<Option<Batch>, FeedError> {
+        // Read this before the tails, so that they include every write up to it.
+        let limit = self.tree.closed_limit();
         let (end, tails) = {
             let shown = self.tree.0.applied.shown();
             (shown.next_lsn, self.tree.own_marks_of(&shown.claimed))
@@ -124,7 +126,7 @@ impl FeedReader for TreeReader {
         if !unchanged {
             return Ok(None);
         }
-        Ok(Some(Batch::idle(self.cursor, Resolved { closed, tails })))
+        Ok(Some(Batch::idle(self.cursor, Resolved { closed: limit.unwrap_or(closed), tails })))
     }
 
     fn cursor(&self) -> Cursor {

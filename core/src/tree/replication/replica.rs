@@ -220,9 +220,9 @@ impl LogView for Tree {
 
     async fn outlook(&self) -> Standing {
         // Get the promise before reading the log. Any later write has a higher HLC.
-        let closed = self.0.writer.local_promise().await;
+        let closed = self.local_closed().await;
         let mut standing = self.standing();
-        standing.progress.frontier.raise(self.0.identity.origin(), closed.unwrap_or(Hlc::ZERO));
+        standing.progress.frontier.raise(self.0.identity.origin(), closed);
         standing
     }
 
@@ -263,6 +263,10 @@ impl LogView for Tree {
 
     fn whole(&self) -> Option<Interest> {
         self.0.seeds.whole()
+    }
+
+    fn is_catching_up(&self) -> bool {
+        self.closed_limit().is_some()
     }
 
     fn seed_bytes(&self) -> Option<u64> {

@@ -3,7 +3,8 @@
 //! Peers may hold writes that this site made after the backup was taken, and a new write would reuse the
 //! position of one that was already acknowledged. Writes therefore stay blocked until every peer that this
 //! site sends to has responded or been sealed, and none is ahead. If a peer is ahead, this module requests a
-//! seed from it.
+//! seed from it. Until then, the site also closes no new timestamps, so that no peer takes the missing writes for
+//! deleted or impossible.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -41,6 +42,8 @@ struct AwaitedPeers {
     unheard: BTreeSet<ClusterId>,
     /// Peers that have writes from this site that the backup lacks.
     ahead: BTreeSet<ClusterId>,
+    /// The answer of a peer that is busy, for example with writes from this site that it has not applied yet.
+    busy: Option<String>,
 }
 
 impl Cluster {
@@ -57,6 +60,7 @@ impl Cluster {
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
         let restored = self.0.restored.0.lock();
+        tree.set_catching_up(restored.is_some());
         tree.refuse_writes(self.own_retirement().or_else(|| restored.as_deref().map(refusal)));
     }
 
@@ -119,6 +123,8 @@ impl Cluster {
                 tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
                 self.0.links.restart_links(&name);
                 waits.push(format!("tree {name} is requesting missing writes from {ahead}"));
+            } else if let Some(busy) = &missing.busy {
+                waits.push(format!("tree {name} is waiting because {busy}"));
             } else if let Some(unheard) = missing.unheard.first() {
                 waits.push(format!(
                     "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
@@ -176,6 +182,9 @@ impl Links {
             let shipper = state.shippers.get(&(peer.clone(), tree.clone()));
             match (shipper.and_then(|shipper| shipper.failure()), shipper.map(|shipper| shipper.status())) {
                 (Some(ShipError::LogWentBack { .. }), _) => _ = missing.ahead.insert(peer),
+                (Some(ShipError::Refused { kind, detail, .. }), _) if kind == "busy" => {
+                    missing.busy = Some(format!("{peer} is busy: {detail}"));
+                }
                 (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
                 (_, Some(status))
                     if status.sessions > 0

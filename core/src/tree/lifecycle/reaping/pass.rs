@@ -61,7 +61,7 @@ impl Tree {
     pub async fn reap(&self, terms: &ReapTerms) -> Result<ReapReport, Error> {
         let mut horizon = self.0.reaper.horizon.lock().await;
         // Get the promise before reading the frontier. Any later write has a higher HLC.
-        let closed = self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO);
+        let closed = self.local_closed().await;
         let (held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
         let may_go = !terms.dry_run && self.forget_outlived().await;
         let gone = if may_go { self.take_out_dead(terms.filled).await? } else { Graves::default() };

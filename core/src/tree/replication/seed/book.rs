@@ -50,6 +50,8 @@ pub(crate) struct SeedBook {
     pub(super) memory_wait: Mutex<Option<MemoryWait>>,
     /// The reason why local writes are rejected. A restored copy may lack some of its own writes.
     refusing: Mutex<Option<String>>,
+    /// Set while peers may have writes from this site that the restored log lacks.
+    pub(in crate::tree) catching_up: AtomicBool,
     /// Set while range deletes are repeated. They would erase a concurrent write, so local writes are rejected.
     pub(super) repeating_ranges: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
@@ -77,6 +79,7 @@ impl SeedBook {
             epoch: AtomicU64::new(0),
             joining: AtomicBool::new(false),
             refusing: Mutex::default(),
+            catching_up: AtomicBool::new(false),
             repeating_ranges: AtomicBool::new(false),
             staging: Arc::default(),
         }

@@ -178,7 +178,7 @@ impl Tree {
     /// Captures the progress of this site. No more tombstones are removed until the guard is dropped.
     async fn reach(&self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
         // Get the promise before reading the state. Any later write has a higher HLC.
-        let closed = self.0.writer.local_promise().await.unwrap_or(Hlc::ZERO);
+        let closed = self.local_closed().await;
         let (own, clock_ms) = (self.0.identity.origin(), self.0.clock.shown_millis());
         let state = self.0.applied.read();
         let mut frontier = state.progress().frontier.clone();
