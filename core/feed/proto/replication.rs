@@ -196,6 +196,10 @@ pub struct Welcome {
     /// Whether the applier is waiting for a snapshot to fill some of its keys, as in SiteReport.
     #[prost(bool, tag = "16")]
     pub incomplete: bool,
+    /// How many of the caller's own records the applier has received in all, if some of them are not applied yet, and
+    /// otherwise 0. A caller that was restored from a backup must not reuse their offsets.
+    #[prost(uint64, tag = "17")]
+    pub received: u64,
 }
 /// The conditions under which the shipper sends a snapshot instead of pages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

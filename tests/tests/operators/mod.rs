@@ -29,20 +29,19 @@ const SEEDS: u64 = 4;
 const ROUNDS: usize = 2;
 const STEPS_PER_ROUND: usize = 36;
 
-/// Returns whether to include the combinations that are known to fail, which `tests/README.md` lists.
+/// Returns whether to include the combination that is known to fail, which `tests/README.md` describes.
 fn includes_known_faults() -> bool {
     std::env::var_os("TIDEWIRE_KNOWN_FAULTS").is_some()
 }
 
-/// Returns the steps that `TIDEWIRE_WITHOUT` names, separated by commas, and those with known faults.
+/// Returns the steps that `TIDEWIRE_WITHOUT` names, separated by commas.
 fn excluded_steps() -> BTreeSet<Step> {
     let names = std::env::var("TIDEWIRE_WITHOUT").unwrap_or_default();
     let find = |name: &str| {
         let mut steps = STEPS.iter().map(|(step, _)| *step);
         steps.find(|step| format!("{step:?}") == name).expect("TIDEWIRE_WITHOUT lists names of steps")
     };
-    let faulty = (!includes_known_faults()).then_some(Step::Restore);
-    names.split(',').filter(|name| !name.is_empty()).map(find).chain(faulty).collect()
+    names.split(',').filter(|name| !name.is_empty()).map(find).collect()
 }
 
 /// Runs one seed, and returns the steps that succeeded.
