@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire::Cluster;
 use tidewire::status::{Health, HealthState};
 use tidewire_core::id::ClusterId;
 use tokio::task::JoinSet;
@@ -41,6 +42,7 @@ struct Findings {
 pub(crate) struct StallWatcher {
     seed: u64,
     findings: Arc<Mutex<Findings>>,
+    timers: Arc<Mutex<Timers>>,
     task: JoinSet<()>,
 }
 
@@ -48,15 +50,26 @@ impl StallWatcher {
     pub(crate) fn start(seed: u64, sites: &[Site]) -> Self {
         let probes: Vec<_> = sites.iter().map(|site| (site.id().clone(), site.probe())).collect();
         let (findings, mut task) = (Arc::<Mutex<Findings>>::default(), JoinSet::new());
-        let shared = findings.clone();
+        let timers = Arc::<Mutex<Timers>>::default();
+        let (shared, running) = (findings.clone(), timers.clone());
         task.spawn(async move {
-            let mut timers = Timers::new();
             loop {
                 sleep(INTERVAL).await;
-                timers = measure(&probes, &timers, &mut shared.lock());
+                let mut timers = running.lock();
+                *timers = measure(&probes, &timers, &mut shared.lock());
             }
         });
-        Self { seed, findings, task }
+        Self { seed, findings, timers, task }
+    }
+
+    /// Stops the timers of a site's links with the peers that it has sealed, as the next measurement would.
+    pub(crate) fn note_seals(&self, cluster: &Cluster) {
+        let mut timers = self.timers.lock();
+        for peer in cluster.peers().into_iter().filter(|peer| peer.sealed) {
+            for kind in [WorkKind::Sending, WorkKind::Receiving] {
+                timers.remove(&(cluster.boot().get(), kind, peer.id.clone()));
+            }
+        }
     }
 
     pub(crate) fn demand_all_reported(&self) {

@@ -154,6 +154,12 @@ impl World {
         }
     }
 
+    /// Shows the watcher which peers are sealed now. Otherwise it misses a seal that is undone before it measures again.
+    pub fn note_seals(&self) {
+        let Some(watcher) = &self.watcher else { return };
+        self.sites.iter().filter_map(Site::cluster).for_each(|cluster| watcher.note_seals(cluster));
+    }
+
     /// Returns the kinds of work that the watcher has seen stuck for a minute, each with the index of its site.
     pub fn stalls(&self) -> BTreeSet<(usize, WorkKind)> {
         self.watcher.as_ref().map(StallWatcher::stalls).unwrap_or_default()

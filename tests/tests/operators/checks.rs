@@ -19,6 +19,7 @@ impl Run {
     /// A restored site is exempt until the round ends, because the others cannot know at once that it went back.
     pub(super) fn observe(&mut self) {
         self.world.demand_no_silent_stall();
+        self.world.note_seals();
         for state in &mut self.states {
             while let Some(ended) = state.commands.try_join_next().or_else(|| state.clients.try_join_next()) {
                 ended.expect("no client or command panics");
