@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire::retirement::RetirementStage;
 use tidewire::status::HealthState;
-use tidewire::{ConsumerState, Row, Start, StreamPosition, Tree};
+use tidewire::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
 use tidewire_tests::stream_items;
 use tokio::time::Instant;
 
@@ -47,6 +47,19 @@ impl Run {
             calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
             let is_in_time = unfinished.is_none() || began.elapsed() < 120 * SECOND;
             assert!(is_in_time, "no recovery: {}{}", unfinished.unwrap_or_default(), self.differing_keys());
+        }
+        self.resend_dropped_keys().await;
+    }
+
+    /// Corrects the keys of dropped dead letters at the destination. A former owner may have applied and delivered them.
+    async fn resend_dropped_keys(&self) {
+        let owner = self.sink.owner(&self.world).expect("the sink has caught up");
+        let (cluster, tree, delivered) = (self.cluster(owner), self.world.tree(owner), self.sink.contents());
+        for key in &self.round.dropped_keys {
+            if delivered.get(key.as_slice()) != tree.get(key).map(|found| found.value).as_ref() {
+                self.journal.note(&format!("{} resends {}", self.id(owner), key.escape_ascii()));
+                cluster.resend_sink(TREE, SINK, KeyRange::one(key.clone())).await.expect("resent");
+            }
         }
     }
 
@@ -143,6 +156,7 @@ impl Run {
             }
             let is_dropped = |key: &str| letter.parsed().any(|record| record.key == key.as_bytes());
             self.ledger.lock().writes.retain(|write| !is_dropped(&write.key));
+            self.round.dropped_keys.extend(letter.parsed().map(|record| record.key.to_vec()));
             tree.drop_letter(letter.dot()).await.expect("dropped");
         }
         if at != PARTIAL {

@@ -54,6 +54,8 @@ pub(super) struct Round {
     pub(super) restored: Option<usize>,
     /// Whether the operator has dropped dead letters.
     pub(super) has_dropped: bool,
+    /// The keys of those dead letters.
+    pub(super) dropped_keys: BTreeSet<Vec<u8>>,
     /// The sites that have dropped writes which other sites may still have.
     pub(super) unshared_drops: BTreeSet<usize>,
 }
