@@ -77,6 +77,17 @@ impl Route {
         (!self.left_out.is_empty()).then_some(LOOK_AGAIN_BARRED)
     }
 
+    /// Logs why origins are left out. It is no fault of this link if the peer has barred all of them.
+    pub(crate) fn log_reasons(&self, me: &TreeIdentity, peer: &ClusterId, barred: &BTreeSet<OriginTag>) {
+        for reason in &self.reasons {
+            if self.left_out.is_subset(barred) {
+                tracing::info!(tree = %me.tree, %peer, reason, "the peer does not accept a forwarded origin");
+            } else {
+                tracing::warn!(tree = %me.tree, %peer, reason, "an origin cannot be forwarded over a link");
+            }
+        }
+    }
+
     /// Adds an origin that the peer accepts, given the peer's position in the local log.
     pub(crate) fn take_up(&mut self, name: &ClusterId, held: OriginMarks, located: Located) {
         match located {

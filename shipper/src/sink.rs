@@ -216,9 +216,7 @@ impl Shipper {
         self.config.news.tell();
         self.look_again_at = route.look_again_after(&welcomed.barred).map(|after| Instant::now() + after);
         if self.board.opened(route.carried.clone(), from, &route.reasons) {
-            for reason in &route.reasons {
-                tracing::warn!(tree = %me.tree, %peer, reason, "an origin cannot be forwarded over a link");
-            }
+            route.log_reasons(&me, &peer, &welcomed.barred);
         }
         let announcer = || HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());
         let holdings = welcomed.takes_holdings.then(announcer);

@@ -157,7 +157,7 @@ impl ServerInner {
             return Err(Refusal::new(RefusalKind::OwnOrigin, detail));
         }
         if state.refuses(origin, &caller.tree) {
-            return Err(Refusal::new(RefusalKind::Sealed, hello::sealed(origin, me)));
+            return Err(Refusal::new(RefusalKind::Sealed, format!("{origin} is sealed on {me}")));
         }
         state.rights.check(me, &caller.peer, origin, &caller.tree)
     }

@@ -205,7 +205,11 @@ impl Slot {
             let (name, _) = caller.forwarded.iter().find(|(name, _)| name.tag().get() == *origin)?;
             let refusal = format!("{kind}: {detail}");
             let reason = format!("writes from {name} are not accepted through {}: {refusal}", self.peer);
-            if !before.contains(&reason) {
+            let is_new = !before.contains(&reason);
+            if is_new && kind == RefusalKind::Sealed.name() {
+                tracing::info!(tree = %caller.tree, peer = %self.peer, origin = %name,
+                    "a relay does not forward a sealed origin");
+            } else if is_new {
                 tracing::warn!(tree = %caller.tree, peer = %self.peer, origin = %name, %refusal,
                     "refusing an origin that a relay forwards");
             }
