@@ -157,7 +157,7 @@ impl PeerClient {
             None => {
                 let reason =
                     self.board.read().reason.map_or_else(String::new, |reason| format!(": {reason}"));
-                format!("{peer} has not been reached since this node started{reason}")
+                format!("{peer} has not been reached since this node started or last resumed it{reason}")
             }
         };
         Err(Error::new(ErrorKind::Unavailable, said))

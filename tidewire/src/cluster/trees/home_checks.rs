@@ -29,7 +29,8 @@ impl Cluster {
                 .and_then(|()| check_own_links(&self.0.links.state.lock(), name))
         } else {
             let settings = check_peer_settings(&self.0.links.state.lock(), name, site);
-            settings.and_then(|()| check_peer_copy(tree, site))
+            let is_paused = self.peers().iter().any(|peer| peer.paused && peer.id == site.as_str());
+            settings.and_then(|()| check_peer_copy(tree, site, is_paused))
         };
         checked.map_err(|error| error.reworded(format!("{site} cannot be a home in tree {name}: {error}")))
     }
@@ -103,9 +104,13 @@ fn check_peer_settings(links: &LinksState, tree: &TreeName, site: &ClusterId) ->
 }
 
 /// Checks what a peer has told this site about itself.
-fn check_peer_copy(tree: &Tree, site: &ClusterId) -> Result<(), Error> {
+fn check_peer_copy(tree: &Tree, site: &ClusterId, is_paused: bool) -> Result<(), Error> {
     let Some(copy) = tree.reports().site(site).and_then(|view| view.copy) else {
-        return postpone("it has not been reached since this node started");
+        if is_paused {
+            let reason = format!("it is paused; run `tidewire peers resume {site}` first");
+            return Err(Error::new(ErrorKind::Unavailable, reason));
+        }
+        return postpone("it has not been reached since this node started or last resumed it");
     };
     check_keys(&copy.interest, !copy.incomplete)?;
     // Heartbeats advance the frontier, so a site that sends is heard even if it has never written.
