@@ -233,6 +233,38 @@ fn a_successor_delivers_the_dead_letters_of_the_former_owner() {
 }
 
 #[test]
+fn an_idle_standby_names_the_dead_letter_that_holds_its_log() {
+    let parks = || {
+        let mut sink = owned_by_a();
+        sink.options.settings.pump.on_poison = OnPoison::DeadLetter;
+        sink
+    };
+    scenario(&Limits::tiny(), parks, async |world, sink| {
+        sink.faults.reject(|change| change.value == "refused");
+        put(world, 0, "a", "refused").await;
+        put(world, 2, "b", "1").await;
+        seconds(30).await;
+        demand_reason(world, 1, &["sink out (t)", "`tidewire dead-letters list t --sink out` on a"]);
+    });
+}
+
+#[test]
+fn a_misspelled_owner_is_reported_and_can_be_corrected() {
+    let misspelled = || SharedSink::new(SINK, "aa", 1);
+    scenario(&Limits::tiny(), misspelled, async |world, _| {
+        put(world, 0, "k", "1").await;
+        seconds(30).await;
+        demand_reason(world, 1, &["sink out (t)", "owner aa is not a known site"]);
+        let corrected = owned_by_a();
+        for at in 0..3 {
+            world.kill_and_start(at).await;
+        }
+        corrected.add_to_all(world).await;
+        corrected.demand_complete(world).await;
+    });
+}
+
+#[test]
 fn a_range_delete_removes_a_delivered_key_that_the_successor_never_had() {
     scenario(
         &Limits::tiny(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, SinkName, TreeName};
-use tidewire_core::sink::{SinkHandle, SinkRole, SinkState};
+use tidewire_core::sink::{SinkHandle, SinkOwner, SinkRole, SinkState};
 use tidewire_core::tree::Tree;
 use tokio::time::Instant;
 
@@ -97,13 +97,7 @@ impl Cluster {
             };
             let lack = match ownership.filter(|ownership| ownership.role == SinkRole::Standby) {
                 Some(ownership) => {
-                    let owner = ownership.owner.site;
-                    is_lost(&owner).then(|| {
-                        format!(
-                            "its owner {owner} is unreachable; if {owner} is lost, run `tidewire peers retire {owner}`, \
-                             or `tidewire sinks takeover {name} --tree {tree_name}` to move only this sink here"
-                        )
-                    })
+                    is_lost(&ownership.owner.site).then(|| self.lack_of_owner(&tree, &name, &ownership.owner))
                 }
                 None => lack_of_replicas(&tree, handle.min_replicas(), is_lost),
             };
@@ -117,6 +111,27 @@ impl Cluster {
         }
         *self.0.sinks.unreachable.lock() = unreachable;
         reasons
+    }
+
+    /// Describes an owner that this site cannot hear from.
+    fn lack_of_owner(&self, tree: &Tree, name: &SinkName, owner: &SinkOwner) -> String {
+        let site = &owner.site;
+        let takeover = format!("`tidewire sinks takeover {name} --tree {}`", tree.identity().tree);
+        // An owner with epoch 0 is only a name in the settings.
+        let is_known = owner.epoch > 0
+            || tree.reports().site(site).is_some()
+            || self.peers().iter().any(|peer| peer.id == site.as_str());
+        if is_known {
+            format!(
+                "its owner {site} is unreachable; if {site} is lost, run `tidewire peers retire {site}`, or \
+                 {takeover} to move only this sink here"
+            )
+        } else {
+            format!(
+                "its owner {site} is not a known site; check the spelling of `owner`, add {site} as a peer, or run \
+                 {takeover} to deliver from here"
+            )
+        }
     }
 }
 

@@ -121,6 +121,11 @@ impl SinkProgress {
         self.is_settled() && self.origins_behind(held).next().is_none()
     }
 
+    /// Returns whether the sink has come to the end of the writes in `held`, but has left some of them unsettled.
+    pub(super) fn lacks_only_unsettled(&self, held: &Watermarks) -> bool {
+        !self.unsettled.is_empty() && self.origins_behind(held).next().is_none()
+    }
+
     /// Returns whether the watermarks are at least as high as those of `other`.
     pub(super) fn reaches(&self, other: &Self) -> bool {
         other.origins.iter().all(|(origin, passed)| {

@@ -200,7 +200,10 @@ impl Standby {
         self.board.stand_by_at(position);
         let at_end = position.filter(|position| position.lsn >= standing.end.lsn);
         let has_moved = is_new || position != before;
-        self.show_wait(owner, obstacle, at_end.is_none(), has_moved);
+        let held = &standing.progress.watermarks;
+        let has_letters = progress.as_ref().is_some_and(|progress| progress.lacks_only_unsettled(held));
+        let delay = at_end.is_none().then(|| self.describe_delay(owner, has_letters));
+        self.show_wait(obstacle, delay, has_moved);
         let change = async {
             let grown = async {
                 match at_end {
@@ -217,18 +220,26 @@ impl Standby {
         Ok(self.unless_woken(futures::future::join(sleep(pause), change)).await.is_some())
     }
 
-    fn show_wait(&self, owner: &SinkOwner, obstacle: Option<String>, is_behind: bool, has_moved: bool) {
-        let OwnedSink { name, tree, .. } = &*self.owned;
-        let (site, has_moved) = (&owner.site, has_moved && obstacle.is_none());
-        let silence = || {
-            format!(
-                "the owner {site} has not reported that it delivered the latest writes; run `tidewire sinks list` on \
-                 {site}, or `tidewire sinks takeover {name} --tree {tree}` here if it is lost"
-            )
-        };
+    /// Explains why this site's position is not at the end of its log.
+    fn describe_delay(&self, owner: &SinkOwner, has_letters: bool) -> String {
+        let (OwnedSink { name, tree, .. }, site) = (&*self.owned, &owner.site);
+        if has_letters {
+            return format!(
+                "the log is retained for writes that the owner {site} has set aside; run `tidewire dead-letters list \
+                 {tree} --sink {name}` on {site}, then replay or drop them"
+            );
+        }
+        format!(
+            "the owner {site} has not reported that it delivered the latest writes; run `tidewire sinks list` on \
+             {site}, or `tidewire sinks takeover {name} --tree {tree}` here if it is lost"
+        )
+    }
+
+    fn show_wait(&self, obstacle: Option<String>, delay: Option<String>, has_moved: bool) {
+        let has_moved = has_moved && obstacle.is_none();
         let mut waiting = self.owned.waiting.lock();
         let since = waiting.take().filter(|_| !has_moved).map_or_else(Instant::now, |(_, since)| since);
-        *waiting = obstacle.or_else(|| is_behind.then(silence)).map(|reason| (reason, since));
+        *waiting = obstacle.or(delay).map(|reason| (reason, since));
     }
 
     /// Takes on the latest progress that an owner has reported. Returns whether it is new.
