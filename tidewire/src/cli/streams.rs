@@ -246,6 +246,10 @@ fn rolled_back(
     for item in items {
         writeln!(out, "{item}")?;
     }
+    // This is no failure, because `--append` also settles the dead letters of a deleted stream.
+    if items.is_empty() && answer["exists"].as_bool() == Some(false) {
+        CommandFailure::usage(format!("there is no stream {path:?} in tree {tree} on this site")).report();
+    }
     if let Some(total) = answer["total"].as_u64().filter(|total| *total > items.len() as u64) {
         let all = if append { "all of them were appended" } else { "--append appends all of them" };
         let note = format!("only the first {} of {total} rolled-back items are shown; {all}", items.len());

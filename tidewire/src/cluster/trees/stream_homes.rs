@@ -125,7 +125,10 @@ impl Cluster {
             let (text, base64) = tidewire_connectors::json::text_or_base64(&item.value);
             json!({"offset": item.position.to_string(), "value": text, "value_base64": base64})
         });
-        Ok(json!({"items": shown.collect::<Vec<_>>(), "total": total, "appended": appended}))
+        let exists = !matches!(stream.info(), Ok(None));
+        Ok(
+            json!({"items": shown.collect::<Vec<_>>(), "total": total, "appended": appended, "exists": exists}),
+        )
     }
 
     /// Returns a health reason for each stream that has rejected an append and whose home is sealed.
