@@ -180,7 +180,7 @@ fn a_lagging_peer_of_a_restored_site_still_gets_the_writes_that_the_backup_lacks
             let lagging = world.sites[1].tree().expect("it runs");
             assert!(lagging.seed_wish().is_none(), "a did not seed b: {}", world.account());
             let closed = lagging.progress().frontier.get(after.origin);
-            assert!(closed < after.hlc, "b was told that it has every write of a up to {closed}");
+            assert!(closed < after.hlc, "b counts on having every write of a up to {closed}");
             drop(lagging);
 
             world.network.heal_all();
