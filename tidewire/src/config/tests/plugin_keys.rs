@@ -22,7 +22,7 @@ fn load(settings: &str) -> (LoadedConfig, Types) {
     types.add_sink("anything", move |_: toml::Table| Ok(sink()));
     let start = "[cluster]\nid = \"a\"\n[[trees]]\nname = \"t\"\n[[sinks]]\nname = \"s\"\ntree = \"t\"\n";
     let loaded = parse_with(&format!("{start}{settings}"), std::iter::empty(), &types);
-    (loaded.unwrap_or_else(|error| panic!("{error}")), types)
+    (loaded.map_err(|error| error.to_string()).expect("a valid configuration"), types)
 }
 
 #[test]
