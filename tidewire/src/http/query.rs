@@ -49,6 +49,15 @@ impl Query {
         text.map_err(|_| invalid(format!("the parameter {name} is not valid UTF-8")))
     }
 
+    /// Takes a parameter that is `true` or `false`, and false by default.
+    pub(super) fn take_flag(&mut self, name: &str) -> Result<bool, Error> {
+        match self.take_text(name)?.as_deref() {
+            None | Some("false") => Ok(false),
+            Some("true") => Ok(true),
+            Some(_) => Err(invalid(format!("{name} must be true or false"))),
+        }
+    }
+
     /// Takes out a parameter of bytes, which may have come as `name` or in base64 as `base64_name`.
     pub(super) fn take_bytes(&mut self, name: &str, base64_name: &str) -> Result<Option<Vec<u8>>, Error> {
         match (self.take(name), self.take(base64_name)) {

@@ -213,7 +213,7 @@ impl Api {
             return Err(invalid(said).into());
         }
         let tree = query.take_text("tree")?;
-        let until_restart = flag(&mut query, "until_restart")?;
+        let until_restart = query.take_flag("until_restart")?;
         let settings = || settings_of(&received.bytes);
         let command = match resource {
             AdminResource::Sinks if *method == Method::POST => AdminCommand::AddSink(settings()?),
@@ -245,10 +245,10 @@ impl Api {
             AdminResource::Trees if *method == Method::POST => AdminCommand::CreateTree(settings()?),
             AdminResource::Trees => AdminCommand::ListTrees,
             AdminResource::TreeSet(tree) => {
-                let (settings, force) = (settings()?, flag(&mut query, "force")?);
+                let (settings, force) = (settings()?, query.take_flag("force")?);
                 AdminCommand::SetTree { tree, settings, force }
             }
-            AdminResource::Tree(tree) => AdminCommand::DeleteTree { tree, force: flag(&mut query, "force")? },
+            AdminResource::Tree(tree) => AdminCommand::DeleteTree { tree, force: query.take_flag("force")? },
             AdminResource::ConsumerHome(tree, change) => consumer_home_command(tree, change, &mut query)?,
             AdminResource::StreamHome(tree, change) => home_order(tree, change, &mut query)?,
             AdminResource::LeftOut(tree) => {
@@ -303,18 +303,12 @@ fn consumer_home_command(tree: String, change: HomeChange, query: &mut Query) ->
 
 fn retire_command(ids: &str, query: &mut Query) -> Result<AdminCommand, Error> {
     let heir = query.take_text("heir")?;
-    let options =
-        RetireOptions { heir, dry_run: flag(query, "dry_run")?, accept_loss: flag(query, "accept_loss")? };
+    let options = RetireOptions {
+        heir,
+        dry_run: query.take_flag("dry_run")?,
+        accept_loss: query.take_flag("accept_loss")?,
+    };
     Ok(AdminCommand::RetirePeers { ids: ids.split(',').map(str::to_owned).collect(), options })
-}
-
-/// Parses a boolean parameter, which defaults to false.
-fn flag(query: &mut Query, name: &str) -> Result<bool, Error> {
-    match query.take_text(name)?.as_deref() {
-        None | Some("false") => Ok(false),
-        Some("true") => Ok(true),
-        Some(_) => Err(invalid(format!("{name} must be true or false"))),
-    }
 }
 
 /// The action that a request for a single dead letter asks for.

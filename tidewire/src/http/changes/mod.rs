@@ -55,7 +55,7 @@ impl Api {
                 return Err(invalid(format!("unknown format {other:?}; use json, flat or debezium")));
             }
         };
-        let (resolved, conflicts) = (flag(&mut query, "resolved")?, flag(&mut query, "conflicts")?);
+        let (resolved, conflicts) = (query.take_flag("resolved")?, query.take_flag("conflicts")?);
         if conflicts && (rows.is_some() || query.take("as").is_some() || query.take("ttl").is_some()) {
             return Err(invalid("conflicts are available only in the json format, and not to named readers"));
         }
@@ -93,15 +93,6 @@ impl Api {
         };
         let body = Body::from_stream(futures::stream::unfold(lines, ChangeLines::next));
         Ok(([(CONTENT_TYPE, TYPE)], body).into_response())
-    }
-}
-
-/// Takes a parameter that is `true` or `false`, and false by default.
-fn flag(query: &mut Query, name: &str) -> Result<bool, Error> {
-    match query.take_text(name)?.as_deref() {
-        None | Some("false") => Ok(false),
-        Some("true") => Ok(true),
-        Some(_) => Err(invalid(format!("{name} must be true or false"))),
     }
 }
 
