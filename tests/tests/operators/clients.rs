@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::SECOND;
 use super::ledger::{Item, Ledger, Write};
 
-/// Waits for a random time, and then for the ledger to be open. Returns a number that nobody else gets.
+/// Waits for a random time, and then for the ledger to be open. Returns a unique number.
 async fn next_turn(ledger: &Mutex<Ledger>, random: &Random, longest_millis: u64) -> u64 {
     loop {
         sleep(Duration::from_millis(1 + random.below(longest_millis))).await;

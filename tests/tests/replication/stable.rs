@@ -155,7 +155,7 @@ fn a_stable_write_is_on_every_site() {
                 (Some(backup), STEPS / 3 + usize::try_from(seed % 23).expect("small"));
             // For each site, the highest stable frontier that any site has shown.
             let mut promised = vec![VersionVector::default(); 4];
-            // The runs of the last site before it was restored. Their promises are void, and nobody can know it at once.
+            // The runs of the last site before it was restored. Their promises are void, which other sites learn only later.
             let mut void: BTreeSet<Hlc> = BTreeSet::new();
             for step in 0..STEPS {
                 if backup.is_some() {

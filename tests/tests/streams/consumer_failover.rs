@@ -1,4 +1,4 @@
-//! Consumers whose home is lost for good, or comes back after another site has taken over.
+//! Consumers whose home is lost permanently, or comes back after another site has taken over.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -30,7 +30,7 @@ const LAST_WRITES: u64 = 100;
 const STREAM: &str = "orders";
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long each step may take before the demo goes on and lets its checks fail.
+/// How long each step may take before the demo continues and lets its checks fail.
 const PATIENCE: Duration = Duration::from_secs(40);
 
 /// Three running sites that hold the same data, one of which is about to be lost.

@@ -46,7 +46,7 @@ impl ReportPolicy {
 
     /// Returns whether the log keeps the writes that a site lacks. `is_direct` says whether there has been a link with it.
     ///
-    /// Keeping them would be useless if this site sends to nobody, or only receives from that site. Writes in such
+    /// Keeping them would be useless if this site sends to no peer, or only receives from that site. Writes in such
     /// one-way layouts may never become stable.
     pub(super) fn keeps_log_for(&self, site: &ClusterId, is_direct: bool) -> bool {
         let only_receives = is_direct && self.peers.get(site).is_some_and(|role| !role.is_sent_to);

@@ -279,7 +279,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Asks the peers for the writes that this site lacks. This goes on after the seal, because a survivor that was
+    /// Asks the peers for the writes that this site lacks. This continues after the seal, because a survivor that was
     /// away may return with more, and a tree may be created later.
     fn request_missing_writes(
         &self,

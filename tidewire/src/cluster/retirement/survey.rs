@@ -106,7 +106,7 @@ struct OwnStatement<'a> {
     table: &'a NoticeTable,
     declined: &'a [Notice],
     inquiry: Option<Inquiry>,
-    /// The sites that somebody has inquired about, and that this site has a working link to.
+    /// The sites that any site has inquired about, and that this site has a working link to.
     linked: BTreeSet<ClusterId>,
 }
 

@@ -79,7 +79,7 @@ impl Stream {
         let mut record = EpochRecord::new(home, Some(from), now.options.clone());
         record.failover = Some(failover.record());
         record.inherited = self.writes_up_to(chain, last);
-        // Nobody could renew the time to live while the home was away.
+        // No client could renew the time to live while the home was away.
         let touched_ms = now.options.ttl_seconds.map_or(0, |_| self.tree.0.clock.wall_millis());
         let state = StreamState { last, ended: false, deleted: false, touched_ms, ..state };
 
