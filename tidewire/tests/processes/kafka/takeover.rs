@@ -66,6 +66,10 @@ fn needs_kafka_each_change_arrives_once_across_takeovers() {
     configure(&sites, &sink, [Some("owner = \"eu-west\"\n"); 2]);
     sites.iter().for_each(Server::hang_up);
     await_state(&sites[1], "standby", Some("eu-west"));
+    // The progress topic has no watermarks yet. Without those of the owner's report, a takeover needs snapshot rows.
+    eventually("the standby has the owner's watermarks", 90, || {
+        (sink_of(&sites[1])["lag"]["entries"] == 0).then_some(())
+    });
     write(&[&sites[0], &sites[1]], 1);
     std::thread::scope(|scope| {
         scope.spawn(|| write(&[&sites[0], &sites[1]], 2));

@@ -1,6 +1,8 @@
 //! [`Sites`]: the servers of one round, and the commands that an operator runs on them.
 #![expect(clippy::disallowed_methods, reason = "writes the configuration files of real processes")]
 
+use tidewire_core::feed::Cursor;
+
 use super::super::super::TREE;
 use super::super::super::server::{Server, free_port};
 use super::super::PARTITIONS;
@@ -60,7 +62,8 @@ impl<'a> Sites<'a> {
         [&self.first[self.plan.heir], &self.first[self.plan.bystander]]
     }
 
-    /// Waits until both sinks have delivered something.
+    /// Waits until both sinks have delivered something, and the heir knows it. A takeover without any watermarks would
+    /// deliver snapshot rows.
     pub(super) fn await_deliveries(&self) {
         for owner in [self.plan.lost, self.plan.bystander] {
             wait_for("the sinks deliver", || {
@@ -69,6 +72,15 @@ impl<'a> Sites<'a> {
                 has_delivered.then_some(()).ok_or_else(|| sinks.to_string())
             });
         }
+        wait_for("the heir has the watermarks of both sinks", || {
+            let sinks = &self.first[self.plan.heir].api().json("/v1/status").unwrap_or_default()["sinks"];
+            let has_advanced = |sink: usize| {
+                let position =
+                    sinks[sink]["checkpoint"].as_str().and_then(|text| text.parse::<Cursor>().ok());
+                position.is_some_and(|position| position.lsn.get() > 0)
+            };
+            (0..2).all(has_advanced).then_some(()).ok_or_else(|| sinks.to_string())
+        });
     }
 
     /// Cuts the link to the survivor that is left behind. Returns false if the plan has none.
