@@ -12,3 +12,7 @@ mod simulation;
 mod sinks;
 mod storage;
 mod streams;
+
+/// The server's allocator. The simulation runs faster with it than with that of glibc.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
