@@ -28,6 +28,7 @@ mod workload;
 mod world;
 
 use std::ops::Range;
+use std::pin::Pin;
 
 pub use appends::{Appends, CONTESTED, Items, stream_items};
 pub use client::Client;
@@ -79,6 +80,11 @@ fn asked(count: u64) -> Range<u64> {
 
 /// Runs on one thread, on virtual time.
 pub fn virtual_time<T>(run: impl Future<Output = T>) -> T {
+    block_on(Box::pin(run))
+}
+
+/// Takes a trait object, so that Tokio's scheduler is not compiled again for every test.
+fn block_on<T>(run: Pin<Box<dyn Future<Output = T> + '_>>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     runtime.expect("a runtime").block_on(run)
 }

@@ -88,7 +88,11 @@ impl Tasks {
     /// Spawns a task, which must end on its own or when it sees the stop signal. A panic ends only this task, and is
     /// logged and recorded in [`panics`](Self::panics).
     pub fn spawn(&self, name: impl Into<String>, task: impl Future<Output = ()> + Send + 'static) {
-        let name = name.into();
+        self.spawn_boxed(name.into(), Box::pin(task));
+    }
+
+    /// Not generic, so that Tokio's task code is compiled once instead of once for every task.
+    fn spawn_boxed(&self, name: String, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let inner = Arc::downgrade(&self.0);
         let mut running = self.0.running.lock();
         while running.try_join_next().is_some() {}
