@@ -88,6 +88,7 @@ pub(crate) struct OriginMetrics {
     pub(crate) dead_letters: Gauge,
     /// Records applied without their dependencies.
     pub(crate) gave_up: Counter,
+    frontier: Gauge,
     end_to_end: Histogram,
 }
 
@@ -198,7 +199,6 @@ impl ApplierMetrics {
     /// The series of an origin in a tree, at zero if they are new.
     pub(crate) fn origin(&self, tree: &TreeName, origin: &ClusterId) -> OriginMetrics {
         let labels: Labels = vec![("tree", tree.to_string()), ("origin", origin.to_string())];
-        drop(self.frontier.get_or_create(&labels));
         OriginMetrics {
             applied: self.applied.get_or_create(&labels).clone(),
             left_out: self.left_out.get_or_create(&labels).clone(),
@@ -209,6 +209,7 @@ impl ApplierMetrics {
             held: self.held.get_or_create(&labels).clone(),
             gave_up: self.gave_up.get_or_create(&labels).clone(),
             dead_letters: self.dead_letters.get_or_create(&labels).clone(),
+            frontier: self.frontier.get_or_create(&labels).clone(),
             end_to_end: self.end_to_end.get_or_create(&labels).clone(),
         }
     }
@@ -258,9 +259,9 @@ impl ApplierMetrics {
         frontier: &VersionVector,
     ) {
         let held = |origin| waiting.iter().find(|held| held.origin == origin).map_or(0, |held| held.bytes);
-        for (origin, (name, series)) in origins {
+        for (origin, (_, series)) in origins {
             series.held.set(gauge(held(*origin)));
-            self.frontier(&identity.tree, name).set(gauge(frontier.get(*origin).millis()));
+            series.frontier.set(gauge(frontier.get(*origin).millis()));
         }
         let own = gauge(frontier.get(identity.origin()).millis());
         self.frontier(&identity.tree, &identity.cluster).set(own);
