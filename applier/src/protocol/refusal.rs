@@ -100,6 +100,7 @@ impl RefusalKind {
             | Self::Paused
             | Self::WrongCertificate
             | Self::NotPermitted
+            | Self::Reaped
             | Self::DeadLettersFull => true,
             Self::Protocol
             | Self::Partitions
@@ -109,7 +110,6 @@ impl RefusalKind {
             | Self::TwoCopies
             | Self::OwnOrigin
             | Self::TooLarge
-            | Self::Reaped
             | Self::Interest
             | Self::Malformed
             | Self::Sealed => false,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::id::{SinkName, TreeName};
-use tidewire_core::tree::{ConsumerState, LogView, Tree, UnstableWrites};
+use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
 use super::handle::Cluster;
@@ -191,9 +191,14 @@ impl Cluster {
                  {name} --append` on this site"
             )
         });
+        let of_stale = if oldest.hlc <= tree.progress().reaped {
+            "; before you drop stale ones, `tidewire peers reseed PEER` recovers those that PEER has"
+        } else {
+            ""
+        };
         Some(format!(
             "dead letters of tree {name}: {} could not be applied, the oldest {} s ago: {}; see `tidewire \
-             dead-letters list {name}`, then replay or drop them{of_stream}",
+             dead-letters list {name}`, then replay or drop them{of_stale}{of_stream}",
             records(letters.len() as u64),
             self.0.clock.wall_millis().saturating_sub(oldest.first_seen_ms) / 1_000,
             oldest.reason

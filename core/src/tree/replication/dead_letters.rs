@@ -30,7 +30,8 @@ impl State {
         stale.next().map(|_| {
             format!(
                 "the dead letter is stale: tombstones up to {reaped} have been removed, so it might restore a \
-                 deleted key. It was not replayed. To keep its value, write the key again, then drop the dead letter."
+                 deleted key. It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has \
+                 it, or write the key again. Then drop the dead letter."
             )
         })
     }

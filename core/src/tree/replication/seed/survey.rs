@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::lacking::covered_by;
-use super::late::LateRows;
+use super::late::{LateRows, has_reaped_deletes};
 use super::rules::comes_too_late;
 use crate::causal::VersionVector;
 use crate::contract::Progress;
@@ -41,14 +41,23 @@ impl Tree {
         let applied = self.0.applied.clone();
         let surveyed = self.0.tasks.blocking(move || {
             // The progress cannot change, because nothing is reaped and no page is applied while a seed is pending.
-            let mine = applied.read().progress().clone();
-            let late = |row: &EntryView<'_>| {
-                row.value.is_some()
-                    && comes_too_late(&mine, own, row.version)
-                    && applied.read().find(row.key).is_none()
+            // The seed also brings the rows of this site's dead letters, so those do not count as covered.
+            let mine = {
+                let state = applied.read();
+                Progress {
+                    watermarks: state.parked().covered(&state.progress().watermarks),
+                    ..state.claimed()
+                }
             };
             let file = SnapshotFile::open(disk.as_ref(), &dir, SnapshotName::new(0))?;
             let mut theirs = SeedSummary::of(&file.header, own, known);
+            let may_lack_deletes = !has_reaped_deletes(&mine, &theirs.progress);
+            let late = |row: &EntryView<'_>| {
+                may_lack_deletes
+                    && row.value.is_some()
+                    && comes_too_late(&mine, own, row.version)
+                    && applied.read().find(row.key).is_none()
+            };
             theirs.read_through(&file, own, late)?;
             Ok::<_, SnapshotFault>((Arc::new(file), theirs))
         });
