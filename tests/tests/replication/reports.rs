@@ -221,6 +221,26 @@ fn a_site_keeps_no_log_for_a_site_behind_a_relay_that_never_reports() {
 }
 
 #[test]
+fn health_reports_the_name_of_a_site_behind_a_relay_until_it_is_stored() {
+    virtual_time(async {
+        let mut world = chain(3);
+        world.sites[0].allow_meta_faults();
+        for at in 0..3 {
+            world.start(at).await;
+        }
+        sleep(2 * SECOND).await;
+        world.sites[0].meta_faults().expect("allowed").fail_commits_after(0);
+        world.start(3).await;
+        sleep(10 * SECOND).await;
+        let health = || cluster(&world, 0).status().health.reasons.join("\n");
+        assert!(health().contains("tree t: cannot store the names"), "{}", health());
+        world.sites[0].meta_faults().expect("allowed").heal();
+        sleep(6 * SECOND).await;
+        assert!(!health().contains("cannot store the names"), "{}", health());
+    });
+}
+
+#[test]
 fn a_second_replica_costs_one_round_trip() {
     virtual_time(async {
         let (mut world, one_way) = (World::new(5, 3), Duration::from_millis(40));

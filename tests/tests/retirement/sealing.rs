@@ -1,10 +1,12 @@
 //! Sealing a site on one survivor fetches its last writes first, and ends every wait for it.
 
-use tidewire::retirement::SealReport;
+use tidewire::retirement::{RetireOptions, SealReport};
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::MetaStore;
 use tidewire_tests::{World, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, account, cluster, count, lose_last_site, mesh, put, until};
+use super::{SECOND, account, cluster, count, health, lose_last_site, mesh, put, retire_completely, until};
 
 async fn seal(world: &World, at: usize) -> SealReport {
     for _ in 0..60 {
@@ -54,5 +56,20 @@ fn sealing_names_the_writes_that_it_cannot_fetch_and_ends_every_wait_for_them() 
         world.kill_and_start(1).await;
         put(&world, 0, "kept/2").await;
         until(&world, "the next write arrives", || count(&world, 1, "kept/") == 2).await;
+    });
+}
+
+#[test]
+fn retiring_a_peer_that_a_new_site_never_reached_ends_its_first_catch_up() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(3, 2, &Limits::tiny());
+        world.start(0).await;
+        sleep(35 * SECOND).await;
+        assert!(health(&world, 0).contains("never caught up with b"), "{}", account(&world));
+        retire_completely(&world, 0, &["b"], &RetireOptions::default()).await;
+        sleep(3 * SECOND).await;
+        let (_, meta) = world.sites[0].backup();
+        assert_eq!(meta.get("catching_up").await.expect("readable"), None);
+        assert_eq!(health(&world, 0), "");
     });
 }

@@ -140,6 +140,7 @@ impl Cluster {
             .chain(self.0.retirements.reasons())
             .chain(refusals)
             .chain(self.0.links.doubtful())
+            .chain(self.0.links.unstored_site_names())
             .chain(self.stalls(links, sinks))
             .chain(self.dead_letter_reasons(sinks))
             .chain(self.0.sinks.troubles())

@@ -44,6 +44,7 @@ pub(in crate::cluster) struct ReplicatedTree {
     pub(in crate::cluster) collecting: Arc<tokio::sync::Mutex<()>>,
     pressure: Arc<Pressure>,
     pub(in crate::cluster) bounds: Arc<Latest<LogBounds>>,
+    pub(super) names_failure: reports::StoreFailure,
 }
 
 /// The consumers of a tree's log, for its garbage collection.
@@ -225,7 +226,7 @@ impl Links {
         }
         keep_cursors(tasks, &name, cursors.clone());
         tree.reports().declare(reports::policy(&state.roll, &name, state.complete));
-        reports::keep_reporting(self.meta.clone(), tree, learned);
+        let names_failure = reports::keep_reporting(self.meta.clone(), tree, learned);
         let settings = tidewire_applier::Settings {
             max_record_bytes: limits.max_record_bytes,
             // Half of what may be pending, so that local writes leave room for it.
@@ -244,7 +245,15 @@ impl Links {
             server.enroll_tree(applier.clone());
         }
         let (collecting, pressure, bounds) = (Arc::default(), Arc::default(), Arc::new(Latest::new(bounds)));
-        let enrolled = ReplicatedTree { tree: tree.clone(), applier, cursors, collecting, pressure, bounds };
+        let enrolled = ReplicatedTree {
+            tree: tree.clone(),
+            applier,
+            cursors,
+            collecting,
+            pressure,
+            bounds,
+            names_failure,
+        };
         let keeper = Keeper {
             tree: enrolled.tree.clone(),
             registry: enrolled.cursors.clone(),

@@ -7,16 +7,36 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::meta::{MetaChange, MetaStore};
 use tidewire_core::reports::{PeerRole, ReportPolicy};
 use tidewire_core::tree::Tree;
 
+use super::links::Links;
 use super::registry::PeerRegistry;
 
 /// The delay before storing the names again after a failure.
 const RETRY: Duration = Duration::from_secs(5);
+
+/// Why the names cannot be stored, while that is the case.
+pub(super) type StoreFailure = Arc<Mutex<Option<String>>>;
+
+impl Links {
+    /// Returns a health reason for each tree that cannot store the names that it has learned.
+    pub(in crate::cluster) fn unstored_site_names(&self) -> Vec<String> {
+        let state = self.state.lock();
+        let reasons = state.trees.iter().filter_map(|(name, enrolled)| {
+            let error = enrolled.names_failure.lock().clone()?;
+            Some(format!(
+                "tree {name}: cannot store the names of the sites behind relays, so a restart may forget them: \
+                 {error}; check the disk that holds data_dir, and the node retries automatically"
+            ))
+        });
+        reasons.collect()
+    }
+}
 
 /// Returns the roles of the peers for a tree. `complete` says whether the registry has been loaded completely.
 pub(super) fn policy(registry: &PeerRegistry, tree: &TreeName, complete: bool) -> ReportPolicy {
@@ -52,23 +72,35 @@ pub(super) async fn recall_sites(meta: &dyn MetaStore, tree: &Tree) -> Result<BT
 }
 
 /// Makes the tree's own reports and stores the names that it learns, until the tree's tasks stop.
-pub(super) fn keep_reporting(meta: Arc<dyn MetaStore>, tree: &Tree, stored: BTreeSet<ClusterId>) {
-    let (reporter, stop) = (tree.clone(), tree.tasks().stop_token());
+pub(super) fn keep_reporting(
+    meta: Arc<dyn MetaStore>,
+    tree: &Tree,
+    stored: BTreeSet<ClusterId>,
+) -> StoreFailure {
+    let (reporter, stop, failure) = (tree.clone(), tree.tasks().stop_token(), StoreFailure::default());
+    let shown = failure.clone();
     tree.tasks().spawn(format!("reports of {}", tree.identity().tree), async move {
         tokio::select! { biased;
             () = stop.cancelled() => {}
             () = reporter.keep_reporting() => {}
-            () = store_sites(meta.as_ref(), &reporter, stored) => {}
+            () = store_sites(meta.as_ref(), &reporter, stored, &failure) => {}
         }
     });
+    shown
 }
 
-async fn store_sites(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeSet<ClusterId>) {
+async fn store_sites(
+    meta: &dyn MetaStore,
+    tree: &Tree,
+    mut stored: BTreeSet<ClusterId>,
+    failure: &StoreFailure,
+) {
     let (prefix, mut changes) = (prefix(tree), tree.reports().follow_reports());
     loop {
         changes.get();
         let learned = tree.reports().learned();
         if learned == stored {
+            *failure.lock() = None;
             changes.changed().await;
             continue;
         }
@@ -78,8 +110,10 @@ async fn store_sites(meta: &dyn MetaStore, tree: &Tree, mut stored: BTreeSet<Clu
         match meta.commit(commit).await {
             Ok(()) => stored = learned,
             Err(error) => {
-                tracing::warn!(tree = %tree.identity().tree, %error,
-                    "cannot store the names of the sites behind relays; retrying");
+                if failure.lock().replace(error.to_string()).is_none() {
+                    tracing::warn!(tree = %tree.identity().tree, %error,
+                        "cannot store the names of the sites behind relays; retrying");
+                }
                 tokio::time::sleep(RETRY).await;
             }
         }

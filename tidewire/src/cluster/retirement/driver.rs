@@ -14,6 +14,8 @@ use tidewire_applier::LevellingRequest;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::latest::{Follower, Latest};
+use tidewire_core::reports::{ReceivedReport, ReportBoard};
+use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::{ATTACHMENT, Inquiry};
@@ -57,6 +59,27 @@ pub(super) struct RoundState {
     requests: BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
     /// Whether the last round had anything to say in its bulletins.
     has_bulletins: bool,
+}
+
+/// Follows the reports of one tree.
+struct ReportWatch {
+    board: Arc<ReportBoard>,
+    changes: Follower<()>,
+}
+
+impl ReportWatch {
+    /// Waits for a change that needs a round. While this site knows of no retirement, only a bulletin does, so a busy
+    /// tree does not cause the reports of all other trees to be read.
+    async fn changed(mut self, is_idle: bool) {
+        let has_bulletin = |received: &ReceivedReport| received.report.attachments.contains_key(ATTACHMENT);
+        loop {
+            self.changes.changed().await;
+            self.changes.get();
+            if !is_idle || self.board.received().iter().any(has_bulletin) {
+                return;
+            }
+        }
+    }
 }
 
 /// The retirements that a site knows.
@@ -155,13 +178,18 @@ impl Cluster {
         let rounds = async move {
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                let signals = cluster.retirement_signals();
+                let own = [cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow()];
+                let trees = cluster.watch_reports();
                 let is_unfinished = cluster.run_round().await;
+                let is_idle = !cluster.0.retirements.turn.lock().await.has_bulletins;
                 drop(cluster);
                 sleep(ROUND_PAUSE).await;
-                let mut changes: FuturesUnordered<_> = signals.iter().map(Follower::changed).collect();
+                let mut changes: FuturesUnordered<_> = own.iter().map(Follower::changed).collect();
+                let mut reports: FuturesUnordered<_> =
+                    trees.into_iter().map(|tree| tree.changed(is_idle)).collect();
                 tokio::select! { biased;
                     _ = changes.next() => {}
+                    Some(()) = reports.next() => {}
                     () = sleep(ROUND_INTERVAL), if is_unfinished => {}
                 }
             }
@@ -176,11 +204,9 @@ impl Cluster {
         });
     }
 
-    fn retirement_signals(&self) -> Vec<Follower<()>> {
-        let own = [self.0.retirements.changed.follow(), self.0.links.changes.follow()];
-        let trees =
-            self.0.links.enrolled().into_iter().map(|enrolled| enrolled.tree.reports().follow_reports());
-        own.into_iter().chain(trees).collect()
+    fn watch_reports(&self) -> Vec<ReportWatch> {
+        let boards = self.0.links.enrolled().into_iter().filter_map(|enrolled| enrolled.tree.report_board());
+        boards.map(|board| ReportWatch { changes: board.follow_reports(), board }).collect()
     }
 
     /// Runs one round, and returns whether another is needed even if no report changes.
@@ -320,9 +346,10 @@ impl Cluster {
         {
             reasons.push(format!("a step of the retirement of {lost} failed and is being retried: {error}"));
         }
+        // A gap that no request can close needs a timer only until health reports it.
         step.is_some()
             || record.stage != RetirementStage::Complete
-            || levels.iter().any(|level| level.is_behind)
+            || levels.iter().any(|level| level.fetches || level.is_behind && quiet < STALLED_AFTER)
     }
 
     async fn take_step(&self, step: Step, mut record: NoticeRecord) -> Result<(), Error> {

@@ -39,6 +39,11 @@ impl Obstacle {
         matches!(self, Self::Gap { cause: GapCause::NotForwardedYet, .. })
     }
 
+    /// Returns whether the obstacle follows from a site's settings, so that no command removes it.
+    pub(super) fn is_configured(&self) -> bool {
+        matches!(self, Self::Gap { cause: GapCause::ForwardingRefused | GapCause::Interest, .. })
+    }
+
     /// Says what is wrong and what to do. Obstacles that concern a whole site read the same for every tree.
     pub(super) fn describe(&self, Subject { lost, heir, tree }: &Subject<'_>) -> String {
         let (site, source, missing, cause) = match self {
@@ -83,7 +88,7 @@ pub(super) fn older_peer_advice(site: &ClusterId, lost: &ClusterId, source: Opti
         source.map(|source| format!("run `tidewire peers reseed {source}` and wait for the snapshot, "));
     format!(
         "{site} runs an older version that cannot retire {lost} by itself; on {site}, {}remove the peer {lost}, and \
-         run `tidewire peers seal {lost}`",
+         run `tidewire peers seal {lost}`; its links cannot be seen from here, so make sure that {lost} is stopped",
         reseed.unwrap_or_default()
     )
 }

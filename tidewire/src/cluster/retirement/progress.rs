@@ -104,7 +104,9 @@ impl Progress {
         if record.stage == RetirementStage::Complete {
             let is_own_gap =
                 |obstacle: &Obstacle| matches!(obstacle, Obstacle::Gap { site, .. } if site == me);
-            let mut reasons = self.obstacles(|obstacle| !accepts_loss && is_own_gap(obstacle));
+            // Accepting loss gives up the writes that cannot be had, but not those that a reseed would bring.
+            let is_accepted = |obstacle: &Obstacle| accepts_loss && obstacle.is_configured();
+            let mut reasons = self.obstacles(|obstacle| is_own_gap(obstacle) && !is_accepted(obstacle));
             reasons.extend(self.handover_problems().into_iter().filter(|_| self.heir == *me));
             return reasons.into_iter().collect();
         }
