@@ -85,7 +85,7 @@ impl Run {
             }
             Step::AppendRolledBack => self.append_rolled_back(at, self.pick(&STREAMS)?),
             Step::TakeOverSink => self.take_over_sink(at),
-            Step::Reseed if !self.risks_late_seed() => self.reseed(at, other),
+            Step::Reseed => self.reseed(at, other),
             Step::Gc => self.issue(plain, |_| true, async move { cluster.gc(TREE, false).await.map(drop) }),
             Step::Verify => self.verify(at, other),
             _ => return None,
@@ -97,11 +97,10 @@ impl Run {
         (self.round.fate != Fate::Present).then_some(())?;
         let (survivors, victim) = (self.running(&self.survivors()), self.round.victim);
         let at = self.pick(&survivors)?;
-        let accepts_loss = !self.avoids_late_seeds && self.world.random.chance(0.4);
+        let accepts_loss = self.world.random.chance(0.4);
         match step {
             Step::Retire if self.is_careful => self.retire(at, self.round.heir, false),
             Step::Retire => self.retire(at, self.pick(&self.survivors())?, accepts_loss),
-            Step::Seal if self.avoids_late_seeds && !self.are_survivors_level() => return None,
             Step::Seal => {
                 (!self.has_sealed(at, victim) || self.world.random.chance(0.1)).then_some(())?;
                 for at in if self.world.random.chance(0.7) { survivors } else { vec![at] } {
@@ -116,22 +115,6 @@ impl Run {
             }
         }
         Some(())
-    }
-
-    /// Returns whether the survivors have the same writes of the victim, and cannot get any more.
-    fn are_survivors_level(&self) -> bool {
-        let records = |at: &usize| self.records(*at, self.round.victim);
-        self.round.fate != Fate::Returned
-            && self.survivors().iter().all(|at| records(at) == records(&self.round.heir))
-    }
-
-    fn risks_late_seed(&self) -> bool {
-        let is_safe = match self.round.fate {
-            Fate::Present => true,
-            Fate::Destroyed => self.are_survivors_level(),
-            Fate::Stranded | Fate::Returned => false,
-        };
-        self.avoids_late_seeds && !is_safe
     }
 
     /// Returns whether a site has accepted a notice that retires the victim.

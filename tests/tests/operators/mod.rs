@@ -29,11 +29,6 @@ const SEEDS: u64 = 4;
 const ROUNDS: usize = 2;
 const STEPS_PER_ROUND: usize = 36;
 
-/// Returns whether to include the combination that is known to fail, which `tests/README.md` describes.
-fn includes_known_faults() -> bool {
-    std::env::var_os("TIDEWIRE_KNOWN_FAULTS").is_some()
-}
-
 /// Returns the steps that `TIDEWIRE_WITHOUT` names, separated by commas.
 fn excluded_steps() -> BTreeSet<Step> {
     let names = std::env::var("TIDEWIRE_WITHOUT").unwrap_or_default();

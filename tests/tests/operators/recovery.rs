@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidewire::retirement::RetirementStage;
 use tidewire::status::HealthState;
 use tidewire::{ConsumerState, KeyRange, Row, Start, StreamPosition, Tree};
+use tidewire_core::dead_letters::Letter;
 use tidewire_tests::stream_items;
 use tokio::time::Instant;
 
@@ -127,12 +128,35 @@ impl Run {
         self.members.iter().all(is_done)
     }
 
+    /// Reseeds a site from another that has the value of one of its dead letters. Returns whether it waits for a seed.
+    ///
+    /// A careless operator drops the values instead, and makes the other sites forget them too. That is not possible
+    /// from the site with fewer keys, which cannot seed the others.
+    fn recover_stale_writes(&mut self, at: usize, letters: &[Letter]) -> bool {
+        let tree = self.world.tree(at);
+        if !self.is_careful && at != PARTIAL {
+            return false;
+        }
+        if tree.seed_wish().is_some() {
+            return true;
+        }
+        let has_missing_value = |other: &usize| {
+            let other = self.world.tree(*other);
+            let mut missing =
+                letters.iter().flat_map(Letter::parsed).filter(|record| tree.get(record.key).is_none());
+            missing.any(|record| other.get(record.key).is_some_and(|found| found.version.hlc == record.hlc))
+        };
+        let Some(holder) = self.full_members().into_iter().find(has_missing_value) else { return false };
+        self.reseed(at, holder);
+        true
+    }
+
     /// Replays or drops the dead letters that belong to no stream.
     async fn attend_to_dead_letters(&mut self, at: usize) {
         let tree = self.world.tree(at);
         let mut letters = tree.dead_letters();
         letters.retain(|letter| Tree::stream_of_letter(letter).is_none());
-        if letters.is_empty() {
+        if letters.is_empty() || self.recover_stale_writes(at, &letters) {
             return;
         }
         self.journal.note(&format!(
@@ -273,7 +297,12 @@ impl Run {
         if owner.is_none_or(|status| status.state != "caught_up") {
             return Some("the sink has not caught up".to_owned());
         }
-        let unprocessed = effects_by_item(&first, |_| true).into_iter().find(|(_, effects)| *effects == 0);
+        // An effect that the operator has dropped is not repeated if a later checkpoint has passed its item.
+        let is_dropped = |item: &str| {
+            self.round.dropped_keys.union(&self.dropped_earlier).any(|key| key.starts_with(item.as_bytes()))
+        };
+        let mut effects = effects_by_item(&first, |_| true).into_iter();
+        let unprocessed = effects.find(|(item, effects)| *effects == 0 && !is_dropped(item));
         unprocessed.map(|(item, _)| format!("there is no {item}"))
     }
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use super::clients::{produce, write};
 use super::ledger::{Item, Journal, Ledger};
 use super::steps::Step;
-use super::{CONSUMER, ROUNDS, SECOND, SINK, includes_known_faults};
+use super::{CONSUMER, ROUNDS, SECOND, SINK};
 use crate::streams::consumer_failover::{STREAMS, work};
 
 /// The site that holds only the keys under `eu/`. It comes after the first three sites and their replacements.
@@ -87,14 +87,14 @@ pub(super) struct Run {
     /// The sites that have joined and were not destroyed.
     pub(super) members: Vec<usize>,
     pub(super) next_spare: usize,
-    /// A careful operator names one heir, accepts no loss, and fails over only when the survivors are level.
+    /// A careful operator names one heir, accepts no loss, fails over only when the survivors are level, and recovers
+    /// stale dead letters with a reseed.
     pub(super) is_careful: bool,
-    /// Whether to avoid seeds that contain writes of a sealed site which are older than the taker's removed tombstones.
-    /// The taker refuses such a seed, and its advice to rewrite those keys cannot be followed for items and checkpoints.
-    pub(super) avoids_late_seeds: bool,
     pub(super) round: Round,
     pub(super) sink: SharedSink,
     pub(super) was_sink_reset: bool,
+    /// The keys of the dead letters that were dropped in earlier rounds.
+    pub(super) dropped_earlier: BTreeSet<Vec<u8>>,
     /// A long wait costs as much as a whole round, so a run has only one.
     pub(super) has_waited: bool,
     pub(super) ledger: Arc<Mutex<Ledger>>,
@@ -125,10 +125,10 @@ impl Run {
             members: Vec::new(),
             next_spare: 3,
             is_careful: seed % 5 != 3,
-            avoids_late_seeds: seed % 2 == 1 && !includes_known_faults(),
             round: Round::default(),
             sink: SharedSink::new(SINK, "a", 2),
             was_sink_reset: false,
+            dropped_earlier: BTreeSet::new(),
             has_waited: false,
             ledger: Arc::default(),
             journal: Journal::new(),
@@ -165,6 +165,7 @@ impl Run {
         let victim = self.index(&home).filter(|_| self.world.random.chance(0.7));
         let victim = victim.or_else(|| self.pick(&full)).expect("there are sites");
         let others: Vec<usize> = full.into_iter().filter(|at| *at != victim).collect();
+        self.dropped_earlier.append(&mut self.round.dropped_keys);
         self.round = Round { victim, heir: self.pick(&others).expect("three sites"), ..Round::default() };
         self.ledger.lock().is_open = true;
         let (victim, heir) = (self.id(victim), self.id(self.round.heir));

@@ -2,6 +2,7 @@
 
 #![expect(clippy::panic, reason = "the helpers of these tests fail with a description of the sites")]
 
+mod late_seeds;
 mod levelling;
 mod notices;
 mod obstacles;

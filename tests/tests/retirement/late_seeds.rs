@@ -1,0 +1,124 @@
+//! A reseed brings the writes of a sealed site although they are older than removed tombstones, and restores no deleted
+//! key.
+
+use std::time::Duration;
+
+use tidewire::retirement::RetireOptions;
+use tidewire_core::limits::Limits;
+use tidewire_core::tree::ApplyTarget;
+use tidewire_tests::{World, seeds, virtual_time};
+use tokio::time::sleep;
+
+use super::{
+    SECOND, accepting_loss, account, cluster, count, cut, health, is_healthy, put, retire_completely, until,
+};
+
+/// Starts a mesh that does not forward, and that removes tombstones as soon as it can.
+async fn reaping_mesh(seed: u64, sites: usize) -> World {
+    let limits =
+        Limits { gc_floor: SECOND, gc_ceiling: SECOND, reap_after: Duration::ZERO, ..Limits::tiny() };
+    let mut world = World::with_limits(seed, sites, &limits);
+    world.start_all().await;
+    sleep(2 * SECOND).await;
+    world
+}
+
+/// Writes `lost/kept` and `lost/deleted` on `c`. Then another site, which does not get them, deletes the second key.
+async fn write_and_delete(world: &World, deleter: usize) {
+    put(world, 2, "lost/kept").await;
+    put(world, 2, "lost/deleted").await;
+    sleep(5 * SECOND).await;
+    world.tree(deleter).delete("lost/deleted").await.expect("deleted");
+}
+
+async fn until_reaped(world: &World, at: usize) {
+    until(world, "the tombstone is removed", || world.tree(at).size().graves.total() == 0).await;
+}
+
+/// Seals `c` on `b` while `a`, which has more of its writes, cannot be reached.
+async fn seal_early(world: &World) {
+    cut(world, 0, 1);
+    sleep(40 * SECOND).await;
+    cluster(world, 1).seal_site("c").await.expect("sealed");
+    world.network.heal(world.sites[0].id(), world.sites[1].id());
+}
+
+fn demand_only_the_kept_key(world: &World, at: usize) {
+    let has_kept = world.tree(at).get("lost/kept").is_some();
+    assert!(has_kept && count(world, at, "lost/") == 1, "on site {at}; {}", account(world));
+}
+
+#[test]
+fn after_accepting_loss_a_site_that_sealed_too_early_names_a_reseed_that_works() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = reaping_mesh(seed, 3).await;
+            cut(&world, 1, 2);
+            write_and_delete(&world, 1).await;
+            world.sites[2].crash().await;
+            seal_early(&world).await;
+            until_reaped(&world, 1).await;
+            retire_completely(&world, 0, &["c"], &accepting_loss()).await;
+            let advice =
+                "b lacks 2 writes of c that a has; it has sealed c earlier, so run `tidewire peers reseed a";
+            until(&world, "b reports the gap", || health(&world, 1).contains(advice)).await;
+
+            cluster(&world, 1).reseed("a", None).await.expect("requested");
+            until(&world, "both are healthy", || (0..2).all(|at| is_healthy(&world, at))).await;
+            (0..2).for_each(|at| demand_only_the_kept_key(&world, at));
+        });
+    }
+}
+
+#[test]
+fn a_seed_from_a_peer_that_lacks_a_reaped_delete_is_refused_until_that_peer_has_caught_up() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = reaping_mesh(seed, 4).await;
+            for (one, other) in [(1, 2), (3, 2), (3, 0)] {
+                cut(&world, one, other);
+            }
+            write_and_delete(&world, 3).await;
+            world.sites[2].crash().await;
+            seal_early(&world).await;
+            until_reaped(&world, 1).await;
+            cluster(&world, 1).reseed("a", None).await.expect("requested");
+            until(&world, "b refuses the seed", || health(&world, 0).contains("(reaped)")).await;
+            assert_eq!(count(&world, 1, "lost/"), 0);
+
+            world.network.heal_all();
+            until(&world, "b takes the seed", || world.tree(1).seed_wish().is_none()).await;
+            sleep(SECOND).await;
+            demand_only_the_kept_key(&world, 1);
+        });
+    }
+}
+
+#[test]
+fn a_reseed_from_a_readmitted_site_recovers_its_stale_dead_letters() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let world = reaping_mesh(seed, 3).await;
+            (0..2).for_each(|at| cut(&world, at, 2));
+            write_and_delete(&world, 0).await;
+            retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+            until_reaped(&world, 0).await;
+            world.network.heal_all();
+            cluster(&world, 0).resume_peer("c").await.expect("readmitted");
+            let a = world.tree(0);
+            until(&world, "the writes arrive", || a.dead_letters().len() == 2).await;
+            assert!(a.progress().reaped >= a.dead_letters()[0].hlc);
+            assert!(health(&world, 0).contains("peers reseed"), "{}", account(&world));
+
+            cluster(&world, 0).reseed("c", None).await.expect("requested");
+            until(&world, "a has the value", || a.get("lost/kept").is_some()).await;
+            for letter in a.dead_letters() {
+                if a.replay_letter(letter.dot()).await.is_err() {
+                    a.drop_letter(letter.dot()).await.expect("dropped");
+                }
+            }
+            until(&world, "a is healthy", || is_healthy(&world, 0)).await;
+            [0, 2].into_iter().for_each(|at| demand_only_the_kept_key(&world, at));
+        });
+    }
+}
