@@ -65,6 +65,17 @@ impl ProgressLedger {
         }
     }
 
+    /// Returns the progress if it lacks only the watermarks of the log before the durable position.
+    pub(super) fn without_watermarks(&self) -> Option<SinkProgress> {
+        let is_unknown = self.progress.is_incomplete && self.progress.origins.is_empty() && !self.owes_rows;
+        is_unknown.then(|| self.progress.clone())
+    }
+
+    /// Replaces the progress at the durable position.
+    pub(super) fn replace(&mut self, progress: SinkProgress) {
+        self.progress = progress;
+    }
+
     /// Announces snapshot rows, which may contain any write that the site has at `standing`.
     pub(super) fn begin_rows(&mut self, standing: Standing, seed: SeedNumber) {
         let watermarks = standing.progress.watermarks.clone();

@@ -19,6 +19,7 @@ mod ledger;
 pub(super) mod owned_sink;
 pub(super) mod ownership;
 pub(super) mod progress;
+mod rewind;
 pub(super) mod standby;
 mod stored;
 mod takeover;

@@ -175,6 +175,19 @@ impl SinkProgress {
         }
     }
 
+    /// Lowers the watermarks so that they do not cover a group.
+    pub(super) fn rewind(&mut self, group: &Group) {
+        for block in group.blocks().iter().map(|framed| &framed.block) {
+            let Some(passed) = self.origins.get_mut(&block.origin()) else { continue };
+            passed.newest = passed.newest.min(Hlc::new(block.first_hlc().get().saturating_sub(1)));
+            for run in block.runs() {
+                if let Some(offset) = passed.offsets.get_mut(run.partition.index()) {
+                    *offset = run.first.min(*offset);
+                }
+            }
+        }
+    }
+
     /// Lists a span as unsettled, if it is below the watermarks.
     pub(super) fn unsettle(&mut self, span: Span) {
         if span.first >= self.passed(span.origin, span.partition) {

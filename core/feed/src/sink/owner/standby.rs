@@ -45,7 +45,7 @@ impl Mandate {
         state.follow_instance(instance);
         let progress = state.progress.clone().unwrap_or_else(|| {
             let mut progress = SinkProgress::new(ownership.owner.clone(), instance.get());
-            // The watermarks of an earlier part of the log are unknown until the sink reaches its current end.
+            // The watermarks of an earlier part of the log are computed when a run resumes.
             progress.is_incomplete = from.lsn > Lsn::ZERO;
             progress
         });

@@ -34,15 +34,18 @@ impl Standby {
             }
             Some(record)
         } else {
-            // Nothing fences the former owner, so give it time to stop and to report how far it came.
-            let has_stopped = |owned: &OwnedSink| {
-                owned.heard().iter().all(|(site, report)| report.ownership.owner.site != *site)
-            };
-            if !self.wait_for_reports(has_stopped).await {
-                return Ok(false);
-            }
             None
         };
+        // Unless the destination has exact watermarks, give the former owner time to stop and to report how far it came.
+        let committed = record.as_ref().and_then(|record| record.progress.as_ref());
+        let has_stopped = |owned: &OwnedSink| {
+            owned.heard().iter().all(|(site, report)| report.ownership.owner.site != *site)
+        };
+        if committed.is_none_or(|progress| progress.is_incomplete)
+            && !self.wait_for_reports(has_stopped).await
+        {
+            return Ok(false);
+        }
         self.board.enter(Phase::Starting, None);
         owned.write_key(&ownership).await;
         let instance = owned.instance();

@@ -11,9 +11,10 @@ use super::ledger::{ProgressLedger, Step};
 use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
 use super::progress::{SinkProgress, Span, interest_checksum};
+use super::rewind::rewind_to;
 use crate::contract::{Change, ChangeView, Standing};
 use crate::error::{Error, SinkError, SinkErrorKind};
-use crate::feed::{Batch, Cursor, KeyRange, StateRows};
+use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
 use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber};
 
 /// The ownership under which a run delivers, in [`SinkContext::tenure`](crate::sink::SinkContext::tenure).
@@ -116,6 +117,16 @@ impl SinkTenure {
     /// Starts a run. `standing` must be read before `seed`, and `seed` before `owes_rows`.
     pub(crate) fn begin_run(&self, standing: Standing, seed: SeedNumber, owes_rows: bool) {
         self.ledger.lock().begin_run(standing, seed, owes_rows);
+    }
+
+    /// Computes the watermarks at `from`, where the run resumes, if they are unknown.
+    pub(crate) async fn find_watermarks(&self, from: Cursor) -> Result<(), FeedError> {
+        let unknown = self.ledger.lock().without_watermarks();
+        let Some(progress) = unknown else { return Ok(()) };
+        if let Some(progress) = rewind_to(self.owned.log.as_ref(), from, progress).await? {
+            self.ledger.lock().replace(progress);
+        }
+        Ok(())
     }
 
     /// Announces snapshot rows, which may contain any write that the site has at `standing`.

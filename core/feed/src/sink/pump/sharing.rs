@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::worker::PumpWorker;
-use crate::feed::FeedReader;
+use crate::feed::{Cursor, FeedError, FeedReader};
 use crate::id::SeedNumber;
 use crate::sink::owner::gate::ReplicaGate;
 use crate::sink::owner::tenure::SinkTenure;
@@ -24,6 +24,12 @@ impl PumpWorker {
             let (standing, seed) = (self.pump.log.standing(), self.pump.log.seeded());
             tenure.begin_run(standing, seed, self.owes_rows());
         }
+    }
+
+    /// Tells the tenure where the run resumes. Only the destination's answer makes that position certain.
+    pub(super) async fn resume_shared_run(&self, from: Cursor) -> Result<(), FeedError> {
+        let Some(tenure) = self.tenure() else { return Ok(()) };
+        self.unless_stopped(tenure.find_watermarks(from)).await.unwrap_or(Ok(()))
     }
 
     /// Makes a reader wait for `min_replicas`.

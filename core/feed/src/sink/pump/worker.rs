@@ -202,6 +202,7 @@ impl PumpWorker {
             let progress = self.pump.checkpoint.is_none_or(|before| before.lsn < from.lsn);
             self.report(from, progress);
         }
+        self.resume_shared_run(from).await?;
         self.set_state(PumpState::Running);
         self.status.send_modify(|status| status.waiting_since = None);
         self.written = from.lsn;
