@@ -30,6 +30,9 @@ use crate::tasks::Tasks;
 /// How long a site waits to hear from another one, where the destination cannot tell who the owner is.
 pub(super) const HEARING_PATIENCE: Duration = Duration::from_secs(5);
 
+/// Progress that is heard after a silence of this length may be old. It ends a wait only once more progress follows.
+const LONG_SILENCE: Duration = Duration::from_secs(30);
+
 /// The right to start delivering.
 pub(crate) struct Mandate {
     owned: Arc<OwnedSink>,
@@ -70,6 +73,10 @@ pub(crate) struct Standby {
     baseline: Option<(SeedNumber, Standing)>,
     /// The first group that the owner had not passed when the log was last read.
     uncovered: Option<Arc<Group>>,
+    /// When this site last heard of new progress.
+    last_news: Instant,
+    /// When a pause began, until this site has compared the owner's progress with its log again.
+    paused_at: Option<Instant>,
 }
 
 impl Standby {
@@ -90,7 +97,15 @@ impl Standby {
             is_fenced: false,
             baseline: None,
             uncovered: None,
+            last_news: Instant::now(),
+            paused_at: None,
         }
+    }
+
+    /// Notes that the runner is paused, and so does not follow the owner.
+    pub(crate) fn pause(&mut self) {
+        self.owned.report();
+        self.paused_at.get_or_insert_with(Instant::now);
     }
 
     /// Waits until this site may deliver. Returns `None` if the runner is woken before that, for example by a pause.
@@ -100,7 +115,9 @@ impl Standby {
         loop {
             self.owned.report();
             let ownership = self.owned.ownership();
-            let continues = match self.owned.role(&ownership.owner) {
+            let role = self.owned.role(&ownership.owner);
+            self.paused_at = self.paused_at.filter(|_| role == SinkRole::Standby);
+            let continues = match role {
                 SinkRole::Standby => self.follow(&ownership.owner).await?,
                 SinkRole::TakingOver => self.take_over(sink, ownership).await?,
                 SinkRole::Owner if !self.is_informed => self.hear_from_others().await,
@@ -203,7 +220,7 @@ impl Standby {
         let held = &standing.progress.watermarks;
         let has_letters = progress.as_ref().is_some_and(|progress| progress.lacks_only_unsettled(held));
         let delay = at_end.is_none().then(|| self.describe_delay(owner, has_letters));
-        self.show_wait(obstacle, delay, has_moved);
+        self.show_wait(obstacle, delay, is_new);
         let change = async {
             let grown = async {
                 match at_end {
@@ -235,10 +252,16 @@ impl Standby {
         )
     }
 
-    fn show_wait(&self, obstacle: Option<String>, delay: Option<String>, has_moved: bool) {
-        let has_moved = has_moved && obstacle.is_none();
+    /// Publishes what this standby is waiting for, and since when the owner is not known to have made progress.
+    fn show_wait(&mut self, obstacle: Option<String>, delay: Option<String>, has_news: bool) {
+        let (now, paused_at) = (Instant::now(), self.paused_at.take());
         let mut waiting = self.owned.waiting.lock();
-        let since = waiting.take().filter(|_| !has_moved).map_or_else(Instant::now, |(_, since)| since);
+        let mut since = waiting.take().map(|(_, since)| since).or(paused_at).unwrap_or(now);
+        if has_news && obstacle.is_none() {
+            // After a pause or a broken link, the first report may show progress that the owner made before it stalled.
+            let silent_since = since.max(std::mem::replace(&mut self.last_news, now));
+            since = if now - silent_since < LONG_SILENCE { now } else { silent_since };
+        }
         *waiting = obstacle.or(delay).map(|reason| (reason, since));
     }
 

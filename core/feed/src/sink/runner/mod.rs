@@ -175,7 +175,7 @@ impl Running {
                 return;
             }
             if self.board.wants_pause() {
-                self.board.sharing.owned.iter().for_each(|owned| owned.report());
+                self.standby.iter_mut().for_each(Standby::pause);
                 self.board.enter(Phase::Paused, Some("paused; the log is retained for it".to_owned()));
                 tokio::select! { biased;
                     () = stop.cancelled() => return,
