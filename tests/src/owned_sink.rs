@@ -24,7 +24,6 @@ pub struct SharedSink {
     pub destination: TransactionalDestination,
     /// The faults of the sink, on all sites together.
     pub faults: SinkFaults,
-    expands_ranges: bool,
 }
 
 impl SharedSink {
@@ -34,13 +33,13 @@ impl SharedSink {
         options.settings.owner = Some(ClusterId::new(owner).expect("a valid name"));
         options.settings.min_replicas = min_replicas;
         let (destination, faults) = (TransactionalDestination::new(), SinkFaults::new());
-        Self { name: name.to_owned(), options, destination, faults, expands_ranges: false }
+        Self { name: name.to_owned(), options, destination, faults }
     }
 
     /// Makes the destination store one delete for each key that a range delete removes, as a Kafka topic does.
     #[must_use]
     pub fn without_ranges(self) -> Self {
-        Self { destination: TransactionalDestination::without_ranges(), expands_ranges: true, ..self }
+        Self { destination: TransactionalDestination::without_ranges(), ..self }
     }
 
     /// Adds the sink to a site, unless the site is down or has it. Call this after every start.
@@ -82,18 +81,16 @@ impl SharedSink {
 
     /// Fails if a change arrived twice, or an older version of a key arrived after a newer one.
     ///
-    /// Snapshot rows may repeat a version, and a key that is already deleted may be deleted again by a range delete
-    /// that arrives key by key. This check does not hold after `sinks reset`.
+    /// Snapshot rows may repeat a version. This check does not hold after `sinks reset`.
     pub fn demand_each_change_once(&self, seed: u64) {
         let mut dots = BTreeSet::new();
-        let mut newest: BTreeMap<Bytes, (Version, Kind)> = BTreeMap::new();
+        let mut newest: BTreeMap<Bytes, Version> = BTreeMap::new();
         let mut ranges: Vec<Change> = Vec::new();
         for (at, change) in self.destination.changes().into_iter().enumerate() {
             let before = newest.get(&change.key).copied();
-            let is_gone = before.is_some_and(|(_, kind)| kind == Kind::Delete);
-            if change.kind == Kind::Delete && (change.dot.is_none() || self.expands_ranges && is_gone) {
-                let version = before.map_or(change.version, |(version, _)| version.max(change.version));
-                newest.insert(change.key, (version, Kind::Delete));
+            if change.kind == Kind::Delete && change.dot.is_none() {
+                let version = before.map_or(change.version, |version| version.max(change.version));
+                newest.insert(change.key, version);
                 continue;
             }
             let is_first = change.dot.is_none_or(|dot| dots.insert((dot, change.key.clone())));
@@ -104,11 +101,11 @@ impl SharedSink {
             }
             let deleted =
                 ranges.iter().filter(|range| contains(range, &change.key)).map(|range| range.version);
-            let last = deleted.chain(before.map(|(version, _)| version)).max();
+            let last = deleted.chain(before).max();
             let rises = last
                 .is_none_or(|last| last < change.version || last == change.version && change.dot.is_none());
             assert!(rises, "seed {seed}: change {at} is not newer: {:#?}", self.history(&change.key, at));
-            newest.insert(change.key, (change.version, change.kind));
+            newest.insert(change.key, change.version);
         }
     }
 

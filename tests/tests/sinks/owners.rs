@@ -9,21 +9,25 @@ use tidewire_core::sink::{MemDestination, OnPoison};
 use tidewire_tests::{SharedSink, World, forgetful, seeds, values, virtual_time};
 use tokio::time::sleep;
 
-const TREE: &str = "t";
-const SINK: &str = "out";
+pub(super) const TREE: &str = "t";
+pub(super) const SINK: &str = "out";
 
-async fn seconds(count: u64) {
+pub(super) async fn seconds(count: u64) {
     sleep(Duration::from_secs(count)).await;
 }
 
-async fn three_sites(seed: u64, limits: &Limits) -> World {
+pub(super) async fn three_sites(seed: u64, limits: &Limits) -> World {
     let mut world = World::with_default_peers(seed, 3, limits);
     world.start_all().await;
     world
 }
 
 /// Runs a scenario on the sites `a`, `b` and `c`, which all have the sink.
-fn scenario(limits: &Limits, sink: impl Fn() -> SharedSink, run: impl AsyncFn(&mut World, &SharedSink)) {
+pub(super) fn scenario(
+    limits: &Limits,
+    sink: impl Fn() -> SharedSink,
+    run: impl AsyncFn(&mut World, &SharedSink),
+) {
     for seed in seeds(1) {
         virtual_time(async {
             let (mut world, sink) = (three_sites(seed, limits).await, sink());
@@ -34,23 +38,23 @@ fn scenario(limits: &Limits, sink: impl Fn() -> SharedSink, run: impl AsyncFn(&m
     }
 }
 
-fn owned_by_a() -> SharedSink {
+pub(super) fn owned_by_a() -> SharedSink {
     SharedSink::new(SINK, "a", 1)
 }
 
-fn cluster(world: &World, at: usize) -> &Cluster {
+pub(super) fn cluster(world: &World, at: usize) -> &Cluster {
     world.sites[at].cluster().expect("it runs")
 }
 
-async fn put(world: &World, at: usize, key: &str, value: &str) {
+pub(super) async fn put(world: &World, at: usize, key: &str, value: &str) {
     world.tree(at).put(key.to_owned(), value.to_owned()).await.expect("written");
 }
 
-fn state(sink: &SharedSink, world: &World, at: usize) -> String {
+pub(super) fn state(sink: &SharedSink, world: &World, at: usize) -> String {
     sink.status(&world.sites[at]).expect("the site has the sink").state
 }
 
-fn demand_reason(world: &World, at: usize, parts: &[&str]) {
+pub(super) fn demand_reason(world: &World, at: usize, parts: &[&str]) {
     let health = cluster(world, at).status().health;
     let is_there = health.reasons.iter().any(|reason| parts.iter().all(|part| reason.contains(part)));
     assert!(is_there && health.state == HealthState::Degraded, "{parts:?} is not in {health:?}");
@@ -278,30 +282,6 @@ fn a_range_delete_removes_a_delivered_key_that_the_successor_never_had() {
             world.recover().await;
             sink.demand_complete(world).await;
             assert_eq!((sink.destination.changes().len(), sink.contents().len()), (2, 0));
-        },
-    );
-}
-
-#[test]
-fn a_range_delete_is_repeated_if_the_write_that_replaced_one_of_its_deletes_is_lost() {
-    scenario(
-        &Limits::tiny(),
-        || SharedSink::new(SINK, "a", 2).without_ranges(),
-        async |world, sink| {
-            put(world, 0, "k1", "old").await;
-            put(world, 0, "k2", "old").await;
-            sink.demand_complete(world).await;
-            cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
-            world.tree(0).delete_range("k", "l").await.expect("deleted");
-            seconds(2).await;
-            world.isolate(0);
-            put(world, 0, "k1", "lost").await;
-            cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
-            seconds(2).await;
-            assert_eq!(sink.contents().into_keys().collect::<Vec<_>>(), ["k1"]);
-            world.sites[0].crash().await;
-            sink.take_over(&world.sites[1]).await.expect("a standby");
-            sink.demand_complete(world).await;
         },
     );
 }

@@ -160,18 +160,26 @@ impl SinkHost for Tree {
         self.0.applied.read().parked().waiting_records().collect()
     }
 
-    fn is_rewritten(&self, range: &Change) -> bool {
-        let Some(end) = range.end_key.as_deref() else { return false };
-        let mut is_rewritten = false;
+    fn rewritten(
+        &self,
+        range: &Change,
+        after: Option<&[u8]>,
+        last: Option<&[u8]>,
+        limit: usize,
+    ) -> Vec<Bytes> {
+        let mut keys = Vec::new();
+        let Some(end) = range.end_key.as_deref() else { return keys };
         self.0.applied.read().walk(
-            |key| key < &range.key[..],
+            |key| key < &range.key[..] || after.is_some_and(|after| key <= after),
             |entry| {
-                let is_inside = entry.key() < end;
-                is_rewritten = is_inside && entry.lsn > range.lsn;
-                is_inside && !is_rewritten
+                let is_inside = entry.key() < end && last.is_none_or(|last| entry.key() <= last);
+                if is_inside && entry.lsn > range.lsn {
+                    keys.push(Bytes::copy_from_slice(entry.key()));
+                }
+                is_inside && keys.len() < limit
             },
         );
-        is_rewritten
+        keys
     }
 
     fn outlives(&self, key: &[u8], range: &Change) -> bool {

@@ -1,6 +1,7 @@
 //! [`SinkHost`]: what a sink with an owner or with `min_replicas` needs from its tree, in addition to the log.
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use super::ownership::{Ownership, SinkReport};
@@ -44,8 +45,15 @@ pub trait SinkHost: Send + Sync + 'static {
     /// Returns the records that are dead letters of the tree.
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)>;
 
-    /// Returns whether a record after the range delete `range` has written a key in it.
-    fn is_rewritten(&self, range: &Change) -> bool;
+    /// Returns up to `limit` keys in the range delete `range` that a later record has written. They are greater than
+    /// `after`, and not greater than `last`.
+    fn rewritten(
+        &self,
+        range: &Change,
+        after: Option<&[u8]>,
+        last: Option<&[u8]>,
+        limit: usize,
+    ) -> Vec<Bytes>;
 
     /// Returns whether `key` has a newer write than the range delete `range`, or an earlier record in the log is a
     /// newer range delete of it.

@@ -6,7 +6,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::host::SinkHost;
-use super::progress::{SinkProgress, Span};
+use super::progress::{SinkProgress, Span, key_checksum};
 use crate::contract::{Change, decode_block};
 use crate::feed::{Batch, Cursor, FeedError};
 use crate::id::{Incarnation, Lsn, Version};
@@ -20,6 +20,9 @@ const KEY_OVERHEAD: usize = 96;
 /// The most covered range deletes. Every change is compared with each of them.
 const MAX_RANGES: usize = 1_000;
 
+/// The start, the end and the version of a range delete.
+type DeletedRange = (Bytes, Bytes, Version);
+
 /// The progress that a site took over, and the covered writes that follow an uncovered one in its log.
 ///
 /// For example, the former owner received `k = 2` and delivered it. The successor received the older, concurrent
@@ -30,9 +33,9 @@ pub(super) struct Inherited {
     until: Lsn,
     /// The newest of those covered writes for each key.
     keys: BTreeMap<Bytes, (Version, Kind)>,
-    ranges: Vec<(Bytes, Bytes, Version)>,
-    /// Range deletes that must be repeated. The destination may already have the deletes of some of their keys.
-    unsettled_ranges: Vec<(Bytes, Bytes, Version)>,
+    ranges: Vec<DeletedRange>,
+    /// Range deletes that must be finished or repeated. The destination may already have the deletes of some of their keys.
+    unsettled_ranges: Vec<(Span, DeletedRange)>,
     bytes: usize,
 }
 
@@ -56,9 +59,9 @@ impl Inherited {
             for write in &writes {
                 if !self.is_covered(write) {
                     has_met_uncovered = true;
-                    if write.dot.is_some_and(|dot| self.progress.is_unsettled(&Span::of_dot(dot))) {
-                        self.unsettled_ranges.extend(range_of(write));
-                    }
+                    let unsettled =
+                        write.dot.map(Span::of_dot).filter(|span| self.progress.is_unsettled(span));
+                    self.unsettled_ranges.extend(unsettled.and_then(|span| Some((span, range_of(write)?))));
                 } else if has_met_uncovered {
                     self.remember(write);
                 }
@@ -104,8 +107,8 @@ impl Inherited {
     fn is_obsolete(&self, change: &Change) -> bool {
         let Some(end) = &change.end_key else {
             // A delete must stay, because the repeated range delete leaves out the keys that were already gone.
-            let is_deleted =
-                change.kind == Kind::Set && deletes(&self.unsettled_ranges, &change.key, change.version);
+            let is_deleted = change.kind == Kind::Set
+                && self.unsettled_ranges.iter().any(|(_, range)| deletes(range, &change.key, change.version));
             return is_deleted || self.has_newer(&change.key, change.version);
         };
         self.ranges
@@ -113,8 +116,22 @@ impl Inherited {
             .any(|(from, to, version)| *version > change.version && *from <= change.key && end <= to)
     }
 
+    /// Returns whether the former owner has passed a write of `key` that is newer than a version.
     fn has_newer(&self, key: &[u8], than: Version) -> bool {
-        self.keys.get(key).is_some_and(|(version, _)| *version > than) || deletes(&self.ranges, key, than)
+        let mut unsettled = self.unsettled_ranges.iter();
+        self.keys.get(key).is_some_and(|(version, _)| *version > than)
+            || self.ranges.iter().any(|range| deletes(range, key, than))
+            || unsettled.any(|(span, range)| deletes(range, key, than) && self.is_done(span, key))
+    }
+
+    /// Returns whether the unsettled range delete at `span` was delivered for `key`.
+    fn is_done(&self, span: &Span, key: &[u8]) -> bool {
+        self.progress.left_out.get(span).is_some_and(|keys| !keys.contains(&key_checksum(key)))
+    }
+
+    /// Returns whether the destination may still need the range delete `range` for `key`.
+    pub(super) fn owes(&self, range: &Change, key: &[u8]) -> bool {
+        range.dot.is_none_or(|dot| !self.is_done(&Span::of_dot(dot), key))
     }
 
     /// Corrects one page of the keys that the range delete `range` removed here, so that it fits the destination.
@@ -137,19 +154,22 @@ impl Inherited {
             covered.take_while(|(key, _)| &key[..] < end && last.is_none_or(|last| &key[..] <= last));
         let delivered = within.filter(|(key, (_, kind))| *kind == Kind::Set && !host.outlives(key, range));
         removed.extend(delivered.map(|(key, _)| key.clone()));
-        removed.into_iter().filter(|key| !self.has_newer(key, range.version)).collect()
+        removed
+            .into_iter()
+            .filter(|key| self.owes(range, key) && !self.has_newer(key, range.version))
+            .collect()
     }
 }
 
 /// Returns the bounds and the version of a range delete, without keeping its batch in memory.
-fn range_of(write: &Change) -> Option<(Bytes, Bytes, Version)> {
+fn range_of(write: &Change) -> Option<DeletedRange> {
     let end = write.end_key.as_ref()?;
     Some((Bytes::copy_from_slice(&write.key), Bytes::copy_from_slice(end), write.version))
 }
 
-/// Returns whether one of the range deletes removes the version `of` of a key.
-fn deletes(ranges: &[(Bytes, Bytes, Version)], key: &[u8], of: Version) -> bool {
-    ranges.iter().any(|(from, to, version)| *version > of && &from[..] <= key && key < &to[..])
+/// Returns whether a range delete removes the version `of` of a key.
+fn deletes((from, to, version): &DeletedRange, key: &[u8], of: Version) -> bool {
+    *version > of && &from[..] <= key && key < &to[..]
 }
 
 /// Numbers the changes of each atomic batch as if its `obsolete` changes had lost on arrival.

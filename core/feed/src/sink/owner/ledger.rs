@@ -1,8 +1,8 @@
 //! [`ProgressLedger`]: translates positions in the owner's log into watermarks. Does no I/O.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use super::progress::{SinkProgress, Span};
+use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span};
 use crate::contract::Standing;
 use crate::id::{Hlc, Incarnation, Lsn, SeedNumber};
 
@@ -29,8 +29,9 @@ pub(super) struct ProgressLedger {
     owes_rows: bool,
     /// The last seed that `ahead` includes.
     seed: SeedNumber,
-    /// Range deletes that are incomplete at the destination until the sink reaches a later position.
-    postponed: Vec<(Span, Lsn)>,
+    /// Range deletes that are incomplete at the destination until the sink reaches a later position, each with the keys
+    /// that it left out unless there are too many.
+    postponed: BTreeMap<Span, (Lsn, Option<LeftOut>)>,
 }
 
 impl ProgressLedger {
@@ -43,7 +44,7 @@ impl ProgressLedger {
             ahead: None,
             owes_rows: true,
             seed: SeedNumber::ZERO,
-            postponed: Vec::new(),
+            postponed: BTreeMap::new(),
         }
     }
 
@@ -98,10 +99,14 @@ impl ProgressLedger {
         self.steps.push_back(step);
     }
 
-    /// Keeps a range delete unsettled until the sink has reached `until`.
-    pub(super) fn postpone(&mut self, span: Span, until: Lsn) {
-        self.postponed.retain(|(known, _)| *known != span);
-        self.postponed.push((span, until));
+    /// Keeps a range delete unsettled until the sink has reached `until`, and adds to the keys that it left out. `None`
+    /// stands for more keys than can be listed.
+    pub(super) fn postpone(&mut self, span: Span, until: Lsn, keys: Option<LeftOut>) {
+        let known = self.postponed.remove(&span).map_or(Some(LeftOut::new()), |(_, known)| known);
+        let others: usize =
+            self.postponed.values().filter_map(|(_, keys)| keys.as_ref()).map(LeftOut::len).sum();
+        let keys = known.zip(keys).map(|(known, keys)| &known | &keys);
+        self.postponed.insert(span, (until, keys.filter(|keys| others + keys.len() <= MAX_LEFT_OUT)));
     }
 
     /// Notes a transaction that ends at `position`, and returns the value of `commit` for it.
@@ -121,15 +126,15 @@ impl ProgressLedger {
         while let Some(commit) = self.commits.pop_front_if(|commit| *commit <= position) {
             self.progress.commit = commit.next().get();
         }
-        self.postponed.retain(|(_, until)| *until > position);
+        self.postponed.retain(|_, (until, _)| *until > position);
     }
 
     /// Returns the progress at `position`. `seeded` is the last seed that the tree has imported.
     pub(super) fn at(&self, position: Lsn, seeded: SeedNumber) -> SinkProgress {
         let mut progress = self.passed_at(position);
         progress.is_incomplete |= self.owes_rows || seeded > self.seed;
-        for (span, _) in self.postponed.iter().filter(|(_, until)| *until > position) {
-            progress.unsettle(*span);
+        for (span, (_, keys)) in self.postponed.iter().filter(|(_, (until, _))| *until > position) {
+            progress.unsettle_range(*span, keys.as_ref());
         }
         progress
     }
@@ -143,6 +148,7 @@ impl ProgressLedger {
         {
             progress.pass_all(&ahead.progress.watermarks);
             progress.unsettled.clear();
+            progress.left_out.clear();
             progress.is_incomplete = false;
         }
         progress

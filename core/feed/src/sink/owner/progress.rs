@@ -14,6 +14,12 @@ use crate::record::{Group, Interest};
 /// The most unsettled spans that are listed. With more, the progress counts as incomplete.
 pub(super) const MAX_UNSETTLED: usize = 1_000;
 
+/// The most keys that are listed for unfinished range deletes. A successor repeats a range delete that has no list.
+pub(super) const MAX_LEFT_OUT: usize = 1_000;
+
+/// The checksums of the keys that a range delete has left out because they were written again.
+pub(super) type LeftOut = BTreeSet<u64>;
+
 /// Consecutive writes of one origin in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Span {
@@ -75,13 +81,15 @@ pub struct SinkProgress {
     pub(super) origins: BTreeMap<OriginTag, Passed>,
     /// Writes below the watermarks that a successor must deliver, such as dead letters.
     pub(super) unsettled: BTreeSet<Span>,
+    /// The unsettled range deletes that were delivered except for some keys.
+    pub(super) left_out: BTreeMap<Span, LeftOut>,
 }
 
 impl SinkProgress {
     /// Creates the progress of a sink that has passed nothing.
     pub(super) fn new(author: SinkOwner, series: u64) -> Self {
-        let (origins, unsettled) = (BTreeMap::new(), BTreeSet::new());
-        Self { author, series, commit: 0, interest: 0, is_incomplete: false, origins, unsettled }
+        let (origins, unsettled, left_out) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
+        Self { author, series, commit: 0, interest: 0, is_incomplete: false, origins, unsettled, left_out }
     }
 
     /// Returns whether the sink has passed a write. A dead letter does not count as passed.
@@ -163,6 +171,7 @@ impl SinkProgress {
     /// Records that the sink has passed a span, whose last write has at most the timestamp `hlc`.
     pub(super) fn pass(&mut self, span: Span, incarnation: Incarnation, hlc: Hlc) {
         self.unsettled.retain(|unsettled| !unsettled.overlaps(&span));
+        self.left_out.retain(|range, _| !range.overlaps(&span));
         self.raise((span.origin, incarnation), span.partition, span.end, hlc);
     }
 
@@ -193,10 +202,24 @@ impl SinkProgress {
         if span.first >= self.passed(span.origin, span.partition) {
             return;
         }
+        self.left_out.retain(|range, _| !range.overlaps(&span));
         if self.unsettled.len() < MAX_UNSETTLED {
             self.unsettled.insert(span);
         } else {
             self.is_incomplete = true;
+        }
+    }
+
+    /// Lists a range delete that the sink has passed as unsettled. `keys` are those that it left out, if they are known.
+    pub(super) fn unsettle_range(&mut self, span: Span, keys: Option<&LeftOut>) {
+        // A successor that has not passed an inherited range delete yet still owes all that it inherited.
+        if self.is_unsettled(&span) {
+            return;
+        }
+        self.unsettle(span);
+        let room = MAX_LEFT_OUT.saturating_sub(self.left_out.values().map(LeftOut::len).sum());
+        if let Some(keys) = keys.filter(|keys| keys.len() <= room && self.unsettled.contains(&span)) {
+            self.left_out.insert(span, keys.clone());
         }
     }
 
@@ -265,6 +288,10 @@ impl SinkProgress {
                         end: offset(end)?,
                     });
                 }
+                ["k", keys] if progress.left_out.len() < progress.unsettled.len() => {
+                    let keys = keys.splitn(MAX_LEFT_OUT, ',').map(hex).collect::<Option<LeftOut>>()?;
+                    progress.left_out.insert(*progress.unsettled.last()?, keys);
+                }
                 _ => return None,
             }
         }
@@ -272,10 +299,19 @@ impl SinkProgress {
     }
 }
 
-/// Returns a checksum of an interest (FNV-1a), by which two sites notice that they hold different keys.
+/// Returns a checksum of an interest, by which two sites notice that they hold different keys.
 pub(super) fn interest_checksum(interest: &Interest) -> u64 {
     let bytes =
         interest.prefixes().iter().flat_map(|prefix| prefix.iter().map(|byte| u64::from(*byte)).chain([256]));
+    fnv_1a(bytes)
+}
+
+/// Returns the checksum that stands for a key in [`LeftOut`].
+pub(super) fn key_checksum(key: &[u8]) -> u64 {
+    fnv_1a(key.iter().map(|byte| u64::from(*byte)))
+}
+
+fn fnv_1a(bytes: impl Iterator<Item = u64>) -> u64 {
     bytes.fold(0xcbf2_9ce4_8422_2325, |sum: u64, byte| (sum ^ byte).wrapping_mul(0x0100_0000_01b3))
 }
 
@@ -294,8 +330,12 @@ impl fmt::Display for SinkProgress {
                 offsets.join(",")
             )?;
         }
-        for Span { origin, partition, first, end } in &self.unsettled {
+        for span @ Span { origin, partition, first, end } in &self.unsettled {
             write!(f, " u:{:x}:{}:{}:{}", origin.get(), partition.get(), first.get(), end.get())?;
+            if let Some(keys) = self.left_out.get(span) {
+                let keys: Vec<String> = keys.iter().map(|key| format!("{key:x}")).collect();
+                write!(f, " k:{}", keys.join(","))?;
+            }
         }
         Ok(())
     }
@@ -352,6 +392,18 @@ mod tests {
         progress.pass(span(1, 4, 6), LOG, Hlc::new(20));
         assert_eq!(covered(&progress), [true, true, true, false]);
         assert!(progress.covers_version(Version { hlc: Hlc::new(50), origin: ORIGIN }));
+    }
+
+    #[test]
+    fn the_keys_that_a_range_delete_left_out_are_listed_until_it_is_passed() {
+        let (mut progress, range) = (sample(), span(1, 2, 3));
+        progress.unsettle_range(range, Some(&LeftOut::from([0xa, 0xb])));
+        progress.unsettle_range(range, Some(&LeftOut::from([0xa])));
+        let text = "1 2 eu-west 1f 0 0 false w:ab:7:50:0,9 u:ab:1:2:3 k:a,b u:ab:1:4:5";
+        assert_eq!(progress.to_string(), text);
+        assert_eq!(text.parse::<SinkProgress>().unwrap(), progress);
+        progress.pass(range, LOG, Hlc::new(20));
+        assert_eq!(progress, sample());
     }
 
     #[test]

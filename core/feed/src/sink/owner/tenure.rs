@@ -10,7 +10,7 @@ use super::inherited::Inherited;
 use super::ledger::{ProgressLedger, Step};
 use super::owned_sink::OwnedSink;
 use super::ownership::{Ownership, SinkOwner};
-use super::progress::{SinkProgress, Span, interest_checksum};
+use super::progress::{LeftOut, MAX_LEFT_OUT, SinkProgress, Span, interest_checksum, key_checksum};
 use super::rewind::rewind_to;
 use crate::contract::{Change, ChangeView, Standing};
 use crate::error::{Error, SinkError, SinkErrorKind};
@@ -170,6 +170,28 @@ impl SinkTenure {
 /// The changes of the tree, without those that a former owner has delivered or made obsolete.
 struct TenureView(Arc<SinkTenure>);
 
+impl TenureView {
+    /// Notes the keys that one page of a range delete leaves out because they were written again. Those writes follow in
+    /// the log, but if this site is lost before it delivers them, the successor has to delete the keys.
+    fn note_left_out(&self, range: &Change, after: Option<&[u8]>, last: Option<&[u8]>, page: &[Bytes]) {
+        let SinkTenure { owned, inherited, ledger, .. } = &*self.0;
+        let Some(dot) = range.dot else { return };
+        // A key of the page may have been written since the page was read.
+        let limit = MAX_LEFT_OUT + page.len() + 1;
+        let rewritten = owned.host.rewritten(range, after, last, limit);
+        let is_complete = rewritten.len() < limit;
+        let is_owed = |key: &&Bytes| {
+            page.binary_search(key).is_err()
+                && inherited.as_ref().is_none_or(|inherited| inherited.owes(range, key))
+        };
+        let keys: LeftOut = rewritten.iter().filter(is_owed).map(|key| key_checksum(key)).collect();
+        if !is_complete || !keys.is_empty() {
+            let until = owned.log.end().lsn;
+            ledger.lock().postpone(Span::of_dot(dot), until, is_complete.then_some(keys));
+        }
+    }
+}
+
 impl ChangeView for TenureView {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
         let mut changes = self.0.owned.log.decode(batch, from);
@@ -185,11 +207,6 @@ impl ChangeView for TenureView {
         loop {
             let mut page = log.removed(change, after.as_deref(), limit);
             let last = page.last().filter(|_| page.len() == limit).cloned();
-            // The list leaves out keys that were written again, because those writes follow. If this site is lost
-            // before they do, the successor has to repeat the range delete.
-            if let Some(dot) = change.dot.filter(|_| last.is_none() && host.is_rewritten(change)) {
-                self.0.ledger.lock().postpone(Span::of_dot(dot), log.end().lsn);
-            }
             if let Some(inherited) = &self.0.inherited {
                 page = inherited.correct_removed(
                     host.as_ref(),
@@ -198,6 +215,7 @@ impl ChangeView for TenureView {
                     page,
                 );
             }
+            self.note_left_out(change, after.as_deref(), last.as_deref(), &page);
             found.extend(page);
             if last.is_none() || found.len() >= limit {
                 found.truncate(limit);
