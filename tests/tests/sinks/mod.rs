@@ -4,6 +4,7 @@ mod delivery;
 mod destinations;
 mod effective;
 mod exactly_once;
+mod handover;
 mod leases;
 mod owners;
 mod readers;

@@ -32,7 +32,8 @@ impl State {
 impl Tree {
     /// Discards a dead letter. Its records are never applied on this site, but count as seen.
     ///
-    /// Seeds from this site do not delete the affected keys on other sites.
+    /// Seeds from this site do not delete the affected keys on other sites. A sink that another site has owned resends
+    /// those keys when this site delivers.
     ///
     /// # Errors
     /// Returns `NotFound` if there is no dead letter with this ID. Also fails if the outcome cannot be stored.
@@ -40,6 +41,7 @@ impl Tree {
         let letters = self.letters()?;
         let _one = letters.turn.lock().await;
         let letter = self.waiting_letter(letters, dot)?;
+        self.tell_sinks_of_drop(&letter).await?;
         let given_up = self.given_up_with(&letter).await;
         letters.dropped().change(|list| list.join(&given_up, |_| true)).await?;
         let end = self.0.applied.shown().next_lsn;

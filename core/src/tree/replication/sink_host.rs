@@ -12,11 +12,11 @@ use parking_lot::Mutex;
 use crate::causal::VersionVector;
 use crate::contract::Change;
 use crate::contract::stream_keys::SINK_OWNERS;
-use crate::dead_letters::Stretch;
+use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, OriginTag, SinkName};
 use crate::record::Mutation;
-use crate::sink::{Ownership, SinkHost, SinkReport};
+use crate::sink::{DropListener, Ownership, SinkHost, SinkReport};
 use crate::tree::handle::Tree;
 
 /// The name of the attachment to a site's report. It has one line for each sink, with fields separated by tabs: the
@@ -29,6 +29,8 @@ pub(crate) struct SinkReports {
     own: Mutex<BTreeMap<SinkName, SinkReport>>,
     /// The last attachment of each site, so that it is parsed only once.
     heard: Mutex<BTreeMap<ClusterId, (Bytes, Vec<SinkReport>)>>,
+    /// The sinks to tell before a dead letter is dropped.
+    listeners: Mutex<BTreeMap<SinkName, DropListener>>,
 }
 
 fn encode<'a>(reports: impl Iterator<Item = &'a SinkReport>, with_progress: bool) -> Bytes {
@@ -75,6 +77,15 @@ impl Tree {
         });
         parsed.collect()
     }
+
+    /// Makes the sinks with an owner resend the keys of a dead letter, which another site may have delivered.
+    pub(super) async fn tell_sinks_of_drop(&self, letter: &Letter) -> Result<(), Error> {
+        let listeners: Vec<DropListener> = self.0.sink_reports.listeners.lock().values().cloned().collect();
+        for listener in listeners {
+            listener.before_drop(letter).await?;
+        }
+        Ok(())
+    }
 }
 
 #[async_trait]
@@ -99,6 +110,9 @@ impl SinkHost for Tree {
     }
 
     fn report_sink(&self, sink: &SinkName, report: Option<SinkReport>) {
+        if report.is_none() {
+            self.0.sink_reports.listeners.lock().remove(sink);
+        }
         let mut own = self.0.sink_reports.own.lock();
         if own.get(sink) == report.as_ref() {
             return;
@@ -158,6 +172,10 @@ impl SinkHost for Tree {
 
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)> {
         self.0.applied.read().parked().waiting_records().collect()
+    }
+
+    fn watch_drops(&self, sink: &SinkName, listener: DropListener) {
+        self.0.sink_reports.listeners.lock().insert(sink.clone(), listener);
     }
 
     fn rewritten(

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
+use super::corrections::DropListener;
 use super::ownership::{Ownership, SinkReport};
 use crate::causal::VersionVector;
 use crate::contract::Change;
@@ -44,6 +45,9 @@ pub trait SinkHost: Send + Sync + 'static {
 
     /// Returns the records that are dead letters of the tree.
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)>;
+
+    /// Registers the listener to call before one of them is dropped. It is removed when the sink's report is withdrawn.
+    fn watch_drops(&self, sink: &SinkName, listener: DropListener);
 
     /// Returns up to `limit` keys in the range delete `range` that a later record has written. They are greater than
     /// `after`, and not greater than `last`.

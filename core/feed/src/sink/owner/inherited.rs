@@ -30,7 +30,7 @@ type DeletedRange = (Bytes, Bytes, Version);
 pub(super) struct Inherited {
     progress: SinkProgress,
     /// No covered write is at or after this position.
-    until: Lsn,
+    pub(super) until: Lsn,
     /// The newest of those covered writes for each key.
     keys: BTreeMap<Bytes, (Version, Kind)>,
     ranges: Vec<DeletedRange>,

@@ -12,6 +12,7 @@
 //!
 //! If the successor's log does not hold every write that remains, it delivers snapshot rows instead.
 
+pub(super) mod corrections;
 pub(super) mod gate;
 pub(super) mod host;
 mod inherited;

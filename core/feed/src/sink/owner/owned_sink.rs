@@ -45,11 +45,13 @@ pub(crate) struct OwnedSink {
     meta: Arc<dyn MetaStore>,
     pub(super) state: Mutex<StoredOwner>,
     /// The state as it was last stored, if that is known. Held while storing.
-    saved: tokio::sync::Mutex<Option<String>>,
+    pub(super) saved: tokio::sync::Mutex<Option<String>>,
     /// What a standby or a takeover is waiting for, and since when it has made no progress.
     pub(super) waiting: Mutex<Option<(String, Instant)>>,
     /// Wakes the owner so that it checks whether it still is one.
     challenged: Latest<()>,
+    /// Wakes the owner when there are keys to resend.
+    pub(super) new_corrections: Latest<()>,
 }
 
 impl OwnedSink {
@@ -82,6 +84,7 @@ impl OwnedSink {
             state: Mutex::new(state),
             waiting: Mutex::default(),
             challenged: Latest::new(()),
+            new_corrections: Latest::new(()),
         })
     }
 

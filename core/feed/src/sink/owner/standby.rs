@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
+use super::corrections::DropListener;
 use super::inherited::Inherited;
 use super::owned_sink::{OwnedSink, REPORT_PAUSE};
 use super::ownership::{Ownership, SinkOwner, SinkRole};
@@ -86,6 +87,7 @@ impl Standby {
         board: Arc<RunnerState>,
         tasks: &Tasks,
     ) -> Self {
+        owned.host.watch_drops(&owned.name, DropListener::new(&owned));
         Self {
             owned,
             board,

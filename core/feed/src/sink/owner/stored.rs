@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::corrections::Corrections;
 use super::ownership::{Ownership, SinkOwner, parse_owner};
 use super::progress::SinkProgress;
 use crate::id::{Lsn, SinkInstance};
@@ -19,6 +20,8 @@ pub(super) struct StoredOwner {
     pub(super) progress: Option<SinkProgress>,
     /// The progress that this site took over, and the end of its log then. All covered writes are before that end.
     pub(super) inherited: Option<(Lsn, SinkProgress)>,
+    /// The keys to resend when this site delivers. They outlast a change of the instance.
+    pub(super) corrections: Corrections,
 }
 
 impl StoredOwner {
@@ -53,6 +56,9 @@ impl StoredOwner {
         if let Some((until, progress)) = &self.inherited {
             _ = write!(text, "\ninherited {} {progress}", until.get());
         }
+        for line in self.corrections.lines() {
+            _ = write!(text, "\nresend {line}");
+        }
         text
     }
 
@@ -68,6 +74,7 @@ impl StoredOwner {
                     let (until, progress) = text.split_once(' ')?;
                     stored.inherited = Some((Lsn::new(until.parse().ok()?), progress.parse().ok()?));
                 }
+                ("resend", line) => stored.corrections.parse_line(line)?,
                 _ => return None,
             }
         }
@@ -82,7 +89,7 @@ mod tests {
     #[test]
     fn the_stored_form_is_stable() {
         let text = "instance 1f\nowner 1 2 b a true\nactive 2 b\nprogress 1 2 b 9 4 0 false w:ab:7:50:3\n\
-                    inherited 12 1 1 a 9 8 0 false";
+                    inherited 12 1 1 a 9 8 0 false\nresend 6b\nresend 6b31-6c";
         let stored = StoredOwner::decode(text.as_bytes()).unwrap();
         assert_eq!(stored.encode(), text);
         assert_eq!(stored.known.map(|known| known.owner), stored.active);

@@ -109,6 +109,15 @@ impl SinkTenure {
         self.owned.store_progress(progress).await
     }
 
+    pub(super) fn owned(&self) -> &OwnedSink {
+        &self.owned
+    }
+
+    /// Returns whether writes that the former owner has passed may follow the durable position.
+    pub(super) fn is_among_inherited(&self) -> bool {
+        self.inherited.as_ref().is_some_and(|inherited| self.ledger.lock().durable() < inherited.until)
+    }
+
     /// Completes when this site must stop delivering.
     pub(crate) async fn ended(&self) {
         self.owned.watch_ownership(&self.ownership).await;

@@ -37,7 +37,7 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    fn ask(&self, keys: KeyRange) -> oneshot::Receiver<Answer> {
+    pub(crate) fn ask(&self, keys: KeyRange) -> oneshot::Receiver<Answer> {
         let (answer, answered) = oneshot::channel();
         self.waiting.lock().push_back((keys, answer));
         self.comes.notify_one();

@@ -281,7 +281,7 @@ impl Running {
         self.backoff.reset();
         let ended = tokio::select! { biased;
             lost = self.keep(&mut lease, tenure.as_deref()) => Err(lost),
-            never = end_with_tenure(tenure.as_deref(), &handle) => match never {},
+            never = serve_tenure(tenure.as_deref(), &handle, &self.board) => match never {},
             lost = worker.drive(sink) => Ok(lost),
         };
         self.board.detach();
@@ -384,11 +384,13 @@ impl Running {
     }
 }
 
-/// Stops the pump in order when this site stops being the owner of its sink.
-async fn end_with_tenure(tenure: Option<&SinkTenure>, pump: &PumpHandle) -> Infallible {
+/// Resends the keys of dropped writes, and stops the pump in order when this site stops being the owner of its sink.
+async fn serve_tenure(tenure: Option<&SinkTenure>, pump: &PumpHandle, board: &RunnerState) -> Infallible {
     if let Some(tenure) = tenure {
-        tenure.ended().await;
-        pump.end();
+        tokio::select! { biased;
+            () = tenure.ended() => pump.end(),
+            never = tenure.resend_corrections(&board.asked) => match never {},
+        }
     }
     std::future::pending().await
 }

@@ -1,0 +1,156 @@
+//! [`Corrections`]: the keys that an owner resends because this site has dropped a write that another site delivered.
+//!
+//! For example, site a delivers `k = 2`, which is a dead letter of the tree on site b. An operator moves the sink to b and
+//! drops the dead letter. The tree then has `k = 1`, and no later change would tell the destination.
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::fmt::Write as _;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::sleep;
+
+use super::owned_sink::OwnedSink;
+use super::tenure::SinkTenure;
+use crate::contract::stream_keys::is_stream_key;
+use crate::dead_letters::Letter;
+use crate::error::Error;
+use crate::feed::KeyRange;
+use crate::record::Kind;
+use crate::sink::pump::requests::Asked;
+
+/// The limits of the list, which is stored with every checkpoint.
+const MAX_ENTRIES: usize = 1_000;
+const MAX_BYTES: usize = 64 << 10;
+/// How often a successor with pending corrections checks whether it has passed the writes that it inherited.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// A key, or the start and the end of a range of keys.
+type Correction = (Bytes, Option<Bytes>);
+
+/// The keys whose current state must be sent again once this site delivers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Corrections(BTreeSet<Correction>);
+
+impl Corrections {
+    /// Adds an entry. Returns false if the list is full.
+    fn insert(&mut self, correction: Correction) -> bool {
+        let size = |(key, end): &Correction| key.len() + end.as_ref().map_or(0, Bytes::len);
+        let bytes = self.0.iter().map(size).sum::<usize>() + size(&correction);
+        let fits = self.0.contains(&correction) || self.0.len() < MAX_ENTRIES && bytes <= MAX_BYTES;
+        if fits {
+            self.0.insert(correction);
+        }
+        fits
+    }
+
+    /// Returns one line of text for each entry.
+    pub(super) fn lines(&self) -> impl Iterator<Item = String> + '_ {
+        self.0.iter().map(|(key, end)| match end {
+            Some(end) => format!("{}-{}", to_hex(key), to_hex(end)),
+            None => to_hex(key),
+        })
+    }
+
+    /// Adds the entry that a line describes. Returns `None` if the line is invalid.
+    pub(super) fn parse_line(&mut self, line: &str) -> Option<()> {
+        self.0.insert(match line.split_once('-') {
+            Some((key, end)) => (from_hex(key)?, Some(from_hex(end)?)),
+            None => (from_hex(line)?, None),
+        });
+        Some(())
+    }
+}
+
+fn to_hex(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for byte in bytes {
+        // Writing to a string cannot fail.
+        _ = write!(text, "{byte:02x}");
+    }
+    text
+}
+
+fn from_hex(text: &str) -> Option<Bytes> {
+    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok()).collect()
+}
+
+/// Lets a tree tell a sink with an owner about the dead letters that it drops.
+#[derive(Clone)]
+pub struct DropListener(Weak<OwnedSink>);
+
+impl DropListener {
+    pub(super) fn new(owned: &Arc<OwnedSink>) -> Self {
+        Self(Arc::downgrade(owned))
+    }
+
+    /// Durably notes the keys of a dead letter that is about to be dropped.
+    ///
+    /// # Errors
+    /// Fails if they cannot be stored.
+    pub async fn before_drop(&self, letter: &Letter) -> Result<(), Error> {
+        let Some(owned) = self.0.upgrade() else { return Ok(()) };
+        let owner = owned.ownership().owner;
+        if owner.site == owned.site && owner.epoch <= 1 {
+            // No other site has ever delivered.
+            return Ok(());
+        }
+        let writes = letter.parsed().filter(|record| record.kind != Kind::Mark && !is_stream_key(record.key));
+        let corrections: Vec<Correction> = writes
+            .map(|record| (Bytes::copy_from_slice(record.key), record.end_key.map(Bytes::copy_from_slice)))
+            .collect();
+        let mut fits = true;
+        {
+            let _no_restart = owned.saved.lock().await;
+            let mut state = owned.state.lock();
+            for correction in corrections {
+                fits &= state.corrections.insert(correction);
+            }
+        }
+        if !fits {
+            tracing::warn!(
+                sink = %owned.name,
+                tree = %owned.tree,
+                "too many keys are waiting to be resent, so the destination may keep a dropped write; run `tidewire \
+                 sinks reset --to beginning` for this sink when this site owns it"
+            );
+        }
+        owned.new_corrections.set(());
+        owned.save().await
+    }
+}
+
+impl SinkTenure {
+    /// Resends the keys of dropped dead letters through the pump that serves `requests`.
+    pub(crate) async fn resend_corrections(&self, requests: &Asked) -> Infallible {
+        let owned = self.owned();
+        loop {
+            let added = owned.new_corrections.follow();
+            let next = owned.state.lock().corrections.0.first().cloned();
+            let Some(correction) = next else {
+                added.changed().await;
+                continue;
+            };
+            // A resend leaves a key to its pending change, which a successor may then skip as obsolete.
+            while self.is_among_inherited() {
+                sleep(CHECK_EVERY).await;
+            }
+            let mut remaining = Some(match correction.clone() {
+                (key, Some(end)) => KeyRange::between(key, end),
+                (key, None) => KeyRange::one(key),
+            });
+            while let Some(keys) = remaining.take() {
+                if let Ok(Ok(resent)) = requests.ask(keys).await {
+                    remaining = resent.rest;
+                } else {
+                    let key = correction.0.escape_ascii();
+                    tracing::warn!(sink = %owned.name, %key, "the destination rejected the key of a dropped write");
+                }
+            }
+            // The next checkpoint stores the shorter list.
+            owned.state.lock().corrections.0.remove(&correction);
+        }
+    }
+}

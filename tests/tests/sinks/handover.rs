@@ -1,0 +1,170 @@
+//! What a successor and a standby must know about the work that an owner has left unfinished.
+
+use std::time::Duration;
+
+use tidewire_core::limits::Limits;
+use tidewire_tests::{SharedSink, World, seeds, virtual_time};
+use tokio::time::sleep;
+
+use super::owners::{
+    SINK, TREE, cluster, demand_reason, owned_by_a, put, scenario, seconds, state, three_sites,
+};
+
+#[test]
+fn a_sink_that_gains_an_owner_with_a_backlog_is_taken_over_from_the_log() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, mut sink) = (three_sites(seed, &Limits::tiny()).await, owned_by_a());
+            let owner = sink.options.settings.owner.take();
+            sink.add_to(&world.sites[0]).await;
+            put(&world, 0, "delivered", "1").await;
+            put(&world, 2, "k", "1").await;
+            seconds(5).await;
+            world.kill_and_start(0).await;
+            sink.faults.reject(|change| change.value == "refused");
+            put(&world, 0, "k", "refused").await;
+            seconds(3).await;
+            put(&world, 2, "k", "3").await;
+            seconds(3).await;
+
+            // The takeover comes before the owner's first transaction and its first checkpoint.
+            sink.options.settings.owner = owner;
+            sink.add_to_all(&world).await;
+            for _ in 0..3_000 {
+                let standby = sink.status(&world.sites[1]).expect("it runs");
+                if state(&sink, &world, 0) == "halted" && standby.owner_epoch == Some(1) {
+                    break;
+                }
+                sleep(Duration::from_millis(20)).await;
+            }
+            sink.faults.heal();
+            sink.take_over(&world.sites[1]).await.expect("a standby");
+            sink.demand_complete(&world).await;
+            let changes = sink.destination.changes();
+            let is_exact = changes.len() == 4 && changes.iter().all(|change| change.dot.is_some());
+            assert!(is_exact, "seed {seed}: {changes:#?}");
+        });
+    }
+}
+
+/// Lets the owner deliver one more write and then stall for over a minute, with a write of site c pending.
+async fn stall_the_owner(world: &World) {
+    put(world, 0, "delivered", "1").await;
+    seconds(3).await;
+    cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+    put(world, 2, "pending", "1").await;
+    seconds(70).await;
+}
+
+/// Fails unless site c reports the stall from now on, and stops doing so once the owner resumes.
+async fn demand_stall_reported(world: &World) {
+    for _ in 0..20 {
+        seconds(1).await;
+        demand_reason(world, 2, &["sink out (t)"]);
+    }
+    cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+    seconds(30).await;
+    assert_eq!(cluster(world, 2).status().health.reasons, [""; 0]);
+}
+
+#[test]
+fn a_standby_that_was_paused_does_not_mistake_old_progress_for_new() {
+    scenario(&Limits::tiny(), owned_by_a, async |world, _| {
+        cluster(world, 2).pause_sink(TREE, SINK).await.expect("paused");
+        stall_the_owner(world).await;
+        cluster(world, 2).resume_sink(TREE, SINK).await.expect("resumed");
+        demand_stall_reported(world).await;
+    });
+}
+
+#[test]
+fn a_standby_that_was_cut_off_does_not_mistake_old_progress_for_new() {
+    scenario(&Limits::tiny(), owned_by_a, async |world, _| {
+        world.isolate(2);
+        stall_the_owner(world).await;
+        world.heal().await;
+        demand_stall_reported(world).await;
+    });
+}
+
+#[test]
+fn dropping_a_write_that_a_former_owner_delivered_corrects_the_destination() {
+    for seed in seeds(1) {
+        for drops_as_standby in [false, true] {
+            virtual_time(async {
+                let (mut world, sink) = (World::new(seed, 3), owned_by_a());
+                world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+                world.start_all().await;
+                sink.add_to_all(&world).await;
+                put(&world, 0, "replaced", "small").await;
+                for key in ["replaced", "new"] {
+                    put(&world, 0, key, &"x".repeat(4_096)).await;
+                    seconds(30).await;
+                }
+                let drop_all = async |world: &World| {
+                    let (tree, letters) = (world.tree(1), world.tree(1).dead_letters());
+                    assert_eq!((letters.len(), sink.contents().len()), (2, 2), "seed {seed}");
+                    for letter in letters {
+                        tree.drop_letter(letter.dot()).await.expect("dropped");
+                    }
+                };
+                if drops_as_standby {
+                    drop_all(&world).await;
+                    world.kill_and_start(1).await;
+                    sink.add_to(&world.sites[1]).await;
+                }
+                sink.take_over(&world.sites[1]).await.expect("a standby");
+                if !drops_as_standby {
+                    seconds(5).await;
+                    drop_all(&world).await;
+                }
+                sink.demand_equal(&world).await;
+                assert_eq!(
+                    sink.contents().into_iter().collect::<Vec<_>>(),
+                    [("replaced".into(), "small".into())]
+                );
+            });
+        }
+    }
+}
+
+/// The owner delivers a range delete of `k1` and `k2`, but leaves out `k1`. It is lost with the only copy of the new
+/// `k1` and of `more` other keys in the range.
+async fn lose_the_writes_after_a_range_delete(world: &mut World, sink: &SharedSink, more: u32) {
+    put(world, 0, "k1", "old").await;
+    put(world, 0, "k2", "old").await;
+    sink.demand_complete(world).await;
+    cluster(world, 0).pause_sink(TREE, SINK).await.expect("paused");
+    world.tree(0).delete_range("k", "l").await.expect("deleted");
+    seconds(2).await;
+    world.isolate(0);
+    put(world, 0, "k1", "lost").await;
+    for number in 0..more {
+        put(world, 0, &format!("k0-{number}"), "lost").await;
+    }
+    cluster(world, 0).resume_sink(TREE, SINK).await.expect("resumed");
+    seconds(2).await;
+    assert_eq!(sink.contents().into_keys().collect::<Vec<_>>(), ["k1"]);
+    world.sites[0].crash().await;
+    sink.take_over(&world.sites[1]).await.expect("a standby");
+    sink.demand_equal(world).await;
+}
+
+fn with_two_replicas() -> SharedSink {
+    SharedSink::new(SINK, "a", 2).without_ranges()
+}
+
+#[test]
+fn a_successor_sends_only_the_deletes_that_a_range_delete_left_out() {
+    scenario(&Limits::tiny(), with_two_replicas, async |world, sink| {
+        lose_the_writes_after_a_range_delete(world, sink, 3).await;
+        sink.demand_each_change_once(world.seed);
+    });
+}
+
+#[test]
+fn a_successor_repeats_a_range_delete_that_left_out_too_many_keys_to_list() {
+    scenario(&Limits::default(), with_two_replicas, async |world, sink| {
+        lose_the_writes_after_a_range_delete(world, sink, 1_000).await;
+    });
+}
