@@ -4,11 +4,18 @@
 pub const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
 /// The first key after the range.
 pub const BEHIND_STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfd];
-/// The prefix of the keys that name the owners of sinks. They sort after those of streams and consumers.
+/// The prefix of the keys that name the owners of sinks. They sort after those of streams and consumers, and share
+/// the range because it is the only one that version 0.2 hides from scans, change readers and range deletes.
 pub const SINK_OWNERS: [u8; 9] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc, b'w'];
 
 /// Returns whether `key` is in the reserved range.
 #[inline]
 pub fn is_stream_key(key: &[u8]) -> bool {
     key.starts_with(&STREAMS)
+}
+
+/// Returns whether `key` belongs to a stream or a consumer, as opposed to the rest of the reserved range.
+#[inline]
+pub fn is_stream_data(key: &[u8]) -> bool {
+    is_stream_key(key) && !key.starts_with(&SINK_OWNERS)
 }

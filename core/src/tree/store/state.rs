@@ -29,7 +29,7 @@ use super::packed_rows::{PackedRow, PackedRows};
 use super::range_tombstones::RangeTombstones;
 use super::superseded::Superseded;
 use crate::contract::Progress;
-use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_key};
+use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_data, is_stream_key};
 use crate::dead_letters::Parked;
 use crate::id::{Lsn, OriginTag, Version};
 use crate::record::Interest;
@@ -134,7 +134,7 @@ impl State {
     }
 
     fn insert(&mut self, tag: KeyTag, fresh: &NewEntry<'_>) {
-        self.has_streams |= is_stream_key(fresh.key);
+        self.has_streams |= is_stream_data(fresh.key);
         let slot = self.put_somewhere(fresh);
         let entry = self.entries.get(slot as usize);
         self.totals.add(entry);
@@ -178,7 +178,7 @@ impl State {
         for slot in from..self.entries.len() {
             let entry = self.entries.get(slot);
             self.totals.add(entry);
-            self.has_streams |= is_stream_key(entry.key());
+            self.has_streams |= is_stream_data(entry.key());
         }
         true
     }

@@ -13,7 +13,7 @@ use super::json::check_items;
 use super::keys::{self, MAX_PRODUCER_BYTES};
 use super::position::{StreamEpoch, StreamPosition};
 use super::records::write_item;
-use crate::contract::stream_keys::{SINK_OWNERS, STREAMS};
+use crate::contract::stream_keys::{STREAMS, is_stream_data};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Hlc;
 use crate::limits::MAX_BATCH_OPERATIONS;
@@ -126,7 +126,7 @@ pub(super) enum Prepared {
 impl Tree {
     /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
     pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
-        let is_first = self.scan(&STREAMS, None, 1).iter().all(|row| row.key.starts_with(&SINK_OWNERS));
+        let is_first = !self.scan(&STREAMS, None, 1).iter().any(|row| is_stream_data(&row.key));
         if is_first { self.0.streams.check_peers() } else { Ok(()) }
     }
 }

@@ -1,6 +1,6 @@
 //! [`EntryTotals`]: counts and bytes over the entries of a state.
 
-use crate::contract::stream_keys::is_stream_key;
+use crate::contract::stream_keys::is_stream_data;
 use crate::tree::store::deadlines::Deadlines;
 use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
 
@@ -75,5 +75,5 @@ fn if_live(entry: Entry<'_>) -> u64 {
 
 /// Returns the size of an entry if it is a live stream entry, and 0 otherwise.
 fn of_streams(entry: Entry<'_>) -> u64 {
-    if is_stream_key(entry.key()) { if_live(entry) } else { 0 }
+    if is_stream_data(entry.key()) { if_live(entry) } else { 0 }
 }
