@@ -67,8 +67,7 @@ impl Run {
                 self.issue(plain, |_| true, async move { cluster.pause_sink(TREE, SINK).await });
             }
             Step::ResumeSink => {
-                let is_paused = self.sink.status(&self.world.sites[at])?.state == "paused";
-                (is_paused && self.states[at].has_paused_sink).then_some(())?;
+                self.has_paused_sink(at).then_some(())?;
                 self.issue(plain, |_| true, async move { cluster.resume_sink(TREE, SINK).await });
             }
             Step::PauseConsumer => {

@@ -101,7 +101,8 @@ impl Run {
                 self.reseed(at, from);
             }
         }
-        if is_destroyed && at == heir && !self.is_retired_everywhere() {
+        // A paused sink blocks the handover, so it is resumed first.
+        if is_destroyed && at == heir && !self.is_retired_everywhere() && !self.has_paused_sink(at) {
             // Writes that only the site with fewer keys has cannot be fetched.
             self.retire(at, heir, reasons.contains("so it cannot forward them"));
         }
@@ -237,11 +238,17 @@ impl Run {
         self.issue((Step::ResumeConsumer, at, arguments.as_str()), |_| false, command);
     }
 
+    /// Returns whether the operator has paused a site's sink and not resumed it.
+    pub(super) fn has_paused_sink(&self, at: usize) -> bool {
+        let status = self.sink.status(&self.world.sites[at]);
+        self.states[at].has_paused_sink && status.is_some_and(|status| status.state == "paused")
+    }
+
     /// Resumes a sink that the operator paused. Resets one that has halted, which needs a second loss.
     fn attend_to_sink(&mut self, at: usize, is_late: bool) {
         let (cluster, status) =
             (self.cluster(at), self.sink.status(&self.world.sites[at]).expect("it has the sink"));
-        if status.state == "paused" && self.states[at].has_paused_sink {
+        if self.has_paused_sink(at) {
             self.issue(
                 (Step::ResumeSink, at, ""),
                 |_| true,
