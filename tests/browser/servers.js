@@ -27,10 +27,15 @@ export const listening = (server) => new Promise((done, failed) => {
   server.once('error', failed).listen(0, HOST, () => done(server.address().port));
 });
 
+/** Ports that were handed out. The system may offer one again while its server is not running. */
+const reserved = new Set();
+
 async function freePort() {
   const server = createServer();
   const port = await listening(server);
   await new Promise((done) => { server.close(done); });
+  if (reserved.has(port)) return freePort();
+  reserved.add(port);
   return port;
 }
 

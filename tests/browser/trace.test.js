@@ -19,6 +19,7 @@ let ap;
 const peerAction = async (site, peer, action) => assert.ok((await fetch(`${site.url}/v1/admin/peers/${peer.id}/${action}`, { method: 'POST' })).ok);
 const valueOn = async (site, key) => (await fetch(`${site.url}/v1/trees/orders/keys/${key}`)).text();
 const tidewire = (...words) => spawnSync(process.env.TIDEWIRE, [...words, '--url', eu.url], { encoding: 'utf8' });
+const sitesInTrace = (key) => JSON.parse(tidewire('trace', 'orders', key, '--json').stdout).sites;
 
 // Leaves one conflict, which eu-west lost, and ap-south dead without the key `late`.
 before(async () => {
@@ -35,10 +36,11 @@ before(async () => {
   await us.put('orders', 'order-1', 'paid');
   for (const other of [us, ap]) await peerAction(eu, other, 'resume');
   await until('the sites agree', async () => await valueOn(eu, 'order-1') === 'paid');
-  await until('ap-south has reported the winner', async () =>
-    JSON.parse(tidewire('trace', 'orders', 'order-1', '--json').stdout).sites.every(({ state }) => state === 'has'));
+  await until('ap-south has reported the winner', () => sitesInTrace('order-1').every(({ state }) => state === 'has'));
   await ap.kill();
   await eu.put('orders', 'late', 'news');
+  // The dashboard fetches a trace only once.
+  await until('us-east has confirmed the key', () => sitesInTrace('late').some(({ site, state }) => site === us.id && state === 'has'));
 });
 after(async () => {
   await browser?.close();

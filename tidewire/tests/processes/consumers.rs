@@ -189,8 +189,10 @@ fn a_shared_consumer_works_on_another_site_and_follows_its_streams() {
     assert_eq!(consume(&servers[0]), "1");
     has_home(&servers[1], "a");
     succeeds(&servers[1], &["streams", "append", "mail/eu", "2"]);
-    let status = succeeds(&servers[0], &["status"]);
-    assert!(status.contains("CONSUMER WITHOUT WORKER") && status.contains("tidewire consume"), "{status}");
+    let status = eventually("the consumer is shown without a worker", 30, || {
+        Some(succeeds(&servers[0], &["status"])).filter(|status| status.contains("CONSUMER WITHOUT WORKER"))
+    });
+    assert!(status.contains("tidewire consume"), "{status}");
     assert_eq!(consume(&servers[1]), "2");
 
     succeeds(&servers[0], &["streams", "move", "mail/", "--to", "b", "--tree", "t"]);

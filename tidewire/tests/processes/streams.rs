@@ -218,8 +218,8 @@ fn a_long_list_of_rolled_back_items_says_that_it_is_cut_short() {
     );
     assert_eq!(servers[0].tidewire(&["peers", "resume", "b"]).0, Some(0));
     let list = ["streams", "rolled-back", "/twice", "--tree", TREE];
-    eventually("a has the items", 60, || {
-        servers[0].tidewire(&list).1.contains("first 1000 of 1001").then_some(())
+    eventually("both sites list the items", 60, || {
+        servers.iter().all(|server| server.tidewire(&list).1.contains("first 1000 of 1001")).then_some(())
     });
     for server in [&servers[1], &servers[0]] {
         let (code, said) = server.tidewire(&[&list[..], &["--append"]].concat());
