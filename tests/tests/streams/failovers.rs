@@ -186,6 +186,48 @@ fn the_first_number_rises_to_the_last_gap_that_the_former_home_left() {
     });
 }
 
+#[test]
+fn a_fork_of_the_former_home_starts_after_the_items_that_the_heir_removed() {
+    for (action, first) in [("nothing", 1), ("trim", 7), ("fork and trim", 7), ("delete", 10)] {
+        virtual_time(async {
+            let (mut world, inherited) = with_a_lost_home(World::new(6, 2)).await;
+            let [old, heir] = [0, 1].map(|at| world.tree(at).stream("s"));
+            old.fork("fork", Fork::default()).await.expect("forked");
+            let fork = world.tree(0).stream("fork");
+            let own = append(&fork, "fork", 2).await;
+            fork.fork("fork of the fork", Fork::default()).await.expect("forked");
+            heir.take_over().await.expect("taken over");
+            if action == "fork and trim" {
+                // The heir's fork keeps items 1 to 3, so the gap is in the middle.
+                let early = Fork { from: StreamStart::After(3), ..Fork::default() };
+                heir.fork("fork of the heir", early).await.expect("forked");
+            }
+            match action {
+                "nothing" => {}
+                "delete" => heir.delete().await.expect("deleted"),
+                _ => heir.trim(7).await.expect("trimmed"),
+            }
+            world.recover().await;
+            // No reader has met the gap yet.
+            assert_eq!(fork.existing().expect("it stays").first, first, "{action}");
+            for path in ["fork", "fork of the fork"] {
+                assert_eq!(demand_kept(&world, path, &own, action).first, first, "{action}: {path}");
+            }
+            let fifth = *inherited.keys().nth(4).expect("there");
+            let next = fork.read(StreamStart::Behind(fifth)).expect("readable").take();
+            let expected = if first == 1 { Ok(Some(6)) } else { Err(Some(ErrorDetail::FellOff)) };
+            let next = next.map(|item| item.map(|item| item.position.number));
+            assert_eq!(next.map_err(|error| error.detail()), expected, "{action}");
+
+            let mut elsewhere = World::new(7, 1);
+            elsewhere.sites[0].clock.set_offset(60_000);
+            elsewhere.start_all().await;
+            copy_streams(&world.tree(1), &elsewhere.tree(0)).await;
+            assert_eq!(demand_kept(&elsewhere, "fork", &own, action).first, first, "{action}: loaded");
+        });
+    }
+}
+
 /// Copies the streams of one tree into another, as `dump` and `load` do.
 async fn copy_streams(from: &Tree, to: &Tree) {
     let mut export = from.export_streams().expect("readable");

@@ -44,16 +44,26 @@ pub(super) struct Moved {
 pub(super) struct Seen {
     pub(super) epochs: u64,
     pub(super) seed: SeedNumber,
-    pub(super) removals: u64,
+    pub(super) removals: Removals,
+}
+
+/// The number of times that items or epochs of any stream were removed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Removals {
+    all: u64,
+    /// Those that other sites made. This site spares the items of every fork that it has.
+    foreign: u64,
 }
 
 impl Seen {
     /// Returns whether `chain`, which was read at these counters, is still valid.
     pub(super) fn is_current(self, now: Self, chain: &Chain) -> bool {
         // Inherited items can belong to other streams, so a removal in any stream counts.
-        let inheritance = chain.inheritance.as_ref();
-        let is_intact =
-            inheritance.is_none_or(|inheritance| inheritance.has_arrived && self.removals == now.removals);
+        let is_intact = chain.inheritance.as_ref().is_none_or(|inheritance| {
+            inheritance.has_arrived
+                && self.removals.foreign == now.removals.foreign
+                && (self.removals.all == now.removals.all || !inheritance.is_after_failover)
+        });
         self.epochs == now.epochs && self.seed == now.seed && is_intact
     }
 }
@@ -99,6 +109,8 @@ pub(in crate::tree) struct Streams {
     is_watched: AtomicBool,
     /// The number of range deletes that were applied to streams.
     removals: AtomicU64,
+    /// The number of those that came from other sites.
+    foreign_removals: AtomicU64,
     /// Streams that can expire.
     pub(super) expiring: Mutex<BTreeSet<Arc<str>>>,
     rules: Vec<StreamRule>,
@@ -132,6 +144,7 @@ impl Streams {
             is_used: AtomicBool::new(false),
             is_watched: AtomicBool::new(false),
             removals: AtomicU64::new(0),
+            foreign_removals: AtomicU64::new(0),
             expiring: Mutex::default(),
             rules: config.limits.stream_rules.clone(),
             touched: Mutex::default(),
@@ -195,14 +208,17 @@ impl Streams {
         !self.is_watched.load(Ordering::Acquire) && !self.is_watched.swap(true, Ordering::AcqRel)
     }
 
-    /// Returns a counter that rises whenever items or epochs of any stream are removed.
-    pub(super) fn removals(&self) -> u64 {
-        self.removals.load(Ordering::Acquire)
+    pub(super) fn removals(&self) -> Removals {
+        Removals {
+            all: self.removals.load(Ordering::Acquire),
+            foreign: self.foreign_removals.load(Ordering::Acquire),
+        }
     }
 
     /// Makes the streams with inherited items look for gaps again.
-    pub(super) fn count_removal(&self) {
+    pub(super) fn count_removal(&self, is_own: bool) {
         self.removals.fetch_add(1, Ordering::AcqRel);
+        self.foreign_removals.fetch_add(u64::from(!is_own), Ordering::AcqRel);
     }
 
     /// Records the total size of all streams.
@@ -227,7 +243,7 @@ impl Streams {
                 continue;
             };
             if record.kind == Kind::DeleteRange {
-                self.count_removal();
+                self.count_removal(is_own);
                 continue;
             }
             // A fork key changes the chain too, because it determines whether a deleted stream is kept.

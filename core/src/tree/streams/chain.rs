@@ -17,8 +17,8 @@ use super::failover::{Failover, Inheritance, Lineages, oldest_unsealed};
 use super::handle::StreamOptions;
 use super::keys;
 use super::position::{StreamEpoch, StreamPosition};
-use super::records::{EpochRecord, ForkRecord, StreamState};
-use crate::id::{Hlc, OriginTag, Version};
+use super::records::{EpochRecord, ForkRecord, StreamState, WriteRecord};
+use crate::id::Version;
 
 /// An epoch as its keys describe it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,15 +40,12 @@ pub(super) struct Epoch {
 
 impl Epoch {
     pub(super) fn new(id: StreamEpoch, record: EpochRecord, state: &StreamState) -> Self {
-        let inherited = record.inherited.iter();
-        let inherited =
-            inherited.map(|write| Version { hlc: Hlc::new(write.hlc), origin: OriginTag::new(write.origin) });
         Self {
             id,
             options: record.options(),
             continues: record.continues(),
             failover: record.failover.as_ref().and_then(Failover::of),
-            inherited: inherited.collect(),
+            inherited: record.inherited.iter().map(WriteRecord::version).collect(),
             home: record.home,
             fork: record.fork,
             sealed: record.sealed,
@@ -99,7 +96,7 @@ pub(super) struct Chain {
     pub(super) is_kept: bool,
     /// The last failover of the stream.
     pub(super) failover: Option<Failover>,
-    /// The items that a former home can still remove.
+    /// The items that a site can still remove without knowing that this stream needs them.
     pub(super) inheritance: Option<Inheritance>,
 }
 
@@ -227,6 +224,7 @@ fn shared(root: &Epoch) -> Vec<Stretch> {
 mod tests {
     use super::super::records::SharedRecord;
     use super::*;
+    use crate::id::Hlc;
 
     fn id(begun: u64, site: u32) -> StreamEpoch {
         StreamEpoch { begun: Hlc::new(begun), site }

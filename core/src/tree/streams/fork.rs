@@ -152,11 +152,16 @@ impl Stream {
         let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
         let epoch = self.tree.new_epoch().await?;
-        // A former home of this stream does not know of the fork, so it may remove the shared items.
-        let inherited =
-            chain.inheritance.as_ref().map_or_else(Vec::new, |_| self.writes_up_to(&chain, leaving.last));
+        let newest = self.writes_up_to(&chain, leaving.last);
+        let (inherited, writes) = if chain.inheritance.as_ref().is_some_and(|it| it.is_after_failover) {
+            // A former home of this stream does not know of the fork, so it may remove the shared items.
+            (newest, Vec::new())
+        } else {
+            // So may a site that takes this stream over before it hears of the fork.
+            (Vec::new(), if self.has_received(&shared, first) { newest } else { Vec::new() })
+        };
         let can_end = can_expire(&options);
-        let begun = Begun { epoch, options, first, leaving, shared, inherited };
+        let begun = Begun { epoch, options, first, leaving, shared, inherited, writes };
         let (mutations, last) = self.fork_mutations(target, fork, begun)?;
         self.tree.check_mutations(&mutations)?;
         let source_state = keys::of_part(self.path(), now.epoch, Part::State).into();
@@ -233,6 +238,16 @@ impl Stream {
         parts.collect()
     }
 
+    /// Returns whether the shared items from `first` on have reached this site. They may be missing during a `load`, and
+    /// in an eventual tree.
+    fn has_received(&self, shared: &[SharedRecord], first: u64) -> bool {
+        let has_last = |part: &SharedRecord| {
+            part.epoch()
+                .is_some_and(|epoch| self.tree.get(keys::of_item(&part.path, epoch, part.last)).is_some())
+        };
+        shared.iter().filter(|part| part.last > part.after && part.last >= first).all(has_last)
+    }
+
     /// Keeps the shared epochs within [`MAX_FORK_ANCESTORS`] streams. Fails if more streams than that contribute items.
     fn within_limit(&self, mut shared: Vec<SharedRecord>) -> Result<Vec<SharedRecord>, Error> {
         let count =
@@ -261,7 +276,7 @@ impl Stream {
         fork: &Fork,
         begun: Begun,
     ) -> Result<(Vec<Mutation>, u64), Error> {
-        let Begun { epoch, options, first, leaving, shared, inherited } = begun;
+        let Begun { epoch, options, first, leaving, shared, inherited, writes } = begun;
         let items: Vec<&[u8]> = leaving.rest.iter().chain(&fork.items).map(|item| &item[..]).collect();
         if items.len() + shared.len() + 2 > MAX_BATCH_OPERATIONS {
             let said =
@@ -284,8 +299,14 @@ impl Stream {
         let mut record = EpochRecord::new(self.tree.identity().cluster.as_str(), None, options);
         (record.inherited, record.sealed) = (inherited, self.tree.sealed_for_new_stream());
         let Leaving { behind, part, last: shared_last, .. } = leaving;
-        record.fork =
-            Some(ForkRecord { source: self.path().to_owned(), behind, part, last: shared_last, shared });
+        record.fork = Some(ForkRecord {
+            source: self.path().to_owned(),
+            behind,
+            part,
+            last: shared_last,
+            shared,
+            writes,
+        });
         mutations.push(Mutation::set(keys::of_part(path, epoch, Part::Record), write(&record)));
         Ok((mutations, last))
     }
@@ -363,4 +384,5 @@ struct Begun {
     leaving: Leaving,
     shared: Vec<SharedRecord>,
     inherited: Vec<WriteRecord>,
+    writes: Vec<WriteRecord>,
 }

@@ -8,10 +8,11 @@ use super::chain::{Chain, Epoch, Stretch};
 use super::expiring::can_expire;
 use super::fork::ForkedFrom;
 use super::keys::{self, MAX_PATH_BYTES, Part};
-use super::position::StreamPosition;
+use super::position::{StreamEpoch, StreamPosition};
 use super::records::{EpochRecord, StreamState, read};
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
+use crate::tree::store::{Row, State};
 
 /// A handle to a stream: an append-only sequence of numbered items under a path. Cheap to clone.
 ///
@@ -121,19 +122,17 @@ impl Tree {
 
     /// Reads the current epochs of a path. `gap` is a number at which a reader found no item.
     fn chain_of(&self, path: &str, gap: u64) -> Result<Chain, Error> {
-        let (prefix, mut after, mut epochs) = (keys::of_path(path), None, Vec::new());
+        let mut epochs = Vec::new();
         let has_all_keys = self.0.seeds.whole().is_some_and(|whole| whole.is_all());
         self.0.applied.settle();
         let state = self.0.applied.read();
-        while let Some(row) = state.scan(&prefix, after.as_deref(), (1, usize::MAX), 0).0.pop() {
-            let Some((_, id, rest)) = keys::parse(&row.key) else { break };
-            if rest == [Part::Record as u8] {
+        for (id, row) in epoch_rows(&state, path) {
+            if keys::parse(&row.key).is_some_and(|(.., rest)| rest == [Part::Record as u8]) {
                 let record: EpochRecord = read(path, &row.value)?;
                 let found = state.get(&keys::of_part(path, id, Part::State), || 0);
                 let now = found.map(|found| read::<StreamState>(path, &found.value)).transpose()?;
                 epochs.push(Epoch::new(id, record, &now.unwrap_or_default()));
             }
-            after = Some([&prefix[..], &id.to_bytes(), &[u8::MAX]].concat());
         }
         let mut chain = Chain::of(&epochs);
         chain.skip_removed(path, &epochs, &state, has_all_keys, gap);
@@ -144,6 +143,17 @@ impl Tree {
             });
         Ok(chain)
     }
+}
+
+/// Returns each epoch that has keys at `path`, with its first row. That is the epoch's record, if it has one.
+pub(super) fn epoch_rows(state: &State, path: &str) -> impl Iterator<Item = (StreamEpoch, Row)> {
+    let (prefix, mut after) = (keys::of_path(path), None::<Vec<u8>>);
+    std::iter::from_fn(move || {
+        let row = state.scan(&prefix, after.as_deref(), (1, usize::MAX), 0).0.pop()?;
+        let (_, epoch, _) = keys::parse(&row.key)?;
+        after = Some([&prefix[..], &epoch.to_bytes(), &[u8::MAX]].concat());
+        Some((epoch, row))
+    })
 }
 
 impl Stream {

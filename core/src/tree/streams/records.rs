@@ -6,6 +6,7 @@ use prost::Message;
 use super::handle::StreamOptions;
 use super::position::{StreamEpoch, StreamPosition};
 use crate::error::{Error, ErrorKind};
+use crate::id::{Hlc, OriginTag, Version};
 
 /// The version of all values.
 const VERSION: u8 = 1;
@@ -65,6 +66,12 @@ pub(super) struct WriteRecord {
     pub(super) hlc: u64,
 }
 
+impl WriteRecord {
+    pub(super) fn version(&self) -> Version {
+        Version { hlc: Hlc::new(self.hlc), origin: OriginTag::new(self.origin) }
+    }
+}
+
 /// The source of a fork.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub(super) struct ForkRecord {
@@ -83,6 +90,10 @@ pub(super) struct ForkRecord {
     /// The epochs that contain the shared items, in order.
     #[prost(message, repeated, tag = "5")]
     pub(super) shared: Vec<SharedRecord>,
+    /// The newest write of each origin among the shared items. Empty if the epoch lists inherited writes instead, or if
+    /// the fork's creator lacked some of the items.
+    #[prost(message, repeated, tag = "6")]
+    pub(super) writes: Vec<WriteRecord>,
 }
 
 /// The items that a fork shares with an epoch of another stream: the numbers greater than `after`, up to `last`.

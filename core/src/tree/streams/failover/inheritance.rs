@@ -3,23 +3,26 @@
 //! Those removals are ordinary range deletes, and every site applies them. The heir's state does not mention them, so
 //! each site works out for itself where the stream now starts. An inherited item that is missing was removed, provided
 //! that this site has received all writes that the heir inherited. Otherwise the item may still be on its way.
+//!
+//! The same rule applies to the items that a fork shares. If the fork was made on a former home, the heir did not know
+//! of it, and may have trimmed or deleted its source.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
 use crate::id::{Hlc, OriginTag, Version};
 use crate::tree::store::State;
 use crate::tree::streams::chain::{Chain, Epoch, Stretch};
-use crate::tree::streams::handle::Stream;
+use crate::tree::streams::handle::{Stream, epoch_rows};
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
-use crate::tree::streams::records::{HoldRecord, WriteRecord, read};
+use crate::tree::streams::records::{HoldRecord, StreamState, WriteRecord, read};
 use crate::tree::streams::removing::FEW_FORKS;
 
 /// How many items before the last one of an epoch are always checked.
 const PROBED_AT_THE_END: u64 = 64;
 
-/// The part of a stream that a former home can remove. A fork of such a stream inherits too.
+/// The part of a stream that another site can remove: the items from before a failover, or those that a fork shares.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::tree::streams) struct Inheritance {
     /// The number of the last inherited item.
@@ -28,17 +31,22 @@ pub(in crate::tree::streams) struct Inheritance {
     writes: Vec<Version>,
     /// Whether this site has received those writes.
     pub(in crate::tree::streams) has_arrived: bool,
+    /// Whether the items precede a failover. If not, they belong to an ordinary fork. Those are common and almost never
+    /// lose items, so they are checked with less effort.
+    pub(in crate::tree::streams) is_after_failover: bool,
 }
 
 impl Inheritance {
     /// Returns the inheritance of an epoch that a failover or a fork began.
     pub(in crate::tree::streams) fn of(heir: &Epoch) -> Option<Self> {
         let last = heir.continues.map(|from| from.number).or(heir.fork.as_ref().map(|fork| fork.last))?;
-        (!heir.inherited.is_empty()).then(|| Self {
-            last,
-            writes: heir.inherited.clone(),
-            has_arrived: false,
-        })
+        let is_after_failover = !heir.inherited.is_empty();
+        let writes: Vec<Version> = if is_after_failover {
+            heir.inherited.clone()
+        } else {
+            heir.fork.as_ref()?.writes.iter().map(WriteRecord::version).collect()
+        };
+        (!writes.is_empty()).then_some(Self { last, writes, has_arrived: false, is_after_failover })
     }
 }
 
@@ -67,8 +75,14 @@ impl Chain {
             let has = |write: &Version| frontier.get(write.origin) >= write.hlc;
             inheritance.has_arrived = has_all_keys && inheritance.writes.iter().all(has);
             if inheritance.has_arrived {
-                let search =
-                    GapSearch { path, state, epochs, noticed, first: first.max(1), last: inheritance.last };
+                let search = GapSearch {
+                    path,
+                    state,
+                    trimmed: trim_points(&self.stretches, epochs, state),
+                    noticed,
+                    first: first.max(1),
+                    inheritance,
+                };
                 let after_gap = self.stretches.iter().rev().find_map(|stretch| search.after_gap(stretch));
                 let oldest_known = self.stretches.first().map_or(0, |oldest| oldest.after.saturating_add(1));
                 first = first.max(after_gap.unwrap_or(oldest_known));
@@ -103,14 +117,30 @@ impl Chain {
     }
 }
 
-/// A search for the last missing item with a number from `first` to `last`.
+/// Returns the numbers up to which a stream with these stretches and epochs, or one of its sources, was trimmed.
+fn trim_points(stretches: &[Stretch], epochs: &[Epoch], state: &State) -> BTreeSet<u64> {
+    let mut points: BTreeSet<u64> = epochs.iter().map(|epoch| epoch.first.saturating_sub(1)).collect();
+    // Both ends of a stretch are probed anyway.
+    let long = stretches.iter().filter(|it| it.last.is_some_and(|last| last.saturating_sub(it.after) > 2));
+    let sources: BTreeSet<&str> = long.filter_map(|stretch| stretch.path.as_deref()).collect();
+    for source in sources {
+        for (epoch, _) in epoch_rows(state, source) {
+            let found = state.get(&keys::of_part(source, epoch, Part::State), || 0);
+            let now = found.and_then(|found| read::<StreamState>(source, &found.value).ok());
+            points.extend(now.map(|now| now.first.saturating_sub(1)));
+        }
+    }
+    points
+}
+
+/// A search for the last missing item among the inherited ones from `first` on.
 struct GapSearch<'a> {
     path: &'a str,
     state: &'a State,
-    epochs: &'a [Epoch],
+    trimmed: BTreeSet<u64>,
     noticed: u64,
     first: u64,
-    last: u64,
+    inheritance: &'a Inheritance,
 }
 
 impl GapSearch<'_> {
@@ -122,25 +152,26 @@ impl GapSearch<'_> {
     /// end of the highest gap.
     ///
     /// A seed from a restored copy of the former home can remove some of the newest items instead, so those are probed
-    /// too. Any other gap is found by the first reader that reaches it.
+    /// too. An ordinary fork probes only the ends and the trim points. Any other gap is found by the first reader that
+    /// reaches it.
     fn after_gap(&self, stretch: &Stretch) -> Option<u64> {
-        let (from, to) = (self.first.max(stretch.after.saturating_add(1)), self.last.min(stretch.last?));
+        let (from, to) =
+            (self.first.max(stretch.after.saturating_add(1)), self.inheritance.last.min(stretch.last?));
         if from > to {
             return None;
         }
         let is_missing = |number: u64| self.state.get(&stretch.item(self.path, number), || 0).is_none();
-        let owner = stretch.path.as_deref().unwrap_or(self.path);
-        let forks = keys::of_part(owner, stretch.epoch, Part::Fork);
-        let (holds, _) = self.state.scan(&forks, None, (FEW_FORKS, usize::MAX), 0);
-        let after_forks =
-            holds.iter().filter_map(|row| read::<HoldRecord>(owner, &row.value).ok()?.last.checked_add(1));
-        let trimmed = self.epochs.iter().map(|epoch| epoch.first.saturating_sub(1));
-        let last_items = to.saturating_sub(PROBED_AT_THE_END)..=to;
-        let probes = after_forks
-            .chain(trimmed)
-            .chain(last_items)
-            .chain([from, self.noticed])
-            .filter(|number| (from..=to).contains(number));
+        let mut probes = vec![from, to, self.noticed];
+        probes.extend(self.trimmed.range(from..=to));
+        if self.inheritance.is_after_failover {
+            let owner = stretch.path.as_deref().unwrap_or(self.path);
+            let forks = keys::of_part(owner, stretch.epoch, Part::Fork);
+            let (holds, _) = self.state.scan(&forks, None, (FEW_FORKS, usize::MAX), 0);
+            let holds = holds.iter().filter_map(|row| read::<HoldRecord>(owner, &row.value).ok());
+            probes.extend(holds.filter_map(|hold| hold.last.checked_add(1)));
+            probes.extend(to.saturating_sub(PROBED_AT_THE_END)..to);
+        }
+        let probes = probes.into_iter().filter(|number| (from..=to).contains(number));
         let (mut missing, mut present) =
             (probes.filter(|number| is_missing(*number)).max()?, to.saturating_add(1));
         while present - missing > 1 {
@@ -160,7 +191,7 @@ impl Stream {
             inheritance.is_some_and(|inheritance| inheritance.has_arrived && number <= inheritance.last);
         let is_new = is_removed && self.slot.gap.swap(number, Ordering::AcqRel) != number;
         if is_new {
-            self.tree.0.streams.count_removal();
+            self.tree.0.streams.count_removal(false);
         }
         is_new
     }

@@ -187,6 +187,7 @@ impl Stream {
             }
             // No former home removes items from the copy. Its missing items are still to be imported.
             record.inherited.clear();
+            record.fork.iter_mut().for_each(|fork| fork.writes.clear());
         }
         let mut can_end = false;
         if let Some(last) = image.last() {
