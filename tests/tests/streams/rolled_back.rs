@@ -75,6 +75,9 @@ fn copies_that_are_rolled_back_in_turn_count_as_their_originals() {
                 assert_eq!(c.append_left_out().await.expect("appended").len(), 5);
             }
             world.recover().await;
+            let all = c.left_out(usize::MAX).expect("readable");
+            assert_eq!(all.len(), if recovers_twice { 2 } else { 7 });
+            assert_eq!(c.left_out_with_total(1).expect("readable"), (all[..1].to_vec(), all.len()));
             c.append_left_out().await.expect("appended");
             world.recover().await;
             demand_values(&world, &[&inherited, &extra, &of_b]);

@@ -43,6 +43,12 @@ impl Copies {
         (by.epoch == append.items.len() as u64).then(|| positions(original, by.epoch))
     }
 
+    /// Returns the original position of the item at `stored`, if that is one of these copies.
+    pub(super) fn original_of(&self, stored: StreamPosition) -> Option<StreamPosition> {
+        let is_copy = positions(self.first, self.count).contains(&stored);
+        is_copy.then(|| positions(self.original, stored.number - self.first.number).end)
+    }
+
     /// Returns the original positions of the copies that are part of the stream. The others were rolled back in turn.
     pub(super) fn originals_kept(&self, chain: &Chain) -> Range<StreamPosition> {
         let stretch = chain.stretches.iter().find(|stretch| stretch.epoch == self.first.epoch);

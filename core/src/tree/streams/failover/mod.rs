@@ -11,6 +11,7 @@ mod copies;
 mod inheritance;
 mod late;
 mod lineage;
+mod position_set;
 mod rank;
 mod rolled_back;
 mod takeover;

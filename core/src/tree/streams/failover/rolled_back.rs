@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::copies::{Copies, positions};
 use super::late::LateRecords;
+use super::position_set::PositionSet;
 use crate::error::{Error, ErrorKind};
 use crate::tree::streams::append::{Appended, Creates};
 use crate::tree::streams::chain::Chain;
@@ -57,10 +58,9 @@ impl Stream {
     #[doc(hidden)]
     pub fn left_out_with_total(&self, limit: usize) -> Result<(Vec<StreamItem>, usize), Error> {
         let late = LateRecords::of(self);
-        let pending = self.pending_items(&late)?;
-        let items =
-            pending.values().take(limit).filter_map(|stored| self.stored_item(&late, *stored).transpose());
-        Ok((items.collect::<Result<_, _>>()?, pending.len()))
+        let (pending, total) = self.pending_items(&late, limit)?;
+        let items = pending.values().filter_map(|stored| self.stored_item(&late, *stored).transpose());
+        Ok((items.collect::<Result<_, _>>()?, total))
     }
 
     /// Appends the [rolled-back items](Self::left_out) again, in their original order, and returns their new positions.
@@ -85,7 +85,7 @@ impl Stream {
 
     async fn copy_all(&self) -> Result<Vec<StreamPosition>, Error> {
         let late = LateRecords::of(self);
-        let (mut pending, mut appended) = (self.pending_items(&late)?, Vec::new());
+        let (mut pending, mut appended) = (self.pending_items(&late, usize::MAX)?.0, Vec::new());
         while !pending.is_empty() {
             let copied = self.copy_some(&late, &mut pending).await.map_err(|error| {
                 let (done, left) = (appended.len(), pending.len());
@@ -96,31 +96,37 @@ impl Stream {
         Ok(appended)
     }
 
-    fn pending_items(&self, late: &LateRecords) -> Result<PendingItems, Error> {
+    /// Returns the first `limit` pending items, and the number of all. The others are only counted.
+    fn pending_items(&self, late: &LateRecords, limit: usize) -> Result<(PendingItems, usize), Error> {
         let (path, chain) = (self.path(), late.chain(self)?);
-        let mut originals = BTreeMap::new();
+        // The originals that have a copy in the stream, or that were counted already.
+        let (mut handled, mut copies_at) = (PositionSet::default(), BTreeMap::new());
+        for copies in self.copies(&chain, late)? {
+            handled.insert(copies.originals_kept(&chain));
+            copies_at.insert(copies.first, copies);
+        }
+        let (mut pending, mut total) = (PendingItems::new(), 0);
         for epoch in chain.known.iter().copied().filter(|epoch| !chain.gone.contains(epoch)) {
             let stretch = chain.stretches.iter().find(|stretch| stretch.epoch == epoch);
             let Some(after) = stretch.map_or(Some(0), |stretch| stretch.last) else { continue };
             let items = keys::of_part(path, epoch, Part::Item);
             for row in late.rows(self, &items, Some(keys::of_item(path, epoch, after))) {
                 let number = row.key[items.len()..].try_into().map_or(0, u64::from_be_bytes);
-                originals.insert(StreamPosition { epoch, number }, StreamPosition { epoch, number });
+                let stored = StreamPosition { epoch, number };
+                let nearest = copies_at.range(..=stored).next_back();
+                let original = nearest.and_then(|(_, copies)| copies.original_of(stored)).unwrap_or(stored);
+                if chain.has_item(original) || handled.contains(original) {
+                    continue;
+                }
+                handled.insert(positions(original, 1));
+                total += 1;
+                pending.insert(original, stored);
+                if pending.len() > limit {
+                    pending.pop_last();
+                }
             }
         }
-        let copies = self.copies(&chain, late)?;
-        for copies in &copies {
-            for (stored, original) in originals.range_mut(positions(copies.first, copies.count)) {
-                let number = copies.original.number.saturating_add(stored.number - copies.first.number);
-                *original = StreamPosition { number, ..copies.original };
-            }
-        }
-        let mut pending = PendingItems::new();
-        for (stored, original) in originals.into_iter().filter(|(_, original)| !chain.has_item(*original)) {
-            pending.entry(original).or_insert(stored);
-        }
-        remove_copied(&mut pending, &copies, &chain);
-        Ok(pending)
+        Ok((pending, total))
     }
 
     fn stored_item(&self, late: &LateRecords, position: StreamPosition) -> Result<Option<StreamItem>, Error> {
