@@ -1,8 +1,10 @@
 //! Each rolled-back item is appended again exactly once.
 
+use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire::{Append, Bytes, StreamOptions};
+use tidewire::{Append, Bytes, MemoryBound, StreamOptions};
 use tidewire_tests::{Items, World, forgetful, seeds, stream_items, virtual_time};
 use tokio::time::{sleep, timeout};
 
@@ -178,4 +180,30 @@ fn items_that_return_as_dead_letters_are_listed_appended_once_and_settled() {
             demand_values(&world, &[&inherited, &of_heir, &extra]);
         });
     }
+}
+
+#[test]
+fn a_late_trim_is_applied_while_memory_is_full_and_late_items_are_kept() {
+    thread_local!(static USED: Cell<u64> = const { Cell::new(0) });
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &forgetful());
+        let memory = Arc::new(MemoryBound::new(1 << 30, || Some(USED.get())));
+        world.sites[1].limit(|limits| limits.memory = memory.clone());
+        let (world, _) = with_a_lost_home(world).await;
+        world.tree(0).stream("s").trim(4).await.expect("trimmed");
+        let extra = append(&world.tree(0).stream("other"), "extra", 2).await;
+        readmit_late(&world).await;
+        let heir = world.tree(1);
+        let before = heir.dead_letters().len();
+        USED.set(1 << 30);
+        memory.look();
+
+        assert_eq!(heir.stream("s").append_left_out().await.expect("a trim needs no memory"), []);
+        assert_eq!(heir.stream("s").existing().expect("it stays").first, 4);
+        let left = heir.dead_letters().len();
+        assert!(left < before && left >= extra.len(), "{left} of {before} dead letters are left");
+        let refused = heir.stream("other").append_left_out().await.expect_err("items need memory");
+        assert!(refused.to_string().contains("memory is full"), "{refused}");
+        assert_eq!(heir.dead_letters().len(), left);
+    });
 }

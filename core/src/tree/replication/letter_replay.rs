@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::dead_letters::check_letter;
 use crate::causal::VersionVector;
-use crate::dead_letters::{Fate, Letter};
+use crate::dead_letters::{Fate, Letter, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
@@ -61,12 +61,8 @@ impl Tree {
         // reader about it.
         let may_be_reaped =
             letter.parsed().any(|record| record.kind != Kind::Set || record.deadline_ms.is_some());
-        let seeds = self.0.seeds.clone();
-        self.0.tasks.blocking(move || seeds.count_replay(may_be_reaped)).await??;
-        letters.settle(dot, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
         let (records, origin) = (letter.parsed().count() as u64, letter.origin);
-        let tree = self.clone();
-        self.before_next_round(Box::new(move || tree.show_letters(&[letter]))).await;
+        self.replay_checked(letters, vec![letter], may_be_reaped).await?;
         tracing::info!(
             tree = %self.0.identity.tree,
             %origin,
@@ -84,9 +80,32 @@ impl Tree {
                 Error::new(ErrorKind::Conflict, said)
             },
         )?;
-        if letter.parsed().any(|record| self.needs_memory(&record)) {
-            self.check_memory(letter.bytes.len() as u64)?;
+        self.check_memory_for(std::slice::from_ref(letter))
+    }
+
+    /// Fails if memory is full and one of the dead letters would add a value.
+    pub(super) fn check_memory_for(&self, letters: &[Letter]) -> Result<(), Error> {
+        if letters.iter().flat_map(Letter::parsed).any(|record| self.needs_memory(&record)) {
+            self.check_memory(letters.iter().map(|letter| letter.bytes.len() as u64).sum())?;
         }
+        Ok(())
+    }
+
+    /// Stores that `checked` were replayed, and then makes them visible together. `restarts_readers` makes the change
+    /// readers that are closed now start over.
+    ///
+    /// The caller must hold the turn of `letters`, and the lock that keeps out snapshots and seeds.
+    pub(super) async fn replay_checked(
+        &self,
+        letters: &TreeLetters,
+        checked: Vec<Letter>,
+        restarts_readers: bool,
+    ) -> Result<(), Error> {
+        let seeds = self.0.seeds.clone();
+        self.0.tasks.blocking(move || seeds.count_replay(restarts_readers)).await??;
+        letters.settle_all(&checked, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
+        let tree = self.clone();
+        self.before_next_round(Box::new(move || tree.show_letters(&checked))).await;
         Ok(())
     }
 

@@ -44,15 +44,11 @@ impl Tree {
             self.0.applied.moved.modify(|(_, count)| *count += 1);
         }
         if replayed > 0 {
-            self.check_memory(wanted.iter().map(|letter| letter.bytes.len() as u64).sum())?;
-            // As for a single replay, a snapshot or seed in progress must not see part of it.
+            // All or none: a trim that was applied ahead of its items could be reaped before they are replayed.
+            self.check_memory_for(&wanted)?;
             let _still = self.0.snapshots.writing.lock().await;
             // Change readers do not see the keys of streams, so they need not start over.
-            let seeds = self.0.seeds.clone();
-            self.0.tasks.blocking(move || seeds.count_replay(false)).await??;
-            letters.settle_all(&wanted, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
-            let tree = self.clone();
-            self.before_next_round(Box::new(move || tree.show_letters(&wanted))).await;
+            self.replay_checked(letters, wanted, false).await?;
         }
         tracing::info!(tree = %self.0.identity.tree, replayed, dropped, "settled the dead letters of a stream");
         Ok(())
