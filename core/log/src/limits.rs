@@ -285,6 +285,19 @@ impl MemoryBound {
         self.reserved.fetch_sub(bytes, Ordering::Relaxed);
     }
 
+    /// Accounts for `bytes` that a cache has grown by, and returns how many bytes are left below the limit.
+    #[doc(hidden)]
+    pub fn room_after(&self, bytes: u64) -> u64 {
+        if self.most == 0 {
+            return u64::MAX;
+        }
+        if self.taken.fetch_add(bytes, Ordering::Relaxed) + bytes >= MEMORY_LOOK_BYTES {
+            self.look();
+        }
+        let used = self.used.load(Ordering::Relaxed).saturating_add(self.reserved.load(Ordering::Relaxed));
+        self.most.saturating_sub(used)
+    }
+
     /// Accounts for `bytes` of new records. Returns a message with the reason and the remedy if memory is full, and
     /// `None` otherwise.
     pub fn refuses(&self, bytes: u64) -> Option<String> {

@@ -31,6 +31,11 @@ const FETCH_BYTES: usize = 16 * 1024;
 const FETCHED_BYTES: usize = 8 * 1024 * 1024;
 /// The memory above which a reader forgets the oldest keys. It holds about 200,000 short keys.
 const MEMORY_BYTES: usize = 32 * 1024 * 1024;
+/// The memory that a reader may keep even if the process has none left.
+const LEAST_MEMORY_BYTES: usize = 256 * 1024;
+/// A reader keeps at most one in this many of the bytes that are left below the memory limit. Several readers, each
+/// with three times its share while it rereads the log, then still leave room for writes.
+const ROOM_DIVISOR: u64 = 16;
 /// The minimum time between two [`ConflictEvent::Resolved`] events.
 const MARK_EVERY: Duration = Duration::from_millis(500);
 
@@ -89,6 +94,8 @@ pub struct Conflicts {
     from: Cursor,
     finder: ConflictFinder,
     memory_bytes: usize,
+    /// The size of `finder` when it was last reported to the memory limit.
+    reported_bytes: usize,
     /// The writes of the last batch.
     writes: Vec<LoggedWrite>,
     /// Set while `writes` wait for forgotten keys: those keys, and the position at which the search continues.
@@ -147,6 +154,7 @@ impl Tree {
             },
             finder: ConflictFinder::new(self.0.identity.origin()),
             memory_bytes: MEMORY_BYTES,
+            reported_bytes: 0,
             writes: Vec::new(),
             recalling: None,
             found: VecDeque::new(),
@@ -203,6 +211,7 @@ impl Conflicts {
     /// - `Conflict` if the start position belongs to another log or is past the end of this one.
     /// - `NotFound` if the tree was deleted.
     /// - `TooLarge` if a range delete conflicted with more keys than a reader can hold.
+    /// - `Unavailable` if such keys do not fit below the memory limit of the process.
     /// - A storage error if the log cannot be read.
     pub async fn next(&mut self) -> Result<ConflictEvent, Error> {
         if let Err(error @ FeedError::Foreign { .. }) = self.tree.check_cursor(self.from) {
@@ -225,7 +234,8 @@ impl Conflicts {
     async fn read_on(&mut self) -> Result<Option<ConflictEvent>, Error> {
         let (cursor, shown) = (self.reader.cursor(), self.tree.0.applied.shown());
         (self.writes, self.older_losers) = (Vec::new(), OlderLosers::default());
-        self.finder.shrink(self.memory_bytes, cursor.lsn);
+        let share = usize::try_from(self.room() / ROOM_DIVISOR).unwrap_or(usize::MAX);
+        self.finder.shrink(self.memory_bytes.min(share.max(LEAST_MEMORY_BYTES)), cursor.lsn);
         let needs_mark = cursor.lsn >= shown.next_lsn && self.marked.is_none_or(|(lsn, _)| lsn < cursor.lsn);
         let mark_at = self.marked.map_or_else(Instant::now, |(_, at)| at + MARK_EVERY);
         let batch = tokio::select! {
@@ -249,6 +259,12 @@ impl Conflicts {
         }
         tokio::task::yield_now().await;
         Ok(None)
+    }
+
+    /// Reports the reader's growth to the memory limit, and returns the number of bytes that are left below it.
+    fn room(&mut self) -> u64 {
+        let before = std::mem::replace(&mut self.reported_bytes, self.finder.bytes());
+        self.tree.0.limits.memory.room_after(self.reported_bytes.saturating_sub(before) as u64)
     }
 
     fn examine(&mut self, batch: &Batch) {
@@ -293,6 +309,13 @@ impl Conflicts {
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
         *next = batch.map_or(from.next(), |batch| batch.end().lsn);
+        // Recalled keys cannot be forgotten yet. Only a range delete needs this many.
+        if self.room() == 0 && self.finder.bytes() > self.memory_bytes / 2 {
+            return Err(Error::memory_full(
+                "memory is full, so the conflicts of a large range delete cannot be listed; raise \
+                 limits.max_memory_bytes, or start from now to skip it",
+            ));
+        }
         tokio::task::yield_now().await;
         Ok(())
     }

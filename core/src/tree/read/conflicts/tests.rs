@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 use crate::contract::ApplyTarget;
 use crate::disk::MemDisk;
 use crate::id::OriginTag;
+use crate::limits::MemoryBound;
 use crate::random::Random;
 use crate::record::{Kind, ReadyGroup};
 use crate::testing::Seeds;
@@ -24,7 +26,11 @@ struct Replica {
 
 impl Replica {
     async fn new(name: &'static str, seed: u64) -> Self {
-        let (mut site, disk) = (Site::new(name, seed), MemDisk::new());
+        Self::of(Site::new(name, seed)).await
+    }
+
+    async fn of(mut site: Site) -> Self {
+        let disk = MemDisk::new();
         site.limits.snapshot_log_bytes = u64::MAX;
         site.limits.snapshot_bytes_per_second = 0;
         let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
@@ -134,6 +140,38 @@ async fn a_loser_is_shown_although_the_winner_was_trimmed() {
     assert!(b.tree.bounds().first > Lsn::ZERO);
     b.receive(&a.tree, 9).await;
     assert_eq!(outcomes(&read_all(overtaken).await), [(Bytes::from("k"), lost, won)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_keeps_fewer_keys_when_memory_is_short() {
+    static USED: AtomicU64 = AtomicU64::new(0);
+    let memory = Arc::new(MemoryBound::new(1 << 30, || Some(USED.load(Ordering::Relaxed))));
+    let mut site = Site::new("b", 2);
+    site.limits.memory = memory.clone();
+    let (a, mut b) = (Replica::new("a", 1).await, Replica::of(site).await);
+    for number in 0..100 {
+        b.tree.put(format!("{number:03000}"), "v").await.expect("put");
+    }
+    a.tree.delete_range("0", "1").await.expect("deleted");
+    b.receive(&a.tree, 9).await;
+    // Reads to the end, and returns the number of conflicts and whether the reader keeps more than the minimum.
+    let read = async |mut reader: Conflicts| {
+        let mut count = 0;
+        while let ConflictEvent::Conflict(_) = reader.next().await? {
+            count += 1;
+        }
+        Ok::<_, Error>((count, reader.finder.bytes() > LEAST_MEMORY_BYTES))
+    };
+    assert_eq!(read(b.tree.conflicts(Start::Beginning)).await.expect("readable"), (100, true));
+
+    USED.store(1 << 30, Ordering::Relaxed);
+    memory.look();
+    let in_steps = |memory_bytes| {
+        let reader = b.tree.feed_in_steps(b.tree.cursor_at(Lsn::ZERO), 200);
+        Conflicts { memory_bytes, reader, ..b.tree.conflicts(Start::Beginning) }
+    };
+    assert_eq!(read(in_steps(MEMORY_BYTES)).await.expect("readable"), (100, false));
+    assert!(read(in_steps(LEAST_MEMORY_BYTES)).await.is_err_and(|error| error.is_memory_full()));
 }
 
 /// A write of the model.
