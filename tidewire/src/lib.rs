@@ -73,6 +73,7 @@ mod local;
 mod log_lines;
 mod memory;
 pub mod plugin;
+mod record_text;
 pub mod retirement;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod serve;

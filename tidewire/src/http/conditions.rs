@@ -13,7 +13,6 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 use super::failure::invalid;
 use super::json::{bytes_of, tag_text};
 use super::keys::text_of;
-use super::path::check_key;
 
 /// The entity tag of a value: its version.
 pub(super) fn tag_of(tree: &Tree, version: Version) -> HeaderValue {
@@ -145,7 +144,7 @@ impl ConditionJson {
     pub(super) fn check(self) -> Result<(Bytes, Condition), Error> {
         let key = bytes_of("key", self.key, self.key_base64)?;
         let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
-        check_key(&key)?;
+        Tree::check_key(&key)?;
         let value = bytes_of("value", self.value, self.value_base64)?;
         let condition = match (self.absent, self.etag, value) {
             (Some(true), None, None) => Condition::Absent,

@@ -20,6 +20,7 @@ use tidewire_core::id::Version;
 use tidewire_core::tree::{Change, Page, ReadPosition, Tree};
 
 use super::failure::invalid;
+use crate::record_text::version_text;
 
 /// An answer in JSON.
 pub(super) fn json_answer(value: &impl Serialize) -> Response {
@@ -33,12 +34,6 @@ pub(super) fn json_body(body: impl Into<Body>) -> Response {
 
 fn written(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("plain data with text for keys always serializes")
-}
-
-/// A version as clients see it: `<hlc>@<origin>`.
-pub(super) fn version_text(tree: &Tree, version: Version) -> String {
-    let tag = tag_text(tree, version);
-    tag[1..tag.len() - 1].to_owned()
 }
 
 /// The tag of a version: its text in quotes. Each answer to a write has both, so it is put together without formatting.

@@ -6,7 +6,7 @@
 use axum::http::Method;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::limits::MAX_KEY_BYTES;
+use tidewire_core::tree::Tree;
 
 use super::admin::AdminResource;
 use super::failure::invalid;
@@ -117,7 +117,7 @@ impl Resource {
             _ if rest.starts_with("readers/") => Ok(Self::Reader(tree, named(&rest["readers/".len()..])?)),
             _ => {
                 let key = percent_decode(rest.strip_prefix("keys/").ok_or_else(nothing)?)?;
-                check_key(&key)?;
+                Tree::check_key(&key)?;
                 Ok(Self::Key(tree, key.into()))
             }
         }
@@ -186,18 +186,6 @@ fn stream_path(path: &str) -> Result<String, Error> {
     String::from_utf8(percent_decode(path)?).map_err(|_| invalid("the path of a stream must be valid UTF-8"))
 }
 
-/// Checks a key before anything is read or waited for.
-pub(super) fn check_key(key: &[u8]) -> Result<(), Error> {
-    if key.is_empty() {
-        return Err(invalid("a key must have at least one byte"));
-    }
-    if key.len() > MAX_KEY_BYTES {
-        let said = format!("a key of {} bytes is over the limit of {MAX_KEY_BYTES} bytes", key.len());
-        return Err(Error::new(ErrorKind::TooLarge, said));
-    }
-    Ok(())
-}
-
 /// Decodes percent-encoded bytes; everything else stands for itself.
 ///
 /// # Errors
@@ -222,6 +210,8 @@ pub(super) fn percent_decode(text: &str) -> Result<Vec<u8>, Error> {
 
 #[cfg(test)]
 mod tests {
+    use tidewire_core::limits::MAX_KEY_BYTES;
+
     use super::*;
 
     fn key(path: &str) -> Vec<u8> {

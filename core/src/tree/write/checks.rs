@@ -28,7 +28,7 @@ impl Tree {
         for mutation in mutations {
             let mutation = mutation.borrow();
             sets |= mutation.kind == Kind::Set;
-            self.check_key(&mutation.key)?;
+            Self::check_key(&mutation.key)?;
             self.check_interest(mutation)?;
             let bytes = mutation.record_bytes();
             total += bytes;
@@ -83,7 +83,12 @@ impl Tree {
         Err(Error::new(ErrorKind::Invalid, said))
     }
 
-    pub(crate) fn check_key(&self, key: &[u8]) -> Result<(), Error> {
+    /// Checks the length of a key.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the key is empty, and `TooLarge` if it is too long.
+    #[doc(hidden)]
+    pub fn check_key(key: &[u8]) -> Result<(), Error> {
         if key.is_empty() {
             return Err(Error::new(ErrorKind::Invalid, "a key must have at least one byte"));
         }

@@ -96,7 +96,7 @@ impl Tree {
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
         for (key, _) in &conditions {
-            self.check_key(key)?;
+            Self::check_key(key)?;
             self.check_interest(&Mutation::delete(key.clone()))?;
         }
         self.check_write(&mutations)?;

@@ -21,8 +21,8 @@ impl Tree {
     ///   are written during the call are not counted.
     pub async fn delete_range(&self, from: impl Into<Bytes>, to: impl Into<Bytes>) -> Result<Version, Error> {
         let (from, to) = (from.into(), to.into());
-        self.check_key(&from)?;
-        self.check_key(&to)?;
+        Self::check_key(&from)?;
+        Self::check_key(&to)?;
         if from >= to {
             return Err(Error::new(
                 ErrorKind::Invalid,

@@ -8,13 +8,13 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::record::Kind;
 use tidewire_core::sink::DeadLetter;
 use tidewire_core::tree::Tree;
 
 use super::resend::dot_text;
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
+use crate::record_text::op_name;
 
 impl Cluster {
     pub(in crate::cluster) async fn carry_out_sink_letters(
@@ -68,15 +68,9 @@ fn letter_json(tree: Option<&Tree>, letter: &DeadLetter) -> Value {
     let dot = dot_text(tree, letter);
     let origin = dot.split('/').next().unwrap_or_default();
     let (key, key_base64) = text_or_base64(&letter.key);
-    let op = match letter.kind {
-        Kind::Set => "set",
-        Kind::Delete => "delete",
-        Kind::DeleteRange => "delete_range",
-        Kind::Mark => "mark",
-    };
     json!({
         "cursor": letter.at.to_string(),
-        "op": op,
+        "op": op_name(letter.kind),
         "key": key,
         "key_base64": key_base64,
         "value_bytes": letter.value.len(),

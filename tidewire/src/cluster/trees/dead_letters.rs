@@ -9,9 +9,9 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::RecordView;
 use tidewire_core::tree::Tree;
 
-use super::trace::{dot_text, op_name};
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
+use crate::record_text::{dot_text, op_name};
 
 impl Cluster {
     pub(in crate::cluster) async fn carry_out_letters(

@@ -3,12 +3,12 @@
 use tidewire_applier::QueuedWrite;
 use tidewire_core::cursors::ReaderInfo;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::id::{Dot, Version};
-use tidewire_core::limits::MAX_KEY_BYTES;
+use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{LastWrite, Tree};
 
 use crate::cluster::handle::Cluster;
+use crate::record_text::{dot_text, op_name, version_text};
 use crate::trace::{DeliveryState, DeliveryTrace, KeyState, KeyTrace, TracedWrite, WaitingWrite};
 
 /// The maximum number of waiting writes in a trace.
@@ -22,7 +22,7 @@ impl Cluster {
     /// error.
     ///
     /// # Errors
-    /// Returns `NotFound` if the tree is not open, and `Invalid` if the key is not valid. Also fails if the log or the
+    /// Returns `NotFound` if the tree is not open, and `Invalid` or `TooLarge` for an invalid key. Also fails if the log or the
     /// dead letters of a sink cannot be read.
     ///
     /// # Examples
@@ -48,12 +48,7 @@ impl Cluster {
     /// ```
     pub async fn trace(&self, tree: &str, key: impl AsRef<[u8]>) -> Result<KeyTrace, Error> {
         let key = key.as_ref();
-        if key.is_empty() || key.len() > MAX_KEY_BYTES {
-            return Err(Error::new(
-                ErrorKind::Invalid,
-                format!("a key must have 1 to {MAX_KEY_BYTES} bytes"),
-            ));
-        }
+        Tree::check_key(key)?;
         let not_open =
             || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} is open on {}", self.id()));
         let tree = self.find_tree(tree).ok_or_else(not_open)?;
@@ -162,22 +157,4 @@ fn trace_reader(tree: &Tree, reader: &ReaderInfo, key: &[u8], write: &LastWrite)
         (DeliveryState::Pending, (reader.open == 0).then(idle))
     };
     DeliveryTrace { name: reader.name.to_string(), state, reason, owner: None }
-}
-
-pub(super) fn op_name(kind: Kind) -> String {
-    let name = match kind {
-        Kind::Set => "set",
-        Kind::Delete => "delete",
-        Kind::DeleteRange => "delete_range",
-        Kind::Mark => "mark",
-    };
-    name.to_owned()
-}
-
-fn version_text(tree: &Tree, version: Version) -> String {
-    format!("{}@{}", version.hlc, tree.origin_name(version.origin))
-}
-
-pub(super) fn dot_text(tree: &Tree, dot: Dot) -> String {
-    format!("{}/{}/{}", tree.origin_name(dot.origin), dot.partition, dot.offset)
 }

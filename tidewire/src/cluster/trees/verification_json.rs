@@ -10,6 +10,7 @@ use tidewire_core::id::Version;
 use tidewire_core::tree::{KeyDifference, Tree, Verified};
 
 use crate::cluster::handle::Cluster;
+use crate::record_text::version_text;
 
 impl Cluster {
     /// Compares a tree with a peer's copy and returns the result as JSON.
@@ -50,10 +51,9 @@ fn shown(tree: &Tree, peer: &str, found: &Verified) -> Value {
 
 fn shown_key(tree: &Tree, found: &KeyDifference) -> Value {
     let side = |side: Option<(Version, bool)>| {
-        side.map(|(version, has_value)| {
-            let version = format!("{}@{}", version.hlc, tree.origin_name(version.origin));
-            json!({"version": version, "has_value": has_value})
-        })
+        side.map(
+            |(version, has_value)| json!({"version": version_text(tree, version), "has_value": has_value}),
+        )
     };
     let mut shown = json!({"here": side(found.here), "there": side(found.there)});
     if let Some(difference) = found.difference {

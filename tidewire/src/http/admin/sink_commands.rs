@@ -3,11 +3,11 @@
 use tidewire_core::error::Error;
 use tidewire_core::feed::KeyRange;
 use tidewire_core::tree::Start;
+use tidewire_core::tree::Tree;
 
 use super::AdminResource;
 use crate::frontend::admin_command::{AdminCommand, SinkAction};
 use crate::http::failure::invalid;
-use crate::http::path::check_key;
 use crate::http::query::Query;
 
 /// Returns the command for a resource of one sink.
@@ -47,7 +47,7 @@ fn keys_of(query: &mut Query) -> Result<KeyRange, Error> {
         (query.take_bytes("key", "key_base64")?, query.take_bytes("prefix", "prefix_base64")?);
     let keys = match (one, prefix) {
         (Some(key), None) => {
-            check_key(&key)?;
+            Tree::check_key(&key)?;
             KeyRange::one(key)
         }
         (None, Some(prefix)) => KeyRange::with_prefix(prefix),

@@ -19,7 +19,8 @@ use tokio_util::sync::CancellationToken;
 use super::{CHUNK_BYTES, KEEP_ALIVE, TYPE};
 use crate::http::api::Api;
 use crate::http::failure::error_json;
-use crate::http::json::{version_text, write_line, write_resolved};
+use crate::http::json::{write_line, write_resolved};
+use crate::record_text::version_text;
 
 type Events = Pin<Box<dyn Stream<Item = Result<ConflictEvent, Error>> + Send>>;
 

@@ -16,10 +16,10 @@ use tidewire_core::tree::{Batch, Committed, Condition, Operation, PutOptions, Tr
 use crate::http::api::Api;
 use crate::http::conditions::ConditionJson;
 use crate::http::failure::{RequestFailure, in_operation, invalid};
-use crate::http::json::{bytes_of, json_answer, version_text};
-use crate::http::path::check_key;
+use crate::http::json::{bytes_of, json_answer};
 use crate::http::preconditions::times_packed;
 use crate::http::streams::stream_path;
+use crate::record_text::version_text;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -283,7 +283,7 @@ impl OperationJson {
         }
         let key = bytes_of("key", self.key, self.key_base64)?;
         let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
-        check_key(&key)?;
+        Tree::check_key(&key)?;
         let value = bytes_of("value", self.value, self.value_base64)?;
         match (self.op, value, self.ttl_seconds) {
             (OperationKind::Set, Some(value), None) => Ok(Operation::Set(key, value.into())),

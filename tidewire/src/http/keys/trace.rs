@@ -8,7 +8,6 @@ use tidewire_core::error::Error;
 use crate::http::api::Api;
 use crate::http::failure::invalid;
 use crate::http::json::json_answer;
-use crate::http::path::check_key;
 use crate::http::query::Query;
 use crate::trace::KeyTrace;
 
@@ -26,7 +25,6 @@ impl Api {
     pub(in crate::http) async fn trace(&self, tree: &str, raw: Option<&str>) -> Result<Response, Error> {
         let key = Query::parse(raw, &["key", "key_base64"])?.take_bytes("key", "key_base64")?;
         let key = key.ok_or_else(|| invalid("key is missing; set it to the key to trace"))?;
-        check_key(&key)?;
         self.tree(tree)?;
         let trace = self.site.trace(tree, &key).await?;
         let (key, key_base64) = text_or_base64(&key);

@@ -119,19 +119,11 @@ impl Tree {
             Box::pin(consumer.run_here(call)).await
         };
         let mut reply = served.await.unwrap_or_else(|error| Reply::failed(&error));
-        reply.token = self.own_writes().to_string();
+        // The token covers the writes of this site, and none of other sites.
+        let (last, mut frontier) = (self.last_local_version(), VersionVector::default());
+        frontier.raise(last.origin, last.hlc);
+        reply.token = Token::new(frontier).to_string();
         reply.encode_to_vec().into()
-    }
-
-    /// Returns a token that covers the writes of this site, and none of other sites.
-    fn own_writes(&self) -> Token {
-        let (shown, own) = (self.0.applied.shown(), self.0.identity.origin());
-        let mut frontier = VersionVector::default();
-        let marks = shown.claimed.watermarks.origin(own);
-        if let Some(last) = marks.and_then(|marks| marks.iter().map(|(_, mark)| mark.hlc).max()) {
-            frontier.raise(own, last);
-        }
-        Token::new(frontier)
     }
 }
 
