@@ -9,16 +9,18 @@ use super::dead_letter::DeadLetter;
 use crate::dead_letters::LetterStore;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor};
-use crate::id::{Dot, Incarnation, Lsn, SinkName, TreeName};
+use crate::id::{Dot, Incarnation, Lsn, SinkName, TreeName, Version};
 use crate::meta::MetaStore;
 
 /// The dead letters of one sink. The sink skips these records when it reads the log.
 #[derive(Debug)]
 pub struct DeadLetters {
     store: LetterStore,
-    /// The position of each record, and its dot unless the dead letter is unreadable.
-    held: Mutex<BTreeMap<(Incarnation, Lsn), Option<Dot>>>,
+    /// The position of each record, and its identity unless the dead letter is unreadable.
+    held: Mutex<BTreeMap<(Incarnation, Lsn), Option<RecordId>>>,
 }
+
+type RecordId = (Dot, Version);
 
 impl DeadLetters {
     /// Loads the dead letters of a sink. `most_bytes` limits their total size.
@@ -35,7 +37,10 @@ impl DeadLetters {
         let mut held = BTreeMap::new();
         for (name, value) in all {
             let at: Cursor = name.parse().map_err(|_| store.damaged(&name))?;
-            held.insert((at.incarnation, at.lsn), DeadLetter::decode(at, &value).map(|letter| letter.dot));
+            held.insert(
+                (at.incarnation, at.lsn),
+                DeadLetter::decode(at, &value).map(|letter| (letter.dot, letter.version)),
+            );
         }
         Ok(Self { store, held: Mutex::new(held) })
     }
@@ -47,7 +52,7 @@ impl DeadLetters {
     /// stored.
     pub async fn park(&self, letter: &DeadLetter) -> Result<(), Error> {
         self.store.put(vec![(letter.at.to_string(), letter.encode())]).await?;
-        self.held.lock().insert((letter.at.incarnation, letter.at.lsn), Some(letter.dot));
+        self.held.lock().insert((letter.at.incarnation, letter.at.lsn), Some((letter.dot, letter.version)));
         Ok(())
     }
 
@@ -73,6 +78,33 @@ impl DeadLetters {
         }
         letters.sort_by_key(|letter: &DeadLetter| (letter.at.incarnation, letter.at.lsn));
         Ok(letters)
+    }
+
+    /// Returns the dead letter of the write of `key` that has this version. Reads no dead letters of other versions.
+    ///
+    /// # Errors
+    /// Fails if the metadata store cannot be read.
+    #[doc(hidden)]
+    pub async fn find(&self, key: &[u8], version: Version) -> Result<Option<DeadLetter>, Error> {
+        // All records of an atomic batch have the same version.
+        let candidates: Vec<Cursor> = {
+            let held = self.held.lock();
+            let of_version = held.iter().filter(|(_, id)| id.is_some_and(|(_, held)| held == version));
+            of_version.map(|(&(incarnation, lsn), _)| Cursor { incarnation, lsn }).collect()
+        };
+        for at in candidates {
+            let name = at.to_string();
+            let Some(value) = self.store.get(&name).await? else { continue };
+            let letter = DeadLetter::decode(at, &value).ok_or_else(|| self.store.damaged(&name))?;
+            let has_key = match &letter.end_key {
+                Some(end) => letter.key[..] <= *key && *key < end[..],
+                None => letter.key[..] == *key,
+            };
+            if has_key {
+                return Ok(Some(letter));
+            }
+        }
+        Ok(None)
     }
 
     /// Durably drops a dead letter. If the sink later rereads that part of the log, it encounters the record again.
@@ -115,7 +147,7 @@ impl DeadLetters {
 
     /// Returns the dots of all dead letters.
     pub(super) fn dots(&self) -> Vec<Dot> {
-        self.held.lock().values().flatten().copied().collect()
+        self.held.lock().values().flatten().map(|(dot, _)| *dot).collect()
     }
 
     /// Splits a batch around its dead letters. Usually there are none, and the result is the batch itself.
@@ -151,9 +183,43 @@ impl DeadLetters {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{Dot, Hlc, Offset, OriginTag, PartitionId, Version};
-    use crate::meta::MemMeta;
+    use crate::id::{Dot, Hlc, Offset, OriginTag, PartitionId};
+    use crate::meta::{MemMeta, MetaChange};
     use crate::record::Kind;
+
+    fn letter(incarnation: Incarnation, lsn: u64) -> DeadLetter {
+        let origin = OriginTag::new(7);
+        DeadLetter {
+            at: Cursor { incarnation, lsn: Lsn::new(lsn) },
+            kind: Kind::Set,
+            key: "k".into(),
+            end_key: None,
+            value: "v".into(),
+            deadline_ms: None,
+            version: Version { hlc: Hlc::new(lsn), origin },
+            dot: Dot { origin, incarnation, partition: PartitionId::new(0), offset: Offset::ZERO },
+            error: "refused".into(),
+            parked_ms: 1,
+        }
+    }
+
+    #[tokio::test]
+    async fn a_search_reads_only_the_dead_letters_of_its_version() {
+        let meta = Arc::new(MemMeta::new());
+        let (tree, sink) = (TreeName::new("t").expect("a name"), SinkName::new("s").expect("a name"));
+        let letters = DeadLetters::open(meta.clone(), &tree, &sink, 1 << 20).await.expect("opened");
+        let [other, first, second] = [1, 2, 3].map(|lsn| letter(Incarnation::new(1), lsn));
+        let second = DeadLetter { key: "same batch".into(), version: first.version, ..second };
+        for letter in [&other, &first, &second] {
+            letters.park(letter).await.expect("parked");
+        }
+        meta.commit(vec![MetaChange::put(format!("dead/t/s/{}", other.at), "damaged")])
+            .await
+            .expect("stored");
+        letters.list().await.expect_err("it reads all dead letters");
+        assert_eq!(letters.find(b"same batch", first.version).await.expect("read"), Some(second));
+        assert_eq!(letters.find(b"not in it", first.version).await.expect("read"), None);
+    }
 
     #[tokio::test]
     async fn a_log_that_went_back_takes_the_letters_behind_its_end_along() {
@@ -163,21 +229,7 @@ mod tests {
         let letters = open().await.expect("opened");
         let (old, log) = (Incarnation::new(1), Incarnation::new(2));
         for (incarnation, lsn) in [(old, 9), (log, 3), (log, 4), (log, 5)] {
-            let at = Cursor { incarnation, lsn: Lsn::new(lsn) };
-            let origin = OriginTag::new(7);
-            let letter = DeadLetter {
-                at,
-                kind: Kind::Set,
-                key: "k".into(),
-                end_key: None,
-                value: "v".into(),
-                deadline_ms: None,
-                version: Version { hlc: Hlc::new(1), origin },
-                dot: Dot { origin, incarnation, partition: PartitionId::new(0), offset: Offset::ZERO },
-                error: "refused".into(),
-                parked_ms: 1,
-            };
-            letters.park(&letter).await.expect("parked");
+            letters.park(&letter(incarnation, lsn)).await.expect("parked");
         }
         assert_eq!(letters.forget_behind(log, Lsn::new(6)).await.expect("stored"), 0);
         assert_eq!(letters.forget_behind(log, Lsn::new(4)).await.expect("stored"), 2);

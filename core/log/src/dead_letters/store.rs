@@ -84,6 +84,15 @@ impl LetterStore {
         Ok(all.into_iter().map(|(key, value)| (key[self.prefix.len()..].to_owned(), value)).collect())
     }
 
+    /// Returns one stored entry.
+    ///
+    /// # Errors
+    /// Fails if the metadata store cannot be read.
+    #[doc(hidden)]
+    pub async fn get(&self, name: &str) -> Result<Option<Bytes>, Error> {
+        Ok(self.meta.get(&self.key(name)).await?)
+    }
+
     /// Builds the error for a dead letter whose stored bytes are damaged.
     pub fn damaged(&self, name: &str) -> Error {
         Error::new(ErrorKind::Corrupt, format!("the dead letter {}{name} cannot be read", self.prefix))

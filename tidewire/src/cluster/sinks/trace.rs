@@ -3,7 +3,7 @@
 use tidewire_core::cursors::consumer_of;
 use tidewire_core::error::Error;
 use tidewire_core::id::SinkName;
-use tidewire_core::sink::{DeadLetter, SinkHandle, SinkRole};
+use tidewire_core::sink::{SinkHandle, SinkRole};
 use tidewire_core::tree::{LastWrite, Tree};
 
 use crate::cluster::handle::Cluster;
@@ -25,9 +25,9 @@ impl Cluster {
             let name = SinkName::new(&sink.name)?;
             // A stored sink that could not be started has no handle, but still has a position and dead letters.
             let handle = self.0.sinks.handle(tree_name, &name).ok();
-            let letters = match self.0.sinks.letters_of(tree_name, &name) {
-                Ok(letters) if letters.count() > 0 => letters.list().await?,
-                _ => Vec::new(),
+            let dead_letter = match self.0.sinks.letters_of(tree_name, &name) {
+                Ok(letters) => letters.find(key, write.version).await?,
+                Err(_) => None,
             };
             let ownership = handle.as_ref().and_then(SinkHandle::ownership);
             let delivers_here = ownership.as_ref().is_none_or(|ownership| ownership.role == SinkRole::Owner);
@@ -37,7 +37,7 @@ impl Cluster {
                 progress.and_then(|progress| progress.has_passed(write.version, write.dot));
             let (state, reason) = if handle.as_ref().is_some_and(|handle| !handle.wants(key)) {
                 (DeliveryState::LeftOut, None)
-            } else if let Some(letter) = letters.into_iter().find(|letter| holds(letter, key, write)) {
+            } else if let Some(letter) = dead_letter {
                 (DeliveryState::SetAside, Some(letter.error))
             } else if owner_has_passed == Some(true)
                 || delivers_here && self.sink_has_passed(tree, &name, handle.as_ref(), write)?
@@ -69,15 +69,6 @@ impl Cluster {
         let position = handle.and_then(SinkHandle::delivered_until).or_else(stored);
         Ok(position.is_some_and(|position| tree.has_passed(position, cursors.filled(&consumer), write)))
     }
-}
-
-/// Returns whether a dead letter is the record of `write`. All records of an atomic batch have the same version.
-fn holds(letter: &DeadLetter, key: &[u8], write: &LastWrite) -> bool {
-    let has_key = match &letter.end_key {
-        Some(end) => letter.key[..] <= *key && *key < end[..],
-        None => letter.key[..] == *key,
-    };
-    has_key && letter.version == write.version
 }
 
 fn why_pending(sink: &SinkStatus, handle: Option<&SinkHandle>) -> Option<String> {
