@@ -62,6 +62,24 @@ fn a_move_to_a_site_that_cannot_be_a_home_changes_nothing() {
 }
 
 #[test]
+fn nothing_moves_while_one_of_the_two_sites_has_paused_the_other() {
+    for (pausing, paused, advice) in [(0, "b", "`tidewire peers resume b` first"), (1, "a", "resume a` on b")]
+    {
+        virtual_time(async {
+            let world = start_with(|_, _| {}, 0).await;
+            let [home, pausing] = [0, pausing].map(|at: usize| world.sites[at].cluster().expect("it runs"));
+            pausing.pause_peer(paused).await.expect("paused");
+            sleep(Duration::from_secs(2)).await;
+            let error = home.move_streams("t", "", "b").await.expect_err(advice);
+            assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains(advice), "{error}");
+            pausing.resume_peer(paused).await.expect("resumed");
+            sleep(Duration::from_secs(40)).await;
+            assert_eq!(home.move_streams("t", "", "b").await.expect("it is still here"), ["s"]);
+        });
+    }
+}
+
+#[test]
 fn a_failover_to_a_site_that_cannot_be_a_home_changes_nothing() {
     let cases: [(Obstacle, &str); 4] = [
         (hold_some_keys, "holds only"),

@@ -20,7 +20,8 @@ impl Cluster {
     /// Checks that `site`, which is this site or a peer, can be a home in `tree`. Changes nothing.
     ///
     /// # Errors
-    /// Returns `Refused` if the site's settings or rights rule it out, and `Unavailable` if it is too early to tell.
+    /// Returns `Refused` if the site's settings or rights rule it out, and `Unavailable` if the link to it is paused
+    /// or it is too early to tell.
     pub(crate) fn check_can_be_home(&self, tree: &Tree, site: &ClusterId) -> Result<(), Error> {
         let name = &tree.identity().tree;
         let checked = if site == self.id() {
@@ -28,9 +29,12 @@ impl Cluster {
             check_keys(&tree.interest(), is_complete)
                 .and_then(|()| check_own_links(&self.0.links.state.lock(), name))
         } else {
-            let settings = check_peer_settings(&self.0.links.state.lock(), name, site);
             let is_paused = self.peers().iter().any(|peer| peer.paused && peer.id == site.as_str());
-            settings.and_then(|()| check_peer_copy(tree, site, is_paused))
+            let links = self.0.links.state.lock();
+            let link = check_peer_settings(&links, name, site)
+                .and_then(|()| check_pauses(&links, tree, site, is_paused));
+            drop(links);
+            link.and_then(|()| check_peer_copy(tree, site))
         };
         checked.map_err(|error| error.reworded(format!("{site} cannot be a home in tree {name}: {error}")))
     }
@@ -103,13 +107,26 @@ fn check_peer_settings(links: &LinksState, tree: &TreeName, site: &ClusterId) ->
     }
 }
 
+/// Checks that neither site has paused the other. The new home would not learn of the move, and get no appends.
+fn check_pauses(links: &LinksState, tree: &Tree, site: &ClusterId, is_paused: bool) -> Result<(), Error> {
+    let failure =
+        links.shippers.get(&(site.clone(), tree.identity().tree.clone())).and_then(ShipperHandle::failure);
+    let reason = if is_paused {
+        format!("it is paused; run `tidewire peers resume {site}` first")
+    } else if matches!(failure, Some(ShipError::Refused { kind, .. }) if kind == "paused") {
+        format!(
+            "it has paused this site; run `tidewire peers resume {}` on {site} first",
+            tree.identity().cluster
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Error::new(ErrorKind::Unavailable, reason))
+}
+
 /// Checks what a peer has told this site about itself.
-fn check_peer_copy(tree: &Tree, site: &ClusterId, is_paused: bool) -> Result<(), Error> {
+fn check_peer_copy(tree: &Tree, site: &ClusterId) -> Result<(), Error> {
     let Some(copy) = tree.reports().site(site).and_then(|view| view.copy) else {
-        if is_paused {
-            let reason = format!("it is paused; run `tidewire peers resume {site}` first");
-            return Err(Error::new(ErrorKind::Unavailable, reason));
-        }
         return postpone("it has not been reached since this node started or last resumed it");
     };
     check_keys(&copy.interest, !copy.incomplete)?;

@@ -24,7 +24,8 @@ impl Cluster {
     /// # Errors
     /// Returns `NotFound` if there is no such tree. Nothing is moved if `to` cannot be a home: the error is `Refused` if
     /// it holds only some keys or does not exchange the tree with this site in both directions, and `Unavailable` if it
-    /// has not been heard from. See also [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
+    /// has not been heard from or one of the two has paused the other. See also
+    /// [`Stream::move_to`](tidewire_core::tree::Stream::move_to).
     pub async fn move_streams(&self, tree: &str, prefix: &str, to: &str) -> Result<Vec<String>, Error> {
         self.move_matching(&self.tree_of_streams(tree)?, &[prefix], to).await
     }
