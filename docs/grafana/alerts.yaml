@@ -43,12 +43,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has received nothing from {{ $labels.origin }} for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
       - alert: TidewireWritesNotStable
-        expr: tidewire_stable_age_seconds > 600
+        expr: tidewire_unconfirmed_age_seconds > 600
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Writes of {{ $labels.origin }} have not reached every site for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
-          description: Run tidewire status to see which site lacks them.
+          summary: "Writes of {{ $labels.origin }} have not reached every site that receives them for {{ $value | humanizeDuration }} ({{ $labels.tree }})"
+          description: Run `tidewire status` to see which site lacks them.
       - alert: TidewireDeadLetters
         expr: tidewire_dead_letters > 0
         for: 5m

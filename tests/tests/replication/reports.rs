@@ -40,6 +40,14 @@ async fn fill(world: &World, at: usize) {
     sleep(10 * SECOND).await;
 }
 
+/// Demands that `a` has writes that are not stable, and that the metric of the alert ignores them on every site.
+fn demand_no_alert(world: &World) {
+    assert!(world.sites[0].sum("tidewire_stable_age_seconds", "") > 5.0);
+    for site in &world.sites {
+        assert_eq!(site.sum("tidewire_unconfirmed_age_seconds", ""), 0.0, "on {}", site.id());
+    }
+}
+
 /// A mesh without forwarding, in which `c` is cut off from `b` and lacks its writes.
 async fn with_writes_that_c_lacks(prepare: impl FnOnce(&mut World)) -> World {
     let all = (0..3).flat_map(|from| (0..3).map(move |to| Edge { from, to, forward: false }));
@@ -169,9 +177,12 @@ fn health_names_the_site_for_which_the_log_has_long_been_kept() {
         sleep(620 * SECOND).await;
         let is_about_c = |reason: &String| reason.contains("c has confirmed no writes of b");
         assert!(reasons().iter().any(is_about_c), "{:?}", reasons());
+        let age = |at: usize| world.sites[at].sum("tidewire_unconfirmed_age_seconds", "origin=\"b\"");
+        assert!(age(0) > 600.0 && age(1) > 600.0, "{} and {}", age(0), age(1));
         world.network.heal_all();
         sleep(60 * SECOND).await;
         assert!(reasons().is_empty(), "{:?}", reasons());
+        assert_eq!(age(0) + age(1), 0.0);
     });
 }
 
@@ -185,6 +196,7 @@ fn a_site_keeps_no_log_for_a_peer_that_it_only_receives_from() {
         let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
         assert!(pass.trimmed_records > 150, "{pass:?}");
         assert_eq!(status(&world, 0).stable["b"].held_by.as_deref(), Some("c"));
+        demand_no_alert(&world);
     });
 }
 
@@ -200,6 +212,7 @@ fn a_hub_that_does_not_forward_keeps_no_log_for_its_spokes() {
         sleep(5 * SECOND).await;
         fill(&world, 1).await;
         assert!(tree(&world, 2).get("key 0").is_none(), "c never gets the writes of b");
+        demand_no_alert(&world);
         let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
         assert!(pass.trimmed_records > 150, "{pass:?}");
     });
@@ -215,6 +228,7 @@ fn a_site_keeps_no_log_for_a_site_behind_a_relay_that_never_reports() {
         world.start_all().await;
         fill(&world, 1).await;
         assert_eq!(status(&world, 0).sites_without_report, ["c"]);
+        demand_no_alert(&world);
         let pass = cluster(&world, 0).gc("t", false).await.expect("a pass");
         assert!(pass.trimmed_records > 150, "{pass:?}");
     });

@@ -20,6 +20,9 @@ pub struct OriginStability {
     pub held_by: Option<ClusterId>,
     /// How long the oldest write that is not stable has been waiting, in whole seconds. Zero if there is none.
     pub age: Duration,
+    /// Like `age`, but counting only the sites that are known to receive the origin's writes, and disconnected peers.
+    /// It stays zero in layouts in which writes are not meant to reach every site.
+    pub unconfirmed_age: Duration,
 }
 
 /// Writes of another origin that the log keeps because a site lacks them.
@@ -44,6 +47,7 @@ impl Tree {
         let (stable, behind) = (self.stable(), self.note_stability());
         let (now, settled) = (self.0.clock.wall_millis(), self.0.stable_at.lock().clone());
         let sealed = self.0.members.lock().as_ref().map(|members| members.sealed.clone()).unwrap_or_default();
+        let supplied = self.0.reports.supplied(&self.last_writes());
         let mut origins = self.seen_now();
         origins.raise(self.0.identity.origin(), Hlc::MAX);
         let of_origin = |(origin, _): (OriginTag, Hlc)| {
@@ -52,10 +56,18 @@ impl Tree {
                 return None;
             }
             // Idle sites behind a relay do not report, so an old frontier alone does not prove a long wait.
-            let since = stable.get(origin).max(settled.get(origin)).max(self.0.reports.run());
-            let seconds = if held_by.is_some() { now.saturating_sub(since.millis()) / 1_000 } else { 0 };
-            let (name, age) = (self.origin_name(origin), Duration::from_secs(seconds));
-            Some(OriginStability { origin: name, stable: stable.get(origin), held_by, age })
+            let age_of = |reached: Hlc| {
+                let since = reached.max(settled.get(origin)).max(self.0.reports.run());
+                Duration::from_secs(now.saturating_sub(since.millis()) / 1_000)
+            };
+            let unconfirmed = supplied.get(&origin).filter(|supplied| supplied.slowest.is_some());
+            Some(OriginStability {
+                origin: self.origin_name(origin),
+                stable: stable.get(origin),
+                age: held_by.as_ref().map_or(Duration::ZERO, |_| age_of(stable.get(origin))),
+                unconfirmed_age: unconfirmed.map_or(Duration::ZERO, |supplied| age_of(supplied.hlc)),
+                held_by,
+            })
         };
         let mut all: Vec<OriginStability> = origins.iter().filter_map(of_origin).collect();
         all.sort_by(|one, other| one.origin.cmp(&other.origin));

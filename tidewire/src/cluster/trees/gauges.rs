@@ -58,7 +58,7 @@ impl Cluster {
         for site in all_origins(tree).into_keys().chain(peers).chain([self.id().to_string()]) {
             let (origin, mut link) = (labels(tree, "origin", &site), labels(tree, "peer", &site));
             self.remove_series(&BY_ORIGIN, &origin);
-            self.remove_series(&["tidewire_stable_age_seconds"], &origin);
+            self.remove_series(&super::stability::AGE_GAUGES, &origin);
             self.remove_series(&BY_PEER, &link);
             link.push(("direction", "receive".to_owned()));
             self.remove_series(&["tidewire_link_paused"], &link);

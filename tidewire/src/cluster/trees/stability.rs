@@ -19,25 +19,37 @@ pub(in crate::cluster) fn sites_without_report(tree: &Tree) -> Vec<String> {
     silent.map(|view| view.site.to_string()).collect()
 }
 
+/// The names of the gauges that [`Cluster::show_stability`] sets for each origin.
+pub(super) const AGE_GAUGES: [&str; 2] = ["tidewire_stable_age_seconds", "tidewire_unconfirmed_age_seconds"];
+
 impl Cluster {
     /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
     pub(in crate::cluster) fn show_stability(&self, tree: &Tree) {
-        let gauges = self.0.metrics.gauges(
-            "tidewire_stable_age_seconds",
+        let stable = self.0.metrics.gauges(
+            AGE_GAUGES[0],
             "How long the oldest write of an origin has been waiting to reach every site",
+        );
+        let unconfirmed = self.0.metrics.gauges(
+            AGE_GAUGES[1],
+            "How long the oldest write of an origin has been waiting to reach the sites that receive its writes",
         );
         let labels = |origin: String| -> Labels {
             vec![("tree", tree.identity().tree.to_string()), ("origin", origin)]
         };
-        let stable = stable_status(tree);
+        let origins = tree.stability();
         for (origin, _) in tree.frontier().iter() {
             let name = tree.origin_name(origin);
-            if !stable.contains_key(&name) {
-                gauges.remove(&labels(name));
+            if origins.iter().all(|shown| shown.origin != name) {
+                let labels = labels(name);
+                stable.remove(&labels);
+                unconfirmed.remove(&labels);
             }
         }
-        for (origin, status) in stable {
-            gauges.get_or_create(&labels(origin)).set(i64::try_from(status.age_seconds).unwrap_or(i64::MAX));
+        for origin in origins {
+            let labels = labels(origin.origin);
+            for (gauges, age) in [(&stable, origin.age), (&unconfirmed, origin.unconfirmed_age)] {
+                gauges.get_or_create(&labels).set(i64::try_from(age.as_secs()).unwrap_or(i64::MAX));
+            }
         }
     }
 }
