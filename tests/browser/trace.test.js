@@ -95,12 +95,6 @@ test('the overview shows that two other sites have lost their link', async () =>
 test('a retirement that waits for another site is not shown as done', async () => {
   const { page, context } = await openPage(browser, 'about:blank');
   await page.route('**/retire', (route) => route.fulfill({ json: { state: 'blocked', sites: [], obstacles: ['us-east is away'], warnings: [] } }));
-  // The button is offered for a lost site that retains much of the log.
-  await page.route('**/v1/status?*', async (route) => {
-    const json = await eu.status();
-    json.trees[0].log.pinned_by = { consumer: 'peer ap-south', bytes: 1 << 30, since: '1' };
-    await route.fulfill({ json });
-  });
   await page.goto(eu.url);
   await page.getByRole('button', { name: 'Retire site' }).click();
   await page.getByText(`tidewire peers retire ap-south --url ${eu.url}`).waitFor();

@@ -82,6 +82,14 @@ test('a consumer that stands still is a cause', () => {
   assert.deepEqual(titles(status(), undefined, [justLeft]), []);
 });
 
+test('an unreachable site can be retired or sealed, however little of the log it retains', () => {
+  const verbs = (...peers) => causes(status({ peers }))[0].orders.map(({ words }) => words[1]);
+  const away = link({ state: 'connecting', reason: 'connection refused' });
+  assert.deepEqual(verbs(away), ['restart', 'retire', 'seal']);
+  assert.deepEqual(verbs(away, link({ direction: 'receive', state: 'caught_up' })), ['restart']);
+  assert.deepEqual(verbs(link({ state: 'refused', reason: 'unknown peer' })), ['restart']);
+});
+
 test('who holds much of a log is named with it', () => {
   const trees = [tree({ consumer: 'peer us-east', bytes: 98 << 20, since: '1' })];
   const away = link({ state: 'connecting', reason: 'connection refused' });

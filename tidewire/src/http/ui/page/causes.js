@@ -124,13 +124,15 @@ function ofPeer(status, id, links) {
   const sends = links.filter((link) => link.direction === 'send');
   const lag = sends.length ? together(sends).lag : { entries: 0, seconds: 0 };
   const waits = waiting(lag);
+  // The node refuses to retire or seal a site with which it has a working link.
+  const isUnreachable = state === 'connecting' && links.every((link) => link.state in GRAVE);
   return {
     about: `peer ${id}`,
     level: state === 'paused' ? 'quiet' : state === 'waiting' || state === 'fell_off' ? 'warn' : 'bad',
     title,
     why: withTimes(reasons),
     facts: [`Trees: ${list(troubled.map((link) => link.tree))}.`, waits, held.words].filter(Boolean),
-    orders: state === 'paused' ? [resumePeer(id)] : held.isMuch && state === 'connecting' ? [restartPeer(id), retirePeer(id), sealPeer(id)] : [restartPeer(id)],
+    orders: state === 'paused' ? [resumePeer(id)] : isUnreachable ? [restartPeer(id), retirePeer(id), sealPeer(id)] : [restartPeer(id)],
     page: '#/delivery',
   };
 }
