@@ -11,7 +11,7 @@ use tidewire_core::disk::RealDisk;
 use super::CommandFailure;
 use super::client::{Client, Connection};
 use super::symlinks::link_target;
-use super::table::bytes_for_people;
+use super::table::{bytes_for_people, counted};
 use crate::cluster::{BackupList, check, restore as restore_backup};
 
 /// The arguments of `backup`.
@@ -125,7 +125,8 @@ fn told(
         let shown = json!({"path": path, "cluster": cluster, "written_ms": written_ms, "files": files, "bytes": bytes});
         writeln!(out, "{shown}")?;
     } else {
-        writeln!(out, "{path} {said}: {cluster}, {} files, {}", files.len(), bytes_for_people(bytes))?;
+        let files = counted(files.len() as u64, "file");
+        writeln!(out, "{path} {said}: {cluster}, {files}, {}", bytes_for_people(bytes))?;
     }
     Ok(())
 }

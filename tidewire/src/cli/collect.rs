@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::CommandFailure;
 use super::client::{Client, Connection, encode};
 use super::printable::on_one_line;
-use super::table::{Table, bytes_for_people, seconds_for_people};
+use super::table::{Table, bytes_for_people, counted, seconds_for_people};
 use crate::collected::{Collected, Reaped};
 
 /// The arguments of `gc`.
@@ -39,22 +39,22 @@ pub(crate) fn gc(args: &GcArgs, out: &mut dyn Write) -> Result<(), CommandFailur
 fn text(report: &Collected) -> String {
     let (went, snapshots) = match (report.dry_run, report.snapshots) {
         (false, 0) => ("trimmed", String::new()),
-        (false, taken) => ("trimmed", format!(" after {taken} snapshots")),
+        (false, taken) => ("trimmed", format!(" after {}", counted(u64::from(taken), "snapshot"))),
         (true, 0) => ("would trim", String::new()),
         (true, _) => ("would trim", " after a snapshot".to_owned()),
     };
     let mut lines = vec![format!(
-        "{} {went} {} records, {}{snapshots}",
+        "{} {went} {}, {}{snapshots}",
         report.tree,
-        report.trimmed_records,
+        counted(report.trimmed_records, "record"),
         bytes_for_people(report.trimmed_bytes)
     )];
     for (label, held) in [("before", &report.before), ("after ", &report.after)] {
         lines.push(format!(
-            "{label}  {}..{}  {} records  {} retained  {} on disk",
+            "{label}  {}..{}  {}  {} retained  {} on disk",
             held.first,
             held.next,
-            held.records,
+            counted(held.records, "record"),
             bytes_for_people(held.retained_bytes),
             bytes_for_people(held.physical_bytes)
         ));

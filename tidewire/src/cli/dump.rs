@@ -20,6 +20,7 @@ use super::client::{Client, Connection};
 use super::output::Output;
 use super::printable::on_one_line;
 use super::scan::Pages;
+use super::table::counted;
 use super::watch::ChangeLines;
 
 #[derive(Debug, Args)]
@@ -58,7 +59,7 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFa
         writeln!(out, "{}", json!({"lines": count}))?;
     } else {
         let (tree, file) = (on_one_line(&args.tree), on_one_line(&args.file.to_string_lossy()));
-        writeln!(out, "{count} lines of {tree} written to {file}")?;
+        writeln!(out, "{} of {tree} written to {file}", counted(count, "line"))?;
     }
     Ok(())
 }

@@ -25,6 +25,7 @@ use super::file_form::{BYTE_ORDER_MARK, form_of};
 use super::input::open;
 use super::printable::on_one_line;
 use super::replicas::ReplicaArgs;
+use super::table::counted;
 
 /// The maximum length of a line: enough for a 16 MiB record in which every byte is escaped as six.
 const LINE_BYTES: usize = 100 * 1024 * 1024;
@@ -132,7 +133,12 @@ pub(crate) fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFa
     if args.connection.json {
         writeln!(out, "{}", json!({"lines": written, "seconds": seconds}))?;
     } else {
-        writeln!(out, "{written} lines written to {} in {seconds:.1} s", on_one_line(&args.tree))?;
+        writeln!(
+            out,
+            "{} written to {} in {seconds:.1} s",
+            counted(written, "line"),
+            on_one_line(&args.tree)
+        )?;
     }
     Ok(())
 }

@@ -12,6 +12,7 @@ use time::format_description::well_known::Rfc3339;
 use super::CommandFailure;
 use super::client::{Client, Connection, segment};
 use super::printable::on_one_line;
+use super::table::counted;
 use crate::retirement::{NameList, RetiredSite, RetiredTree, RetirementReport, RetirementState};
 
 /// The arguments of `peers retire`.
@@ -105,10 +106,6 @@ fn listed(list: &NameList, noun: &str) -> String {
     let more = list.count.saturating_sub(list.names.len() as u64);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     format!("  {}: {}{more}", counted(list.count, noun), list.names.join(", "))
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 fn moment(millis: u64) -> Option<String> {

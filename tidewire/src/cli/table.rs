@@ -69,9 +69,19 @@ pub(crate) fn seconds_for_people(seconds: u64) -> String {
     }
 }
 
+/// Formats a number with a noun that has a regular plural: `1 record`, `2 records`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_one_is_singular() {
+        assert_eq!([0, 1, 2].map(|count| counted(count, "line")), ["0 lines", "1 line", "2 lines"]);
+    }
 
     #[test]
     fn columns_are_as_wide_as_their_widest_cell() {

@@ -82,6 +82,7 @@ pub(crate) fn run(command: &TreesCommand, out: &mut dyn Write) -> Result<(), Com
             let name = [("name".to_owned(), Value::from(args.name.clone()))];
             order(args, ("/v1/admin/trees", false), name.into(), out, |done| match done.entries {
                 0 => format!("created {} (kept across restarts)", args.name),
+                1 => format!("adopted {} with its existing entry", args.name),
                 entries => format!("adopted {} with its {entries} existing entries", args.name),
             })
         }

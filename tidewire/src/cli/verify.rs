@@ -10,7 +10,7 @@ use super::CommandFailure;
 use super::client::{Client, Connection, tree_path};
 use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
-use super::table::Table;
+use super::table::{Table, counted};
 
 /// The arguments of `verify`.
 #[derive(Debug, Args)]
@@ -82,15 +82,14 @@ fn code(answer: &Answer) -> u8 {
 }
 
 fn text(tree: &str, peer: &str, answer: &Answer) -> String {
+    let keys = counted(answer.keys, "key");
     let mut text = match answer.differences.len() {
         0 if !answer.is_complete() => {
-            format!(
-                "not everything was compared: {tree} matches {peer} in the compared part of {} keys\n",
-                answer.keys
-            )
+            format!("not everything was compared: {tree} matches {peer} in the compared part of {keys}\n")
         }
-        0 => format!("{tree}: no difference from {peer} in {} keys\n", answer.keys),
-        found => format!("{tree}: {found} of {} keys differ from {peer}\n", answer.keys),
+        0 => format!("{tree}: no difference from {peer} in {keys}\n"),
+        1 => format!("{tree}: 1 of {keys} differs from {peer}\n"),
+        found => format!("{tree}: {found} of {keys} differ from {peer}\n"),
     };
     let rows = answer.differences.iter().chain(&answer.on_their_way);
     let mut table = Table::new(["KEY", "REASON", "HERE", "THERE"]);
@@ -106,9 +105,9 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
         text += &table.to_string();
     }
     if !answer.on_their_way.is_empty() {
-        let count = answer.on_their_way.len();
+        let writes = counted(answer.on_their_way.len() as u64, "write");
         text += &format!(
-            "{count} writes were still in flight and could not be compared; check the links with `tidewire status`\n"
+            "{writes} still in flight could not be compared; check the links with `tidewire status`\n"
         );
     }
     if answer.left_out > 0 {
@@ -140,13 +139,13 @@ mod tests {
         let answer = Answer::deserialize(&answer).expect("an answer");
         let said = text("orders", "b", &answer);
         for part in [
-            "1 of 9 keys differ from b",
+            "1 of 9 keys differs from b",
             "deleted or lost",
             "7@a",
             "nothing",
             "base64:/w==",
             "no value, 8@b",
-            "1 writes were",
+            "1 write still in flight",
         ] {
             assert!(said.contains(part), "{part} in\n{said}");
         }

@@ -17,7 +17,7 @@ use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 use super::CommandFailure;
 use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
-use super::table::{Table, bytes_for_people};
+use super::table::{Table, bytes_for_people, counted};
 
 /// The number of directory levels to search for the data directory's lock file.
 const LEVELS: usize = 4;
@@ -219,11 +219,11 @@ fn summary(log: &LogFiles, checkup: &Checkup, out: &mut dyn Write) -> Result<(),
     };
     writeln!(
         out,
-        "{}: {verdict}: {} segments, {} groups, {} records, {}{trimmed}{tail}",
+        "{}: {verdict}: {}, {}, {}, {}{trimmed}{tail}",
         log.manifest().tree,
-        checkup.segments.len(),
-        checkup.groups(),
-        checkup.records(),
+        counted(checkup.segments.len() as u64, "segment"),
+        counted(checkup.groups(), "group"),
+        counted(checkup.records(), "record"),
         bytes_for_people(checkup.bytes()),
     )?;
     Ok(())

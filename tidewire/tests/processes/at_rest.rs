@@ -32,7 +32,7 @@ fn a_damaged_log_is_shown_checked_and_cut_when_told_to() {
 
     let whole = wal(&["verify"], &dir);
     assert_eq!(whole.status.code(), Some(0), "{}", said(&whole));
-    assert!(said(&whole).contains("ok: 1 segments, 50 groups, 50 records"), "{}", said(&whole));
+    assert!(said(&whole).contains("ok: 1 segment, 50 groups, 50 records"), "{}", said(&whole));
     let shown = wal(&["inspect"], &dir.join("trees").join(TREE));
     assert!(said(&shown).contains("SEGMENT") && said(&shown).contains("a ("), "{}", said(&shown));
     let offsets: u64 =
