@@ -22,10 +22,11 @@ pub enum ShipError {
     /// The local log was restored from an older copy, and the peer has records that the log lacks or that differ from
     /// it. Nothing is sent, because the peer would drop the records as duplicates or they would contradict its data.
     #[error(
-        "LogWentBack: in partition {partition}, {peer} holds {} records, but this site has {}{}. Stop this \
-         site and restore the newest copy of its data directory. If there is none, run `tidewire peers reseed \
-         PEER` with the peer that has most of this site's data: that recovers the lost writes and reapplies \
-         the writes made here since. Delete nothing on the peers: they hold writes that this site has lost.",
+        "LogWentBack: in partition {partition}, {peer} holds {} records, but this site has {}{}. This site is \
+         running on an older copy of its data. Stop this site and restore the newest copy of its data directory. \
+         If there is none, run `tidewire peers reseed PEER` with the peer that has most of this site's data: that \
+         recovers the lost writes and reapplies the writes made here since. Delete nothing on the peers: they hold \
+         writes that this site has lost.",
         held.next, here.next, last_write_gap(held.hlc, here.hlc)
     )]
     LogWentBack {

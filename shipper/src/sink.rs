@@ -148,7 +148,8 @@ impl Shipper {
             return Err(part(link, &welcomed, unserved()).await);
         }
         let own = welcomed.marks.clone();
-        let located = log.locate(me.origin(), own.as_ref()).await?;
+        let closed = welcomed.frontier.get(me.origin());
+        let located = log.locate_peer(own.as_ref(), closed, &welcomed.interest).await?;
         let terms = welcomed.snapshot.clone().unwrap_or_default();
         let gone_back = matches!(located, Located::WentBack { .. });
         let fell_off = matches!(located, Located::FellOff { .. }) && terms.cover(me.origin());

@@ -12,6 +12,7 @@ use super::lifecycle::reaping::{Graves, Reaper};
 use super::lifecycle::snapshot::Snapshots;
 use super::metrics::TreeGauges;
 use super::replication::members::Members;
+use super::replication::older_copy::RunFile;
 use super::replication::seed::SeedBook;
 use super::replication::sink_host::SinkReports;
 use super::streams::Streams;
@@ -75,6 +76,7 @@ pub(super) struct TreeInner {
     pub(super) applied: Arc<AppliedState>,
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) seeds: Arc<SeedBook>,
+    pub(super) runs: RunFile,
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reports: Arc<ReportBoard>,

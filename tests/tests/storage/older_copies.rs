@@ -1,12 +1,16 @@
-//! A reseed repairs a site that accepted writes of any kind on an older copy of its data.
+//! A site that accepted writes on an older copy of its data is detected, and a reseed repairs it.
 
 use std::time::Duration;
 
 use tidewire::Tree;
+use tidewire::status::Direction;
+use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::tree::Batch;
-use tidewire_tests::{World, seeds, values, virtual_time};
+use tidewire_tests::{World, forgetful, seeds, values, virtual_time};
+use tokio::time::sleep;
 
+const SECOND: Duration = Duration::from_secs(1);
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Writes batches, concurrent puts that share a block, deletes and stream items.
@@ -58,6 +62,152 @@ fn a_reseed_joins_the_lost_writes_and_those_of_the_copy() {
             world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("requested");
             world.demand_convergence(PATIENCE).await;
             assert_eq!(values(&copy), expected, "seed {seed}");
+        });
+    }
+}
+
+/// Returns running sites that keep their logs for 2 s, and that all have the key `shared` from `a`.
+async fn short_logs(seed: u64, sites: usize) -> World {
+    let mut world = World::with_limits(seed, sites, &Limits { wal_retention: 2 * SECOND, ..forgetful() });
+    world.start_all().await;
+    world.tree(0).put("shared", "v").await.expect("written");
+    world.demand_convergence(PATIENCE).await;
+    world
+}
+
+/// Writes `count` keys at `a`.
+async fn write_keys(world: &World, prefix: &str, count: u64) {
+    for number in 0..count {
+        world.tree(0).put(format!("{prefix}-{number}"), "v").await.expect("written");
+    }
+}
+
+/// Writes at `a` until its log no longer has any of its current records.
+async fn trim_log(world: &World) {
+    let end = world.tree(0).bounds().next;
+    for _ in 0..5 {
+        world.outlast_the_logs(0).await;
+        if world.tree(0).bounds().first >= end {
+            return;
+        }
+    }
+    assert!(world.tree(0).bounds().first >= end, "seed {}: the log was not trimmed", world.seed);
+}
+
+/// Lets `a` reach `b`, and checks that `a` reports the older copy and that `b` is unchanged.
+async fn demand_refusal(world: &World) {
+    let before = values(&world.tree(1));
+    world.network.heal_all();
+    sleep(40 * SECOND).await;
+    let links = world.sites[0].cluster().expect("it runs").status().peers;
+    let link = links.into_iter().find(|link| link.id == "b" && link.direction == Direction::Send);
+    let reason = link.and_then(|link| link.reason).unwrap_or_default();
+    assert!(reason.contains("LogWentBack"), "seed {}: {}", world.seed, world.account());
+    assert!(values(&world.tree(1)) == before, "seed {}: b changed", world.seed);
+}
+
+/// Reseeds `a` from `b`, and checks that both end up with the keys of both.
+async fn demand_repair(world: &mut World) {
+    let mut expected = values(&world.tree(1));
+    expected.extend(values(&world.tree(0)));
+    world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("requested");
+    world.demand_convergence(PATIENCE).await;
+    let found = values(&world.tree(1));
+    let lost = expected.iter().filter(|(key, value)| found.get(*key) != Some(*value));
+    let lost: Vec<_> = lost.map(|(key, _)| String::from_utf8_lossy(key)).collect();
+    assert!(lost.is_empty(), "seed {}: lost {lost:?}", world.seed);
+}
+
+#[test]
+fn f55_a_copy_that_trims_its_log_before_it_connects_is_detected() {
+    for seed in seeds(4) {
+        virtual_time(async {
+            let mut world = short_logs(seed, 2).await;
+            let older = world.sites[0].backup();
+            sleep(5 * SECOND).await;
+            write_keys(&world, "lost", 1 + world.random.below(6)).await;
+            world.demand_convergence(PATIENCE).await;
+            sleep(2 * SECOND).await;
+            world.sites[0].crash().await;
+            world.sites[0].restore(older);
+            // With a slow clock, the first writes on the copy are older than the lost ones.
+            world.sites[0].clock.set_offset(if seed % 2 == 0 { 0 } else { -6_000 });
+            world.isolate(0);
+            world.start(0).await;
+            write_keys(&world, "copy", 40).await;
+            if seed % 4 >= 2 {
+                world.kill_and_start(0).await;
+            }
+            trim_log(&world).await;
+            demand_refusal(&world).await;
+            demand_repair(&mut world).await;
+        });
+    }
+}
+
+#[test]
+fn f55_a_trimmed_copy_is_detected_after_it_has_reached_a_peer_without_the_lost_writes() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = short_logs(seed, 3).await;
+            let [a, c] = [0, 2].map(|at| world.sites[at].id().clone());
+            let older = world.sites[0].backup();
+            world.isolate(2);
+            write_keys(&world, "lost", 3).await;
+            sleep(5 * SECOND).await;
+            assert!(world.tree(1).get("lost-2").is_some());
+            world.sites[0].crash().await;
+            world.sites[0].restore(older);
+            world.isolate(1);
+            world.network.heal(&a, &c);
+            world.start(0).await;
+            write_keys(&world, "copy", 40).await;
+            trim_log(&world).await;
+            assert!(world.tree(2).get("copy-39").is_some(), "seed {seed}: {}", world.account());
+            world.kill_and_start(0).await;
+            demand_refusal(&world).await;
+        });
+    }
+}
+
+#[test]
+fn f03_writes_of_a_copy_below_a_closed_timestamp_are_detected_and_repeated() {
+    for seed in seeds(4) {
+        virtual_time(async {
+            let mut world = short_logs(seed, 2).await;
+            let older = world.sites[0].backup();
+            // The copy lacks no write, but the original closes this period at `b`.
+            sleep(20 * SECOND).await;
+            world.sites[0].crash().await;
+            world.sites[0].restore(older);
+            world.sites[0].clock.set_offset(-19_000);
+            world.isolate(0);
+            world.start(0).await;
+            write_keys(&world, "copy", 1 + world.random.below(6)).await;
+            if seed % 2 == 1 {
+                trim_log(&world).await;
+            }
+            demand_refusal(&world).await;
+            demand_repair(&mut world).await;
+        });
+    }
+}
+
+#[test]
+fn a_site_that_restarts_and_trims_its_log_while_it_is_cut_off_is_not_taken_for_a_copy() {
+    for seed in seeds(3) {
+        virtual_time(async {
+            let mut world = World::of_three(seed).await;
+            for round in 0..3 {
+                world.kill_and_start(0).await;
+                write_keys(&world, &format!("sent-{round}"), world.random.below(20)).await;
+                sleep(Duration::from_millis(world.random.below(2_000))).await;
+                world.isolate(0);
+                write_keys(&world, &format!("unsent-{round}"), world.random.below(20)).await;
+                world.kill_and_start(0).await;
+                trim_log(&world).await;
+                world.recover().await;
+            }
         });
     }
 }

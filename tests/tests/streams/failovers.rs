@@ -91,8 +91,6 @@ async fn lose_the_home(world: &mut World, restores: bool) -> Items {
     world.isolate(0);
     if restores {
         world.sites[0].crash().await;
-        // A copy needs its log to tell its new writes from the lost ones at the same offsets.
-        world.sites[0].limit(|limits| limits.wal_retention = 3_600 * SECOND);
         world.sites[0].restore(backups.swap_remove(usize::try_from(world.random.below(3)).expect("small")));
         world.start(0).await;
     }

@@ -408,6 +408,7 @@ impl Cluster {
             tree_metrics: self.0.tree_metrics.clone(),
         })
         .await?;
+        tree.record_start().await?;
         self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
         self.0.trees.insert(settings.name.clone(), tree.clone());
         self.hold_writes(&tree);

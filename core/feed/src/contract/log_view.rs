@@ -8,7 +8,7 @@ use super::{Progress, SeedReader, TreeIdentity};
 use crate::causal::{OriginMarks, Watermark};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Incarnation, Lsn, OriginTag, PartitionId};
+use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 
@@ -111,6 +111,24 @@ pub trait LogView: Send + Sync + 'static {
     /// # Errors
     /// Fails if the log cannot be read.
     async fn locate(&self, origin: OriginTag, held: Option<&OriginMarks>) -> Result<Located, Error>;
+
+    /// Like [`locate`](Self::locate) for this site's own records, but with further checks for a restored copy. A
+    /// shipper must call this before it sends a peer any page or seed.
+    ///
+    /// The peer holds the keys in `interest`, and expects no more writes from this site up to `closed`.
+    ///
+    /// # Errors
+    /// Fails if the disk cannot be read or written.
+    async fn locate_peer(
+        &self,
+        held: Option<&OriginMarks>,
+        closed: Hlc,
+        interest: &Interest,
+    ) -> Result<Located, Error> {
+        let _ = (closed, interest);
+        let own = self.identity().origin();
+        self.locate(own, held).await
+    }
 
     /// Returns the keys for which this site has complete data, or `None` if there are none.
     ///

@@ -1,7 +1,7 @@
 //! Opens a tree: recovers its state from disk and starts the writer at the end of the log.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use crate::tasks::Tasks;
 use crate::tree::consumers::Consumers;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
+use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::streams::Streams;
@@ -149,8 +150,9 @@ impl Tree {
     /// `Unavailable` for I/O errors.
     #[doc(hidden)]
     pub async fn open(config: TreeConfig) -> Result<Self, Error> {
+        let incarnation = Incarnation::new(config.random.id());
         let new = LogIdentity {
-            incarnation: Incarnation::new(config.random.id()),
+            incarnation,
             cluster: config.cluster.clone(),
             tree: config.name.clone(),
             partitions: config.partitions,
@@ -168,7 +170,9 @@ impl Tree {
             interest: config.interest.clone(),
         };
         let recovered = recovery.run().await?;
-        Ok(Self::assemble(config, recovered))
+        let tree = Self::assemble(config, recovered);
+        tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
+        Ok(tree)
     }
 
     fn assemble(config: TreeConfig, recovered: RecoveredTree) -> Self {
@@ -228,6 +232,7 @@ impl Tree {
             applied,
             snapshots: recovered.snapshots,
             seeds: recovered.seeds,
+            runs: RunFile::default(),
             members: Mutex::default(),
             stable_at: Mutex::default(),
             reaper: Reaper::default(),

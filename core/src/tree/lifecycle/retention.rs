@@ -48,6 +48,9 @@ impl Tree {
             let said = format!("cannot trim past {checkpoint}, which recovery needs; take a snapshot first");
             return Err(Error::new(ErrorKind::Refused, said));
         }
+        if self.bounds_after_trim(before).first > self.bounds().first {
+            self.record_first_write().await?;
+        }
         let gone = self.bounds().trimmed_records;
         self.0.storage.trim(before).await?;
         let bounds = self.bounds();

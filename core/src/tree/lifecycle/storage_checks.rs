@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::snapshot::SnapshotName;
 use crate::disk::Disk;
 use crate::error::Error;
 use crate::id::Lsn;
@@ -25,7 +26,8 @@ impl Tree {
         }
         // An older snapshot is enough, and a newer one may have replaced this one in the meantime.
         let dir = snapshots.dir();
-        (!disk.exists(dir).ok()? || disk.list(dir).ok()?.is_empty()).then(|| dir.to_owned())
+        let names = if disk.exists(dir).ok()? { disk.list(dir).ok()? } else { Vec::new() };
+        names.iter().all(|name| name == SnapshotName::RUN_HISTORY).then(|| dir.to_owned())
     }
 
     /// Rejects all later writes, local and replicated, with `cause`. Reads keep working.

@@ -7,6 +7,7 @@ mod letter_replay;
 #[cfg(any(test, feature = "test-util"))]
 pub(super) mod mem_target;
 pub(super) mod members;
+pub(super) mod older_copy;
 mod replica;
 pub(super) mod seed;
 pub(super) mod sink_host;

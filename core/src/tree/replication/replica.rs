@@ -261,6 +261,15 @@ impl LogView for Tree {
         Ok(Located::At(self.cursor_at(end)))
     }
 
+    async fn locate_peer(
+        &self,
+        held: Option<&OriginMarks>,
+        closed: Hlc,
+        keys: &Interest,
+    ) -> Result<Located, Error> {
+        self.check_peer(held, closed, keys).await
+    }
+
     fn whole(&self) -> Option<Interest> {
         self.0.seeds.whole()
     }
@@ -332,8 +341,8 @@ impl Tree {
     /// Compares a receiver's marks for an origin with the local history. Returns each partition that conflicts, with
     /// the receiver's mark and the local mark. A receiver may be ahead for any origin except this site.
     ///
-    /// A mark below the local one is only compared while the log has its record. A restored copy that has reused that
-    /// offset and trimmed it is therefore not detected.
+    /// A mark below the local one is only compared while the log has its record. For trimmed records, see
+    /// [`trimmed_conflicts`](Self::trimmed_conflicts).
     pub(super) async fn differences(
         &self,
         origin: OriginTag,

@@ -5,6 +5,10 @@
 pub(crate) struct SnapshotName(u64);
 
 impl SnapshotName {
+    /// The file with a tree's run history. Releases 0.1 and 0.2 take it for an unfinished snapshot and remove it at
+    /// startup. That is intended: they send writes without updating the history, which would then be wrong.
+    pub(in crate::tree) const RUN_HISTORY: &str = "18446744073709551615.snap.tmp";
+
     pub(in crate::tree) const fn new(number: u64) -> Self {
         Self(number)
     }
@@ -31,7 +35,7 @@ impl SnapshotName {
 
     /// Returns whether this is the name of an unfinished snapshot, as left behind by a crash.
     pub(in crate::tree) fn is_temporary(name: &str) -> bool {
-        name.strip_suffix(".tmp").and_then(Self::of_file).is_some()
+        name != Self::RUN_HISTORY && name.strip_suffix(".tmp").and_then(Self::of_file).is_some()
     }
 }
 
@@ -47,5 +51,11 @@ mod tests {
         assert_eq!(SnapshotName::of_file(&name.temporary()), None);
         assert!(SnapshotName::is_temporary(&name.temporary()) && !SnapshotName::is_temporary(&name.file()));
         assert_eq!(SnapshotName::of_file("42.snap"), None);
+    }
+
+    #[test]
+    fn only_earlier_releases_take_the_run_history_for_an_unfinished_snapshot() {
+        assert_eq!(SnapshotName::RUN_HISTORY, SnapshotName::new(u64::MAX).temporary());
+        assert!(!SnapshotName::is_temporary(SnapshotName::RUN_HISTORY));
     }
 }

@@ -101,6 +101,17 @@ impl Tree {
         let mut gone_back: BTreeSet<PartitionId> =
             differences.into_iter().map(|(partition, ..)| partition).collect();
         gone_back.append(&mut self.0.seeds.holes());
+        gone_back.append(&mut self.trimmed_conflicts(held));
+        let closed = theirs.progress.frontier.get(own);
+        if self.advance_clock_to(closed) {
+            self.await_own_writes(closed).await;
+        }
+        gone_back.append(&mut self.backdated_partitions(held, closed, &self.interest()).await?);
+        // The sender has deleted only writes that it had, whatever the timestamps of the unsent ones are.
+        let mut progress = theirs.progress.clone();
+        if let Some(first) = self.unsent_since(held).await? {
+            progress.reaped = progress.reaped.min(Hlc::new(first.get().saturating_sub(1)));
+        }
         let mut ranges = theirs.cuts.clone();
         for range in self.0.applied.read().ranges() {
             range.add_to(&mut ranges);
@@ -109,7 +120,7 @@ impl Tree {
             own,
             partitions: self.0.identity.partitions,
             mine,
-            theirs: theirs.progress.clone(),
+            theirs: progress,
             gone_back,
             ranges,
             widening: self.0.seeds.widening(),

@@ -1,0 +1,54 @@
+//! Detects that a tree continues from an older copy of its files, in the cases that its log does not reveal.
+//!
+//! Normally a peer's watermarks are compared with the records in the log. That misses two cases:
+//!
+//! - The copy has reused the offsets of the lost writes and has trimmed those records. The run history keeps enough
+//!   facts about each start to tell that the peer's watermark cannot refer to this log (`runs.rs`).
+//! - The copy's clock is behind a timestamp that the original had closed. The peer considers the copy's writes up to
+//!   that time impossible, so it would refuse them in a page and ignore them in a seed (`backdated.rs`).
+
+mod backdated;
+mod history;
+mod runs;
+
+pub(crate) use runs::RunFile;
+
+use crate::causal::OriginMarks;
+use crate::contract::{Located, LogView};
+use crate::error::Error;
+use crate::id::Hlc;
+use crate::record::Interest;
+use crate::tree::Tree;
+
+impl Tree {
+    /// Implements [`LogView::locate_peer`].
+    pub(super) async fn check_peer(
+        &self,
+        held: Option<&OriginMarks>,
+        closed: Hlc,
+        interest: &Interest,
+    ) -> Result<Located, Error> {
+        let mut located = self.locate(self.0.identity.origin(), held).await?;
+        if matches!(located, Located::WentBack { .. }) {
+            return Ok(located);
+        }
+        self.advance_clock_to(closed);
+        let mut conflicts = self.trimmed_conflicts(held);
+        if let Located::At(cursor) = located
+            && closed > Hlc::ZERO
+            && self.first_own_write(cursor.lsn, held).await?.is_some_and(|first| first <= closed)
+        {
+            // The peer would refuse this record. A seed replaces it, unless the seed has backdated values too.
+            located = Located::FellOff { lowest: self.0.storage.bounds().first };
+        }
+        if conflicts.is_empty() && matches!(located, Located::FellOff { .. }) {
+            conflicts = self.backdated_partitions(held, closed, interest).await?;
+        }
+        if let Some(&partition) = conflicts.first() {
+            let held = held.map(|marks| marks.get(partition)).unwrap_or_default();
+            return Ok(Located::WentBack { partition, held, here: self.own_marks().get(partition) });
+        }
+        self.record_sending().await?;
+        Ok(located)
+    }
+}

@@ -1,0 +1,181 @@
+//! [`RunFile`]: stores the [`RunHistory`] of a tree, and keeps it up to date.
+//!
+//! A missing or outdated history only detects less, so most failures are logged and the tree continues. The exception
+//! is the claim that writes are unsent, which must be withdrawn durably before any of them is sent.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::{Mutex, RwLock};
+
+use super::history::RunHistory;
+use crate::causal::{OriginMarks, Watermark};
+use crate::disk::{read_whole, write_atomically};
+use crate::error::{Error, ErrorKind};
+use crate::id::{Hlc, PartitionId};
+use crate::tree::Tree;
+use crate::tree::lifecycle::snapshot::SnapshotName;
+
+/// The run history of an open tree.
+#[derive(Default)]
+pub(crate) struct RunFile {
+    history: RwLock<RunHistory>,
+    /// Held while the history is changed and stored.
+    storing: Mutex<()>,
+    /// Whether this run created the log, which then cannot be a copy.
+    pub(in crate::tree) is_new_log: AtomicBool,
+}
+
+impl Tree {
+    /// Records this start, so that an older copy is detected even after its log is trimmed. Call it once after the tree
+    /// has opened, before it is replicated or written to.
+    ///
+    /// # Errors
+    /// Fails if the tree is shutting down.
+    #[doc(hidden)]
+    pub async fn record_start(&self) -> Result<(), Error> {
+        if self.0.runs.is_new_log.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let tree = self.clone();
+        let stored = self.0.tasks.blocking(move || tree.load_history()).await?;
+        *self.0.runs.history.write() = stored;
+        let (first, marks) = (self.first_write_of_run().await, self.own_marks());
+        self.change_history(move |history| {
+            if let Some(first) = first {
+                history.first_write(first);
+            }
+            history.start(marks);
+        })
+        .await
+    }
+
+    /// Copies the timestamp of this run's first write from the log into the history. Call it before trimming.
+    pub(in crate::tree) async fn record_first_write(&self) -> Result<(), Error> {
+        let Some(first) = self.first_write_of_run().await else { return Ok(()) };
+        self.change_history(move |history| history.first_write(first)).await
+    }
+
+    /// Durably records that any local write may leave this site from now on.
+    pub(super) async fn record_sending(&self) -> Result<(), Error> {
+        if self.0.runs.history.read().unsent_from.is_none() {
+            return Ok(());
+        }
+        let tree = self.clone();
+        let stored = self.0.tasks.blocking(move || {
+            let _one = tree.0.runs.storing.lock();
+            let mut history = tree.0.runs.history.read().clone();
+            if history.unsent_from.take().is_some() {
+                // Removing the file also works on a full disk, where only replication can release the log.
+                tree.store_history(&history).or_else(|_| tree.remove_history())?;
+                *tree.0.runs.history.write() = history;
+            }
+            Ok::<_, io::Error>(())
+        });
+        stored.await?.map_err(|error| {
+            let message = format!("cannot write or remove {}; check the disk", self.history_path().display());
+            Error::new(ErrorKind::Unavailable, message).with_source(error)
+        })
+    }
+
+    /// Returns the partitions in which a peer's last write from this site is at a trimmed offset, and cannot be the
+    /// write that this log had there.
+    pub(in crate::tree) fn trimmed_conflicts(&self, held: Option<&OriginMarks>) -> BTreeSet<PartitionId> {
+        let (own, here) = (self.0.identity.origin(), self.own_marks());
+        let history = self.0.runs.history.read().clone();
+        let conflicts = |&(partition, theirs): &(PartitionId, Watermark)| {
+            // Lost writes that a seed has brought back are part of this site's history again.
+            let floor = self.0.seeds.floor(own, partition);
+            let is_recovered = theirs.next <= floor.next || theirs.hlc == floor.hlc;
+            let is_trimmed = theirs.next <= self.0.storage.trimmed_end(own, partition);
+            is_trimmed
+                && !is_recovered
+                && theirs.next < here.get(partition).next
+                && history.contradicts(partition, theirs)
+        };
+        held.into_iter()
+            .flat_map(OriginMarks::iter)
+            .filter(conflicts)
+            .map(|(partition, _)| partition)
+            .collect()
+    }
+
+    /// Returns a timestamp from which a peer cannot have had the writes in this log, although it has newer writes from
+    /// this site.
+    pub(in crate::tree) async fn unsent_since(
+        &self,
+        held: Option<&OriginMarks>,
+    ) -> Result<Option<Hlc>, Error> {
+        self.record_first_write().await?;
+        Ok(held.and_then(|held| self.0.runs.history.read().overlap_from(held)))
+    }
+
+    /// Returns the timestamp of the first local write since the recorded start, if the log has it.
+    async fn first_write_of_run(&self) -> Option<Hlc> {
+        let (own, storage) = (self.0.identity.origin(), &self.0.storage);
+        let marks = self.0.runs.history.read().started_at.clone()?;
+        let from = storage.first_uncovered(own, Some(&marks));
+        // The next attempt reads the log again, so an error needs no handling.
+        let first = self.first_own_write(from, Some(&marks)).await.ok()??;
+        // If writes of the run are already trimmed, this is a later one.
+        marks
+            .iter()
+            .all(|(partition, mark)| storage.trimmed_end(own, partition) <= mark.next)
+            .then_some(first)
+    }
+
+    async fn change_history(
+        &self,
+        change: impl FnOnce(&mut RunHistory) + Send + 'static,
+    ) -> Result<(), Error> {
+        let tree = self.clone();
+        let changed = self.0.tasks.blocking(move || {
+            let _one = tree.0.runs.storing.lock();
+            let mut history = tree.0.runs.history.read().clone();
+            change(&mut history);
+            if history == *tree.0.runs.history.read() {
+                return;
+            }
+            if let Err(error) = tree.store_history(&history) {
+                let path = tree.history_path();
+                tracing::warn!(path = %path.display(), %error, "cannot store the run history; continuing");
+            }
+            *tree.0.runs.history.write() = history;
+        });
+        changed.await
+    }
+
+    fn history_path(&self) -> PathBuf {
+        self.0.snapshots.dir().join(SnapshotName::RUN_HISTORY)
+    }
+
+    fn load_history(&self) -> RunHistory {
+        let path = self.history_path();
+        let loaded = read_whole(self.0.seeds.disk(), &path).and_then(|bytes| {
+            let decoded = RunHistory::decode(&bytes, self.0.identity.incarnation);
+            decoded.map_err(|error| io::Error::other(error.to_string()))
+        });
+        loaded.unwrap_or_else(|error| {
+            if error.kind() != io::ErrorKind::NotFound {
+                tracing::warn!(path = %path.display(), %error, "cannot read the run history; starting a new one");
+            }
+            RunHistory::default()
+        })
+    }
+
+    fn store_history(&self, history: &RunHistory) -> io::Result<()> {
+        let disk = self.0.seeds.disk();
+        disk.create_dir_all(self.0.snapshots.dir())?;
+        write_atomically(disk, &self.history_path(), &history.encode(self.0.identity.incarnation))
+    }
+
+    fn remove_history(&self) -> io::Result<()> {
+        let (disk, dir, path) = (self.0.seeds.disk(), self.0.snapshots.dir(), self.history_path());
+        if disk.exists(&path)? {
+            disk.remove(&path)?;
+        }
+        if disk.exists(dir)? { disk.sync_dir(dir) } else { Ok(()) }
+    }
+}
