@@ -115,6 +115,15 @@ pub(crate) struct SiteProbe {
     pub(crate) writes: WriteTally,
     /// The most that the site has ever held. Its peers cannot know if it has lost records since.
     held: RecordCounts,
+    /// For each peer, how far the site has applied the writes of third sites that this peer has sent.
+    forwarded: BTreeMap<String, u64>,
+}
+
+/// What a site holds, or held before it went down.
+pub(crate) struct HeldRecords {
+    origin: OriginTag,
+    counts: RecordCounts,
+    forwarded: BTreeMap<String, u64>,
 }
 
 /// The key under which a consumer's handler stores the number of its last completed item.
@@ -146,16 +155,28 @@ impl SiteProbe {
         }
     }
 
-    /// Returns the records that the site holds, or held before it went down.
-    pub(crate) fn held(&mut self) -> RecordCounts {
-        if let Some(tree) = self.run.as_ref().map(|run| run.tree.clone()) {
+    /// Returns the records of the site whose own origin is `origin`.
+    pub(crate) fn held(&mut self, origin: OriginTag) -> HeldRecords {
+        if let Some((tree, arrivals)) =
+            self.run.as_ref().map(|run| (run.tree.clone(), run.arrivals.by_peer()))
+        {
             self.note(&tree);
+            let marks = tree.progress().watermarks;
+            for (peer, ends) in arrivals {
+                let sender = ClusterId::new(&peer).ok().map(|id| id.tag());
+                let applied =
+                    ends.iter().filter(|((of, _), _)| Some(*of) != sender).map(|((of, partition), end)| {
+                        marks.origin(*of).map_or(0, |marks| marks.get(*partition).next.get()).min(*end)
+                    });
+                let most = self.forwarded.entry(peer).or_default();
+                *most = applied.sum::<u64>().max(*most);
+            }
         }
-        self.held.clone()
+        HeldRecords { origin, counts: self.held.clone(), forwarded: self.forwarded.clone() }
     }
 
-    /// Returns all pending work of the site. `held` has the records of every site, by the site's own origin.
-    pub(crate) fn pending(&self, held: &BTreeMap<String, (OriginTag, RecordCounts)>) -> Vec<PendingWork> {
+    /// Returns all pending work of the site. `held` has the records of every site, by its name.
+    pub(crate) fn pending(&self, held: &BTreeMap<String, HeldRecords>) -> Vec<PendingWork> {
         let Some(run) = &self.run else { return Vec::new() };
         let mut pending = run.sending(held);
         pending.extend(run.receiving());
@@ -181,20 +202,22 @@ impl SiteRun {
         Self { cluster, tree, arrivals, sinks: Vec::new(), consumers: Vec::new(), movable }
     }
 
-    fn sending(&self, held: &BTreeMap<String, (OriginTag, RecordCounts)>) -> Vec<PendingWork> {
+    fn sending(&self, held: &BTreeMap<String, HeldRecords>) -> Vec<PendingWork> {
         let (here, own) = (record_counts(&self.tree), self.tree.identity().origin());
         let peers =
             self.cluster.peers().into_iter().filter(|member| !member.sealed).filter_map(|member| member.peer);
         let behind = peers.filter(|peer| peer.send).filter_map(|peer| {
-            let (receiver, there) = held.get(&peer.id)?;
+            let HeldRecords { origin: receiver, counts: there, forwarded } = held.get(&peer.id)?;
             let is_sent =
                 |origin: OriginTag| origin == own || peer.forward == Forward::Always && origin != *receiver;
             let sent = || here.iter().filter(|(origin, _)| is_sent(**origin));
             let delivered: u64 =
                 sent().map(|(origin, count)| there.get(origin).map_or(0, |held| *held.min(count))).sum();
+            // A link that delivers writes on demand makes progress too, although the site's own writes may be waiting.
+            let position = delivered + forwarded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
             let mention = format!("peer {} ({TREE}): ", peer.id);
             (delivered < sent().map(|(_, count)| count).sum())
-                .then(|| work(WorkKind::Sending, &peer.id, delivered, [mention]))
+                .then(|| work(WorkKind::Sending, &peer.id, position, [mention]))
         });
         behind.collect()
     }

@@ -97,7 +97,7 @@ fn measure(
     before: &Timers,
     findings: &mut Findings,
 ) -> Timers {
-    let held = probes.iter().map(|(id, probe)| (id.to_string(), (id.tag(), probe.lock().held()))).collect();
+    let held = probes.iter().map(|(id, probe)| (id.to_string(), probe.lock().held(id.tag()))).collect();
     let mut timers = Timers::new();
     for (at, (id, probe)) in probes.iter().enumerate() {
         let probe = probe.lock();
