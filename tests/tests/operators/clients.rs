@@ -10,8 +10,8 @@ use tidewire_core::random::Random;
 use tidewire_tests::Client;
 use tokio::time::sleep;
 
-use super::SECOND;
 use super::ledger::{Item, Ledger, Write};
+use super::{FIRST_ITEM, SECOND};
 
 /// Waits for a random time, and then for the ledger to be open. Returns a unique number.
 async fn next_turn(ledger: &Mutex<Ledger>, random: &Random, longest_millis: u64) -> u64 {
@@ -66,7 +66,10 @@ pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mute
     }
 }
 
+/// Returns the home of a stream, unless the site lacks the stream or is new and has created another at the same path.
 fn home(tree: &Tree, path: &str) -> Option<String> {
+    let first = tree.stream(path).read(StreamStart::Beginning).ok()?.take().ok()??;
+    (first.value == FIRST_ITEM).then_some(())?;
     tree.stream(path).info().expect("readable").map(|info| info.home)
 }
 

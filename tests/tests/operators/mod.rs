@@ -24,6 +24,8 @@ const SECOND: Duration = Duration::from_secs(1);
 const TREE: &str = "t";
 const CONSUMER: &str = "c";
 const SINK: &str = "out";
+/// The value with which every stream begins.
+const FIRST_ITEM: &str = "first";
 
 const SEEDS: u64 = 4;
 const ROUNDS: usize = 2;

@@ -79,17 +79,6 @@ impl Run {
         if !is_destroyed && at != victim && (self.has_sealed(at, victim) || self.knows_retirement(at)) {
             return self.readmit(at);
         }
-        // A backup may bring back the seal of a site that has been readmitted since.
-        if self.round.restored == Some(at) {
-            for other in self.members_except(at) {
-                if self.has_sealed(at, other) {
-                    let (cluster, id) = (cluster.clone(), self.id(other));
-                    self.issue((Step::ResumePeer, at, ""), |_| true, async move {
-                        cluster.resume_peer(id.as_str()).await
-                    });
-                }
-            }
-        }
         let reasons = cluster.status().health.reasons.join("\n");
         for from in self.full_members() {
             let advice = format!(

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 use super::clients::{produce, write};
 use super::ledger::{Item, Journal, Ledger};
 use super::steps::Step;
-use super::{CONSUMER, ROUNDS, SECOND, SINK};
+use super::{CONSUMER, FIRST_ITEM, ROUNDS, SECOND, SINK};
 use crate::streams::consumer_failover::{STREAMS, work};
 
 /// The site that holds only the keys under `eu/`. It comes after the first three sites and their replacements.
@@ -148,7 +148,7 @@ impl Run {
         }
         sleep(2 * SECOND).await;
         for (at, path) in STREAMS.iter().enumerate() {
-            self.world.tree(at).stream(*path).append("first").await.expect("appended");
+            self.world.tree(at).stream(*path).append(FIRST_ITEM).await.expect("appended");
         }
         let source = Source::pattern("of/*");
         let source = if self.world.random.chance(0.5) { source.shared() } else { source };

@@ -219,6 +219,21 @@ impl Run {
         self.release_promises_of(at);
         self.done(Step::Restore, &format!("of {}", self.id(at)));
         self.start(at).await;
+        self.repeat_readmissions(at).await;
         Some(())
+    }
+
+    /// Readmits the sites that were sealed or retired when a restored backup was taken, as the manual advises.
+    async fn repeat_readmissions(&self, at: usize) {
+        let cluster = self.cluster(at);
+        for other in self.members_except(at) {
+            let id = self.id(other);
+            let is_retired = cluster.retirements().iter().any(|retired| retired.id == id.as_str());
+            let is_lost = other == self.round.victim && self.round.fate != Fate::Present;
+            if (is_retired || self.has_sealed(at, other)) && !is_lost {
+                let result = cluster.resume_peer(id.as_str()).await;
+                self.journal.note(&format!("{} readmits {id} again: {result:?}", self.id(at)));
+            }
+        }
     }
 }
