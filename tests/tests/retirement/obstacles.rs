@@ -48,6 +48,20 @@ fn an_absent_survivor_delays_a_retirement_and_the_lost_site_is_refused_meanwhile
 }
 
 #[test]
+fn a_survivor_that_learns_of_a_retirement_during_its_own_command_keeps_the_heir() {
+    virtual_time(async {
+        let mut world = mesh(8, 3, |_| {}).await;
+        lose_last_site(&mut world, 0).await;
+        world.sites[1].crash().await;
+        retire_completely(&world, 0, &["c"], &accepting_loss()).await;
+        world.start(1).await;
+        assert_eq!(stage(&world, 1, "c"), None);
+        let report = retire_completely(&world, 1, &["c"], &RetireOptions::default()).await;
+        assert_eq!(report.sites[0].heir, "a");
+    });
+}
+
+#[test]
 fn accepting_loss_finishes_without_an_absent_survivor_whose_writes_follow_when_it_returns() {
     virtual_time(async {
         let mut world = mesh(2, 3, |_| {}).await;

@@ -83,6 +83,12 @@ impl Cluster {
         if options.dry_run || !new.is_empty() {
             answers = self.inquire(&heirs, &new).await?;
         }
+        // The inquiry may have brought another site's notice. Its heir stays unless the operator has named one, because
+        // it may have taken over already.
+        let (heirs, table) = (self.choose_heirs(ids, options)?, self.0.retirements.table());
+        for progress in &mut answers {
+            progress.heir = heirs[&progress.lost].clone();
+        }
         for (lost, heir) in &heirs {
             if table.retirement(lost).is_none_or(|record| table.heir(&record.notice) != heir) {
                 self.check_heir(lost, heir)?;
