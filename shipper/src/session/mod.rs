@@ -162,9 +162,13 @@ impl Session {
         promises.reach(at.lsn, nothing);
     }
 
+    /// Returns whether the handshake decided to carry `origin` or to leave it out.
+    pub(crate) fn knows(&self, origin: OriginTag) -> bool {
+        self.lines.incarnation(origin).is_some() || self.omitted.contains(&origin)
+    }
+
     fn demand_known(&self, mut origins: impl Iterator<Item = OriginTag>) -> Result<(), ShipError> {
-        let known = |origin| self.lines.incarnation(origin).is_some() || self.omitted.contains(&origin);
-        match origins.find(|origin| !known(*origin)) {
+        match origins.find(|origin| !self.knows(*origin)) {
             Some(origin) => Err(ShipError::NewOrigin { peer: self.peer.clone(), origin }),
             None => Ok(()),
         }

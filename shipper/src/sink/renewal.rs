@@ -17,13 +17,20 @@ impl Shipper {
     pub(super) async fn renew_if_due(&mut self) -> Result<(), SinkError> {
         let why = if self.live()?.receiver.is_outdated() {
             SinkError::new_run("renewing the connection")
-        } else if self.look_again_at.is_some_and(|at| at <= Instant::now()) {
+        } else if self.look_again_at.is_some_and(|at| at <= Instant::now() || self.can_forward_more()) {
             self.look_again()
         } else {
             return Ok(());
         };
         timeout(RENEWAL, self.arrive()).await.unwrap_or(Ok(()))?;
         Err(why)
+    }
+
+    /// Returns whether the peer has asked for an origin that this site learned of only after the handshake. That is
+    /// common on a new site, whose peers ask it for a lost site's writes before it has received any of them.
+    fn can_forward_more(&self) -> bool {
+        let Some(live) = self.live.as_ref().filter(|_| !self.asked.is_empty()) else { return false };
+        self.forwarded(&live.log).iter().any(|(name, _)| !live.session.knows(name.tag()))
     }
 
     pub(super) fn look_again(&self) -> SinkError {

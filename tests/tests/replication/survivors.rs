@@ -141,6 +141,34 @@ fn the_last_writes_of_a_lost_site_spread_although_nothing_depends_on_them() {
 }
 
 #[test]
+fn a_relay_that_is_asked_for_an_unknown_origin_forwards_it_as_soon_as_it_has_it() {
+    const NEW: usize = 3;
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 4, &Limits::tiny());
+            for at in [A, B, LOST] {
+                world.start(at).await;
+            }
+            sleep(2 * SECOND).await;
+            cut(&world, B, LOST);
+            lose(&mut world, 1).await;
+            write(&world, A, "effect", 1).await;
+            sleep(SECOND).await;
+            cut(&world, A, B);
+            cut(&world, A, NEW);
+            sleep(6 * SECOND).await;
+            // `b` asks the new site for the lost site's writes before the new site has heard of them.
+            world.start(NEW).await;
+            sleep(3 * SECOND).await;
+            assert!(!has(&world, B, "last 0") && !has(&world, NEW, "last 0"));
+            world.network.heal(world.sites[A].id(), world.sites[NEW].id());
+            within(&world, 20, "the new site gets the last write", || has(&world, NEW, "last 0")).await;
+            within(&world, 3, "it forwards that write", || has(&world, B, "last 0")).await;
+        });
+    }
+}
+
+#[test]
 fn a_survivor_is_seeded_once_if_the_other_has_trimmed_the_last_writes() {
     for seed in seeds(2) {
         virtual_time(async {
