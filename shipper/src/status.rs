@@ -109,6 +109,8 @@ struct CurrentStatus {
     noticed_ms: Option<u64>,
     /// The number of times that the peer has acknowledged more records.
     advances: u64,
+    /// The durable position when `advances` last rose.
+    advanced_to: Option<Cursor>,
 }
 
 /// The status that the shipper writes, for any reader.
@@ -145,6 +147,7 @@ impl StatusBoard {
             behind_since_ms: None,
             noticed_ms: None,
             advances: 0,
+            advanced_to: None,
         };
         let forwards_all_but = (config.forward == Forward::Always).then(|| config.peer.peer.tag());
         Self { now: Mutex::new(now), log, wall: config.wall.clone(), metrics, forwards_all_but }
@@ -220,8 +223,12 @@ impl StatusBoard {
             if now.peer.as_ref() != Some(peer) {
                 let covered =
                     |marks: &PeerMarks| marks.values().map(OriginMarks::covered).fold(0, u64::saturating_add);
-                now.advances +=
-                    u64::from(now.peer.as_ref().is_some_and(|before| covered(before) < covered(peer)));
+                let has_more = now.peer.as_ref().is_some_and(|before| covered(before) < covered(peer));
+                // Other links raise the peer's watermarks for a forwarded origin too, even while the oldest page of
+                // this link is stuck. So they count only if the durable position has moved as well.
+                if has_more && now.advanced_to != Some(cursor) {
+                    (now.advances, now.advanced_to) = (now.advances + 1, Some(cursor));
+                }
                 now.peer = Some(peer.clone());
             }
             now.acked = Some(cursor);

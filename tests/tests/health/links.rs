@@ -94,6 +94,31 @@ fn writes_that_wait_for_their_causes_name_the_missing_site_even_after_their_send
 }
 
 #[test]
+fn a_stuck_link_is_reported_although_another_relay_delivers_the_origin_that_it_forwards() {
+    virtual_time(async {
+        // The fifth site is the other relay.
+        let [sender, receiver, origin, paused] = [0, 1, 2, 3];
+        let mut world = watched(World::with_default_peers(9, 5, &Limits::tiny())).await;
+        let pausing = [receiver, origin].map(|at| world.sites[at].cluster().expect("it runs").clone());
+        for cluster in &pausing {
+            cluster.pause_peer("d").await.expect("paused");
+        }
+        cut(&world, origin, receiver);
+        write_for(&world, &[origin], 10).await;
+        // The sender's write depends on one that the receiver cannot get, and blocks the link.
+        write_for(&world, &[paused], 1).await;
+        write_for(&world, &[sender], 1).await;
+        write_for(&world, &[origin], STUCK_SECONDS + 4).await;
+        assert_eq!(world.tree(receiver).get("key-2").expect("forwarded").value, "69");
+        demand_stall(&world, sender, WorkKind::Sending, &["peer b (t)", "holding back"]);
+        for cluster in &pausing {
+            cluster.resume_peer("d").await.expect("resumed");
+        }
+        demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
 fn a_relay_reports_the_first_writes_of_an_origin_that_it_cannot_forward() {
     virtual_time(async {
         let chain = [(0, 1), (1, 2)].map(|(from, to)| Edge { from, to, forward: true });
