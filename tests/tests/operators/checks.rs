@@ -196,10 +196,10 @@ impl Run {
             assert!(stays(item), "a survivor had {item:?}, and it is gone");
         }
         let answered = std::mem::take(&mut self.ledger.lock().answered);
-        for (item, home) in answered.iter().filter(|(_, home)| !is_among(home.as_deref(), &lost_disks)) {
+        let kept = answered.iter().filter(|(_, home, _)| !is_among(home.as_deref(), &lost_disks));
+        for (item, home, had_stream) in kept {
             assert!(values.contains(&(item.path, &item.value)), "the acknowledged {item:?} is lost");
-            let may_move =
-                round.has_rivals || home.is_none() || is_among(home.as_deref(), &self.former_homes());
+            let may_move = round.has_rivals || !had_stream || is_among(home.as_deref(), &self.former_homes());
             assert!(may_move || stays(item), "{item:?} was rolled back, although {home:?} answered it");
         }
     }

@@ -60,8 +60,9 @@ pub(super) async fn produce(client: Client, path: &'static str, ledger: Arc<Mute
         let asked = home(&client.tree, path);
         if let Ok(position) = client.append(path, value.clone()).await {
             // The stream may have moved in the meantime, and the item may not have arrived here yet.
-            let home = asked.map(|asked| writer_of(&client.tree, path, position).unwrap_or(asked));
-            ledger.lock().answered.push((Item { path, position, value: value.into() }, home));
+            let had_stream = asked.is_some();
+            let home = writer_of(&client.tree, path, position).or(asked);
+            ledger.lock().answered.push((Item { path, position, value: value.into() }, home, had_stream));
         }
     }
 }

@@ -31,9 +31,9 @@ pub(super) struct Item {
 #[derive(Default)]
 pub(super) struct Ledger {
     pub(super) writes: Vec<Write>,
-    /// The appends that were acknowledged in this round, each with the name of the home that answered. The name is missing if
-    /// a new site did not have the stream yet, and so may have created another one at the same path.
-    pub(super) answered: Vec<(Item, Option<String>)>,
+    /// The appends that were acknowledged in this round, each with the name of the home that answered, and with whether
+    /// the site that was asked had the stream. A new site that lacks it creates another one at the same path.
+    pub(super) answered: Vec<(Item, Option<String>, bool)>,
     /// The number of keys and items that were handed out, which makes each of them unique.
     pub(super) issued: u64,
     /// Whether clients start new writes and appends.
