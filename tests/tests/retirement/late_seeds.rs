@@ -14,7 +14,7 @@ use super::{
 };
 
 /// Starts a mesh that does not forward, and that removes tombstones as soon as it can.
-async fn reaping_mesh(seed: u64, sites: usize) -> World {
+pub(super) async fn reaping_mesh(seed: u64, sites: usize) -> World {
     let limits =
         Limits { gc_floor: SECOND, gc_ceiling: SECOND, reap_after: Duration::ZERO, ..Limits::tiny() };
     let mut world = World::with_limits(seed, sites, &limits);
@@ -24,14 +24,14 @@ async fn reaping_mesh(seed: u64, sites: usize) -> World {
 }
 
 /// Writes `lost/kept` and `lost/deleted` on `c`. Then another site, which does not get them, deletes the second key.
-async fn write_and_delete(world: &World, deleter: usize) {
+pub(super) async fn write_and_delete(world: &World, deleter: usize) {
     put(world, 2, "lost/kept").await;
     put(world, 2, "lost/deleted").await;
     sleep(5 * SECOND).await;
     world.tree(deleter).delete("lost/deleted").await.expect("deleted");
 }
 
-async fn until_reaped(world: &World, at: usize) {
+pub(super) async fn until_reaped(world: &World, at: usize) {
     until(world, "the tombstone is removed", || world.tree(at).size().graves.total() == 0).await;
 }
 
@@ -43,7 +43,7 @@ async fn seal_early(world: &World) {
     world.network.heal(world.sites[0].id(), world.sites[1].id());
 }
 
-fn demand_only_the_kept_key(world: &World, at: usize) {
+pub(super) fn demand_only_the_kept_key(world: &World, at: usize) {
     let has_kept = world.tree(at).get("lost/kept").is_some();
     assert!(has_kept && count(world, at, "lost/") == 1, "on site {at}; {}", account(world));
 }

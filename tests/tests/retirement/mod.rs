@@ -6,6 +6,7 @@ mod late_seeds;
 mod levelling;
 mod notices;
 mod obstacles;
+mod restores;
 mod sealing;
 
 use std::time::Duration;

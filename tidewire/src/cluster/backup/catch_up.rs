@@ -20,6 +20,7 @@ use tidewire_shipper::{ShipError, ShipperState};
 use tokio::time::Instant;
 
 use super::RESTORED;
+use super::old_seals::OldSeals;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 
@@ -31,9 +32,14 @@ const ANSWER: Duration = Duration::from_secs(3);
 /// The interval between checks of which peers have responded.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// The reason a restored site blocks writes, or `None` if it was not restored or has caught up.
+/// The state of a site that is catching up after a restore.
 #[derive(Debug, Default)]
-pub(in crate::cluster) struct RestoreState(Mutex<Option<String>>);
+pub(in crate::cluster) struct RestoreState {
+    /// The reason the site blocks writes, or `None` if it was not restored or has caught up.
+    reason: Mutex<Option<String>>,
+    /// The sites that an operator has sealed since the start.
+    confirmed_seals: Mutex<BTreeSet<ClusterId>>,
+}
 
 /// The peers that a tree waits for.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -51,7 +57,7 @@ impl Cluster {
     /// write on its own.
     pub(in crate::cluster) async fn look_if_restored(&self) -> Result<(), Error> {
         if self.0.meta.store().get(RESTORED).await?.is_some() {
-            *self.0.restored.0.lock() = Some("contacting its peers".to_owned());
+            *self.0.restored.reason.lock() = Some("contacting its peers".to_owned());
         }
         Ok(())
     }
@@ -59,30 +65,42 @@ impl Cluster {
     /// Blocks writes to `tree` while the site is retired or is catching up after a restore, and allows them otherwise.
     pub(in crate::cluster) fn hold_writes(&self, tree: &Tree) {
         // The lock orders concurrent calls, so that an outdated reason cannot replace a newer one.
-        let restored = self.0.restored.0.lock();
+        let restored = self.0.restored.reason.lock();
         tree.set_catching_up(restored.is_some());
         tree.refuse_writes(self.own_retirement().or_else(|| restored.as_deref().map(refusal)));
     }
 
     /// Returns the health reason while a restored site blocks writes.
     pub(in crate::cluster) fn catching_up(&self) -> Option<String> {
-        self.0.restored.0.lock().as_deref().map(refusal)
+        self.0.restored.reason.lock().as_deref().map(refusal)
+    }
+
+    /// Notes that an operator has sealed a site, which settles any doubt about its seal in a restored backup.
+    pub(in crate::cluster) fn confirm_seal(&self, site: &ClusterId) {
+        if self.catching_up().is_some() {
+            self.0.restored.confirmed_seals.lock().insert(site.clone());
+        }
+    }
+
+    pub(super) fn confirmed_seals(&self) -> BTreeSet<ClusterId> {
+        self.0.restored.confirmed_seals.lock().clone()
     }
 
     /// Starts a task that unblocks writes once the missing ones have been recovered from peers.
     pub(in crate::cluster) fn catch_up(&self) {
-        if self.0.restored.0.lock().is_none() {
+        if self.0.restored.reason.lock().is_none() {
             return;
         }
         tracing::warn!(
             "this site was restored from a backup and accepts no writes until it has heard from its peers"
         );
         let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
+        let mut seals = OldSeals::of(self);
         self.0.tasks.spawn("catch up after a restore", async move {
             let mut seeded = SeededTrees::default();
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                match cluster.look_who_is_missing(&mut seeded).await {
+                match cluster.look_who_is_missing(&mut seeded, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => {}
                     Err(error) => {
@@ -99,8 +117,13 @@ impl Cluster {
     }
 
     /// Requests missing writes from peers. Returns `true` once nothing is missing.
-    async fn look_who_is_missing(&self, seeded: &mut SeededTrees) -> Result<bool, Error> {
-        let mut waits = Vec::new();
+    async fn look_who_is_missing(
+        &self,
+        seeded: &mut SeededTrees,
+        seals: &mut OldSeals,
+    ) -> Result<bool, Error> {
+        // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
+        let mut waits = seals.waits(self);
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
             let missing = self.0.links.missing_of(&name);
@@ -131,13 +154,24 @@ impl Cluster {
                 ));
             }
         }
+        let checks_seals = seals.is_check_due(!waits.is_empty());
+        if checks_seals {
+            waits.push("checking whether the seals in the backup still apply".to_owned());
+        }
         if !waits.is_empty() {
-            *self.0.restored.0.lock() = Some(waits.join("; "));
+            *self.0.restored.reason.lock() = Some(waits.join("; "));
             self.trees().iter().for_each(|tree| self.hold_writes(tree));
+            if checks_seals {
+                let stop = self.stop_token();
+                tokio::select! { biased;
+                    () = stop.cancelled() => {}
+                    () = seals.check(self) => {}
+                }
+            }
             return Ok(false);
         }
         self.0.meta.store().commit(vec![MetaChange::delete(RESTORED)]).await?;
-        *self.0.restored.0.lock() = None;
+        *self.0.restored.reason.lock() = None;
         self.trees().iter().for_each(|tree| self.hold_writes(tree));
         tracing::info!("the restored site has caught up with its peers and accepts writes");
         Ok(true)

@@ -3,7 +3,7 @@
 //! A backup is a directory of numbered files and a [`BackupList`] that names them. The list is written last
 //! and atomically, so a backup with a list is complete, and a failed backup leaves the previous one intact.
 //! `writer` creates a backup and `restore` reads one. `catch_up` blocks writes on a restored site until it
-//! has recovered its later writes from its peers.
+//! has recovered its later writes from its peers, and `old_seals` checks the peers that the backup has sealed.
 
 mod catch_up;
 #[cfg(feature = "server")]
@@ -12,6 +12,7 @@ mod chunks;
 mod jobs;
 #[cfg(feature = "server")]
 mod list;
+mod old_seals;
 #[cfg(feature = "server")]
 mod ownership;
 #[cfg(feature = "server")]

@@ -1,7 +1,8 @@
 //! Finds out whether a retired site has retired this site too.
 //!
 //! Two sites that have retired each other have no links left, so neither would ever notice. A site therefore calls each
-//! retired site that is still among its peers from time to time, and reads the refusal if there is one.
+//! retired site that is still among its peers from time to time, and reads the refusal if there is one. A restored
+//! site uses a [`Probe`] too, to ask its sealed peers which writes they have.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,8 @@ use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{CertificateNames, DialTarget, PROTOCOLS, Transport};
+use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport};
+use tidewire_core::tree::Tree;
 use tokio::time::{sleep, timeout};
 
 use super::notice::Notice;
@@ -19,8 +21,8 @@ use crate::retirement::RetirementStage;
 const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A call to one retired site.
-struct Probe {
+/// A call to one sealed or retired site.
+pub(in crate::cluster) struct Probe {
     transport: Arc<dyn Transport>,
     target: DialTarget,
     certificate: CertificateNames,
@@ -28,13 +30,30 @@ struct Probe {
 }
 
 impl Probe {
+    async fn dial(&self) -> Option<Link> {
+        let link = self.transport.dial(&self.target).await.ok()?;
+        let is_proven = link.receiver.identity().is_none_or(|identity| self.certificate.proven_by(identity));
+        is_proven.then_some(link)
+    }
+
+    /// Opens a replication link and closes it without sending any writes. Returns the site's answer to the Hello.
+    pub(in crate::cluster) async fn greet(mut self) -> Option<Body> {
+        // Without this capability, the other site would take this one for an older version.
+        self.hello.capabilities.push(wire::REPORTS.to_owned());
+        let call = async {
+            let mut link = self.dial().await?;
+            link.sender.send(Frame::new(0, Body::Hello(self.hello.clone()))).await.ok()?;
+            let answer = link.receiver.receive().await.ok()??;
+            link.sender.close().await;
+            answer.body
+        };
+        timeout(PROBE_TIMEOUT, call).await.ok()?
+    }
+
     /// Opens a link for forwarded appends and closes it without sending any, which has no effect on the other site.
     async fn run(self) -> Option<(ClusterId, Notice)> {
         let call = async {
-            let mut link = self.transport.dial(&self.target).await.ok()?;
-            if link.receiver.identity().is_some_and(|identity| !self.certificate.proven_by(identity)) {
-                return None;
-            }
+            let mut link = self.dial().await?;
             let request = wire::AppendRequest { hello: Some(self.hello.clone()), ..Default::default() };
             link.sender.send(Frame::new(0, Body::AppendRequest(request))).await.ok()?;
             link.sender.close().await;
@@ -77,12 +96,25 @@ impl Cluster {
     fn probes(&self) -> Vec<Probe> {
         let table = self.0.retirements.table();
         let sealed = table.retirements().filter(|record| record.stage >= RetirementStage::Sealed);
-        sealed.filter_map(|record| self.probe_of(&record.notice.site)).collect()
+        let trees = self.trees();
+        sealed
+            .filter_map(|record| trees.iter().find_map(|tree| self.probe_of(&record.notice.site, tree)))
+            .collect()
     }
 
-    fn probe_of(&self, site: &ClusterId) -> Option<Probe> {
-        let peer = self.0.links.state.lock().roll.peer(site).ok().filter(|peer| peer.send)?.clone();
-        let tree = self.trees().into_iter().find(|tree| peer.gets(&tree.identity().tree))?;
+    /// Prepares a call about a tree. Returns `None` unless the settings of the peer send that tree to it.
+    pub(in crate::cluster) fn probe_of(&self, site: &ClusterId, tree: &Tree) -> Option<Probe> {
+        let identity = tree.identity();
+        let peer = self
+            .0
+            .links
+            .state
+            .lock()
+            .roll
+            .peer(site)
+            .ok()
+            .filter(|peer| peer.send && peer.gets(&identity.tree))?
+            .clone();
         let (transport, url) = (self.0.links.transports.of(&peer)?, peer.url?);
         let certificate = CertificateNames::of(site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {
@@ -90,7 +122,11 @@ impl Cluster {
             boot_id: self.boot().get(),
             protocol_min: PROTOCOLS.lowest,
             protocol_max: PROTOCOLS.highest,
-            tree: tree.identity().tree.to_string(),
+            tree: identity.tree.to_string(),
+            incarnation: identity.incarnation.get(),
+            partitions: u32::from(identity.partitions),
+            merge_mode: identity.merge.name().to_owned(),
+            interest: tree.interest().prefixes().to_vec(),
             ..wire::Hello::default()
         };
         Some(Probe { transport, target: DialTarget { peer: site.clone(), url }, certificate, hello })

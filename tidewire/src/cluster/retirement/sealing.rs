@@ -75,6 +75,7 @@ impl Cluster {
             self.fetch_from(&sources, &lost).await?;
         }
         let freed_bytes = self.0.links.seal(&lost).await?;
+        self.confirm_seal(&lost);
         let unfetched: Vec<String> = sources.iter().filter_map(|source| source.unfetched(&lost)).collect();
         for problem in &unfetched {
             tracing::warn!(site = %lost, problem, "writes of a sealed site may be missing here");

@@ -1,0 +1,121 @@
+//! [`OldSeals`]: checks whether the seals and retirements in a restored backup still apply.
+//!
+//! A restored site does not wait for sealed peers. If one of them was readmitted after the backup, it may be the only site
+//! with the later writes of this one, and new writes would reuse their offsets. So the site asks each sealed peer how many
+//! of its writes that peer has. More than the backup contains means that the peer took part after the backup was taken.
+//!
+//! A sealed peer cannot readmit itself, so its answer only blocks writes until an operator resumes it or seals it again.
+//! A peer that cannot be reached blocks nothing, because that is the normal state of a sealed site.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::join_all;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::transport::wire::{self, frame::Body};
+use tidewire_core::tree::{LogView, Tree};
+use tokio::time::sleep;
+
+use crate::cluster::handle::Cluster;
+
+/// The delay before the sealed sites are asked. In that time an embedding program adds its peers, and the reports of the
+/// other sites arrive, which may contain the readmission of a retired site.
+const CHECK_DELAY: Duration = Duration::from_secs(3);
+
+/// The sites that were sealed or retired when a restored site started.
+#[derive(Debug)]
+pub(super) struct OldSeals {
+    /// The number of this site's own records in each tree at the start.
+    records: BTreeMap<TreeName, u64>,
+    sites: BTreeSet<ClusterId>,
+    /// Why the seal of a site may be outdated. This is kept if the site becomes unreachable again.
+    doubts: BTreeMap<ClusterId, String>,
+    /// Whether the sites have been asked since the last wait for anything else.
+    is_checked: bool,
+}
+
+impl OldSeals {
+    /// Notes the seals and the extent of the backup. Call this before a seed can have been imported.
+    pub(super) fn of(cluster: &Cluster) -> Self {
+        let records = |tree: &Tree| (tree.identity().tree.clone(), tree.tails().covered());
+        Self {
+            records: cluster.trees().iter().map(records).collect(),
+            sites: excluded_sites(cluster),
+            doubts: BTreeMap::new(),
+            is_checked: false,
+        }
+    }
+
+    /// Describes the doubtful seals that an operator has neither lifted nor repeated.
+    pub(super) fn waits(&mut self, cluster: &Cluster) -> Vec<String> {
+        let (excluded, confirmed) = (excluded_sites(cluster), cluster.confirmed_seals());
+        self.sites.retain(|site| excluded.contains(site) && !confirmed.contains(site));
+        self.doubts.retain(|site, _| self.sites.contains(site));
+        let describe = |(site, doubt): (&ClusterId, &String)| {
+            format!(
+                "{site} is sealed or retired in the backup, but {doubt}: run `tidewire peers resume {site}` here if \
+                 it has been readmitted since, or `tidewire peers seal {site}` to continue without it"
+            )
+        };
+        self.doubts.iter().map(describe).collect()
+    }
+
+    /// Returns whether to call [`check`](Self::check) now. `is_waiting` says whether anything else blocks writes. The
+    /// check comes last, so that it finds sites that have started in the meantime.
+    pub(super) fn is_check_due(&mut self, is_waiting: bool) -> bool {
+        self.is_checked &= !is_waiting;
+        !is_waiting && !self.is_checked && !self.sites.is_empty()
+    }
+
+    /// Asks the sealed sites which writes of this site they have.
+    pub(super) async fn check(&mut self, cluster: &Cluster) {
+        sleep(CHECK_DELAY).await;
+        let calls: Vec<_> = self.sites.iter().map(|site| ask(cluster, site, &self.records)).collect();
+        let answers = join_all(calls).await;
+        for (site, doubt) in self.sites.iter().zip(answers) {
+            let Some(doubt) = doubt else { continue };
+            tracing::warn!(%site, reason = %doubt, "a seal in the restored backup may be outdated");
+            self.doubts.insert(site.clone(), doubt);
+        }
+        self.is_checked = true;
+    }
+}
+
+/// Returns the other sites that are sealed or retired here.
+fn excluded_sites(cluster: &Cluster) -> BTreeSet<ClusterId> {
+    let sealed = cluster.peers().into_iter().filter(|peer| peer.sealed).map(|peer| peer.id);
+    let retired = cluster.retirements().into_iter().map(|retired| retired.id);
+    sealed.chain(retired).filter_map(|id| ClusterId::new(id).ok()).filter(|id| id != cluster.id()).collect()
+}
+
+/// Returns why `site` may have writes of this site that the backup lacks, or `None` if it has none or does not answer.
+async fn ask(cluster: &Cluster, site: &ClusterId, records: &BTreeMap<TreeName, u64>) -> Option<String> {
+    for tree in cluster.trees() {
+        let name = &tree.identity().tree;
+        let (Some(probe), Some(in_backup)) = (cluster.probe_of(site, &tree), records.get(name)) else {
+            continue;
+        };
+        match probe.greet().await? {
+            Body::Welcome(welcome) if own_records(&welcome, &tree) > *in_backup => {
+                return Some(format!("it has later writes from this site in tree {name}"));
+            }
+            Body::Refusal(refusal) if matches!(refusal.kind.as_str(), "paused" | "busy") => {
+                return Some(format!(
+                    "it is running and may have later writes from this site ({})",
+                    refusal.kind
+                ));
+            }
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Returns how many of this site's records a peer has received, whether or not it has applied them.
+fn own_records(welcome: &wire::Welcome, tree: &Tree) -> u64 {
+    let own = tree.identity().origin().get();
+    let marks = welcome.watermarks.iter().filter(|marks| marks.origin == own);
+    let applied =
+        marks.flat_map(|marks| &marks.partitions).map(|mark| mark.next).fold(0, u64::saturating_add);
+    applied.max(welcome.received)
+}
