@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidewire::{Batch, Claimed, ConsumerOptions, Outcome, Source, StreamStart, Tree};
+use tidewire_core::dead_letters::Letter;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
-use tidewire_tests::{Edge, World, enough_seeds, seeds, virtual_time};
+use tidewire_tests::{Edge, World, enough_seeds, forgetful, seeds, virtual_time};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -249,5 +250,44 @@ fn health_names_the_failover_that_a_consumer_of_a_sealed_site_needs() {
         assert_eq!(heir.take_consumers_over(tree, "mail/eu").await.expect("taken over"), ["c"]);
         assert!(!is_reported() && !heir.take_consumer_over(tree, "c").await.expect("it is the home"));
         assert_eq!(heir.status().trees[0].consumers_without_worker[0].pending_items, 1);
+    });
+}
+
+#[test]
+fn a_reseed_recovers_the_effects_that_a_readmitted_home_sent_too_late() {
+    virtual_time(async {
+        let mut world = World::with_limits(1, 2, &forgetful());
+        world.start_all().await;
+        sleep(Duration::from_secs(1)).await;
+        let (home, other) = (world.tree(0), world.tree(1));
+        home.consumer("c").create(ConsumerOptions::new(Source::pattern("of/*"))).await.expect("created");
+        world.demand_convergence(Duration::from_secs(30)).await;
+        let _workers = start_workers(&world, 0);
+        world.isolate(0);
+        let cluster = world.sites[1].cluster().expect("it runs").clone();
+        cluster.seal_peer("a").await.expect("sealed");
+        append_some(&world, &[0], 6).await;
+        sleep(Duration::from_secs(10)).await;
+        // Removing this tombstone makes the effects so far stale.
+        other.delete("key").await.expect("deleted");
+        sleep(Duration::from_secs(15)).await;
+
+        // These checkpoints arrive in time, so the earlier items are never delivered again.
+        append_some(&world, &[0], 6).await;
+        world.network.heal_all();
+        cluster.resume_peer("a").await.expect("readmitted");
+        sleep(Duration::from_secs(40)).await;
+        let is_effect = |letter: &Letter| letter.parsed().any(|record| record.key.starts_with(b"effect/"));
+        assert!(other.dead_letters().iter().any(is_effect), "no effect was stale: {}", world.account());
+
+        cluster.reseed("a", None).await.expect("requested");
+        sleep(Duration::from_secs(10)).await;
+        for letter in other.dead_letters() {
+            if other.replay_letter(letter.dot()).await.is_err() {
+                other.drop_letter(letter.dot()).await.expect("dropped");
+            }
+        }
+        world.recover().await;
+        assert_eq!(effects_by_item(&other, |_| true).into_values().collect::<Vec<_>>(), [1; 12]);
     });
 }
