@@ -11,6 +11,7 @@ mod forwarded_appends;
 mod forwarded_claims;
 mod gaps;
 mod home_checks;
+mod new_sites;
 mod peer_requests;
 mod reading;
 mod rolled_back;

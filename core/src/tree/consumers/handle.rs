@@ -244,6 +244,9 @@ impl Consumer {
     /// Otherwise fails like [`Stream::append`](crate::tree::Stream::append).
     pub async fn create(&self, options: ConsumerOptions) -> Result<bool, Error> {
         check(&self.name, &options)?;
+        if self.current().stored_record()?.is_none() {
+            self.tree.wait_before_creating().await?;
+        }
         self.current().create_checked(options).await
     }
 

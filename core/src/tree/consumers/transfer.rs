@@ -125,6 +125,7 @@ impl Consumer {
         let is_being_imported = |there: &ConsumerRecord| {
             there.created_ms == record.created_ms && there.paused == INCOMPLETE && self.is_home(there)
         };
+        self.tree.wait_before_creating().await?;
         loop {
             let conflict = |problem: &str| {
                 Err(Error::new(ErrorKind::Conflict, format!("the consumer {:?} {problem}", self.name)))

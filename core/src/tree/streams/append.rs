@@ -1,6 +1,7 @@
 //! Appends to a stream. An append is decided in the same round as other conditional writes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::MutexGuard;
@@ -22,6 +23,8 @@ use crate::tree::handle::Tree;
 
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
+/// How long the creation of a stream or consumer waits for a new site to catch up.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
 
 /// An atomic append of items to a stream, for [`Stream::write`] and [`Stream::create`].
 #[derive(Clone, Debug, Default)]
@@ -129,6 +132,29 @@ impl Tree {
         let is_first = !self.scan(&STREAMS, None, 1).iter().any(|row| is_stream_data(&row.key));
         if is_first { self.0.streams.check_peers() } else { Ok(()) }
     }
+
+    /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a
+    /// second one with its name would compete with it. Returns whether it waited, in which case the caller looks again.
+    pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
+        if !self.0.streams.is_incomplete.get() {
+            return Ok(false);
+        }
+        self.check_first_stream()?;
+        let mut is_incomplete = self.0.streams.is_incomplete.follow();
+        let catches_up = async {
+            while is_incomplete.get() {
+                is_incomplete.changed().await;
+            }
+        };
+        tokio::time::timeout(CATCH_UP_WAIT, catches_up).await.map(|()| true).map_err(|_| {
+            let message = format!(
+                "cannot create a stream or consumer in tree {} yet: this new site is still catching up, and its \
+                 peers may already have one with that name; try again when the site is ready, or use another site",
+                self.0.identity.tree
+            );
+            Error::new(ErrorKind::Unavailable, message)
+        })
+    }
 }
 
 impl Stream {
@@ -143,6 +169,7 @@ impl Stream {
     /// - `Invalid` if the stream's content type is `application/json` and the item is not one JSON value.
     /// - `Unavailable` if the stream's home is another site and is unreachable. The message names that site. If the
     ///   home's response was lost, the error has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown).
+    /// - `Unavailable` if the stream would be created on a new site that is still catching up after a wait of 5 s.
     pub async fn append(&self, item: impl Into<Bytes>) -> Result<StreamPosition, Error> {
         self.append_all(vec![item.into()]).await
     }
@@ -283,6 +310,8 @@ impl Stream {
                 return Err(self.kept());
             } else if matches!(wanted.creates, Creates::Never) {
                 return Ok(Prepared::Said(Appended::Missing));
+            } else if self.tree.wait_before_creating().await? {
+                continue;
             }
             let place = match last {
                 Some(now) if streams.goes_on(now.epoch) => Place::In(now.epoch),

@@ -134,6 +134,8 @@ pub(in crate::tree) struct Streams {
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
     /// here, and whether each supports streams.
     met: Mutex<BTreeMap<ClusterId, bool>>,
+    /// Whether the site is new and may not have received the existing streams and consumers yet.
+    pub(super) is_incomplete: Latest<bool>,
 }
 
 impl Streams {
@@ -159,6 +161,7 @@ impl Streams {
             origin: config.cluster.tag(),
             receivers: Mutex::default(),
             met: Mutex::default(),
+            is_incomplete: Latest::new(false),
         }
     }
 
@@ -319,6 +322,12 @@ impl Tree {
     #[doc(hidden)]
     pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
         *self.0.streams.receivers.lock() = receivers;
+    }
+
+    /// Sets whether the site is new and still lacks data of its peers. No stream or consumer is created while it does.
+    #[doc(hidden)]
+    pub fn declare_incomplete(&self, is_incomplete: bool) {
+        self.0.streams.is_incomplete.set(is_incomplete);
     }
 
     /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.

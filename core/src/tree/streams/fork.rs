@@ -103,6 +103,7 @@ impl Stream {
     pub async fn fork(&self, path: impl Into<String>, fork: Fork) -> Result<Appended, Error> {
         let (source, target) = (self.clone(), self.tree.stream(path));
         target.check_path()?;
+        self.tree.wait_before_creating().await?;
         target.check_room(&Append { items: fork.items.clone(), ..Append::default() }).await?;
         self.apart("forking", async move {
             let _one = target.slot.beginning.lock().await;

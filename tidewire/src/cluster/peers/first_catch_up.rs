@@ -3,6 +3,8 @@
 //! A new data directory gets a marker in its metadata. The site is ready once it has what each peer had when that peer
 //! connected. It stops waiting for a peer that stays unreachable. The marker then lists that peer, and health reports it
 //! until the site has caught up with it.
+//!
+//! While a new site lacks data, it creates no streams or consumers, because they could compete with existing ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -85,11 +87,37 @@ impl Cluster {
         self.0.links.enrolled().iter().for_each(|enrolled| enrolled.applier.set_site_is_new(is_new));
     }
 
+    /// Tells each tree whether it may still lack streams and consumers that its peers have.
+    fn mark_incomplete_trees(&self) {
+        let incomplete = if self.is_new() { self.incomplete_trees() } else { BTreeSet::new() };
+        for enrolled in self.0.links.enrolled() {
+            enrolled.tree.declare_incomplete(incomplete.contains(&enrolled.tree.identity().tree));
+        }
+    }
+
+    /// Returns the trees that have caught up with no peer, or are known to be behind one. Unlike readiness, this does not
+    /// wait for an unreachable peer once another peer has sent everything.
+    fn incomplete_trees(&self) -> BTreeSet<TreeName> {
+        let incoming = self.0.links.incoming_trees();
+        let state = self.0.first_catch_up.0.lock();
+        let was_caught_up = |link: &IncomingTree| {
+            let key = (link.peer.clone(), link.tree.clone());
+            state.as_ref().and_then(|state| state.timers.get(&key)?.caught_up_at).is_some()
+        };
+        let (done, open): (Vec<&IncomingTree>, Vec<&IncomingTree>) =
+            incoming.iter().partition(|link| was_caught_up(link) || link.is_caught_up());
+        let filled: BTreeSet<&TreeName> = done.into_iter().map(|link| &link.tree).collect();
+        let missing =
+            open.into_iter().filter(|link| link.has_heard_from_peer() || !filled.contains(&link.tree));
+        missing.map(|link| link.tree.clone()).collect()
+    }
+
     /// Starts a task that updates the marker, and ends when the site has caught up with every peer.
     pub(in crate::cluster) fn watch_first_catch_up(&self) {
         if self.0.first_catch_up.0.lock().is_none() {
             return;
         }
+        self.mark_incomplete_trees();
         let (inner, stop, began) = (Arc::downgrade(&self.0), self.stop_token(), Instant::now());
         self.0.tasks.spawn("first catch-up", async move {
             let mut has_failed = false;
@@ -115,6 +143,9 @@ impl Cluster {
     /// the site has caught up with every peer.
     async fn update_marker(&self) -> Result<bool, Error> {
         let (was_new, awaited) = (self.is_new(), self.awaited_peers());
+        if was_new {
+            self.mark_incomplete_trees();
+        }
         if was_new && awaited.values().any(|peer| peer.keeps_unready) {
             return Ok(false);
         }
@@ -137,6 +168,7 @@ impl Cluster {
             *state = state.take().filter(|_| !is_complete).map(|state| CatchUpState { given_up, ..state });
         }
         self.mark_appliers();
+        self.mark_incomplete_trees();
         if was_new && !is_complete {
             tracing::warn!(
                 peers = names,
@@ -216,6 +248,12 @@ impl IncomingTree {
             None => self.has_reported_writes(),
         };
         has_everything || self.applier.has_caught_up_through_relay(&self.peer, !self.is_dialled)
+    }
+
+    /// Whether the peer has said which writes it has, on either of the two links.
+    fn has_heard_from_peer(&self) -> bool {
+        self.applier.initial_backlog(&self.peer).is_some()
+            || self.local.reports().site(&self.peer).is_some_and(|site| site.linked && site.report.is_some())
     }
 
     /// Whether a peer that only answers this site's link has reported no write that is missing here.

@@ -141,6 +141,7 @@ impl Stream {
         if image.records.is_empty() || !image.records.keys().eq(image.states.keys()) {
             return Err(damaged(self.path()));
         }
+        self.tree.wait_before_creating().await?;
         if let Some(now) = self.chain()?.stretches.last()
             && self.is_over(now)?
         {
