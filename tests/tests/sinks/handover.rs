@@ -168,3 +168,34 @@ fn a_successor_repeats_a_range_delete_that_left_out_too_many_keys_to_list() {
         lose_the_writes_after_a_range_delete(world, sink, 1_000).await;
     });
 }
+
+#[test]
+fn a_pause_does_not_hide_that_a_takeover_or_a_write_is_waiting() {
+    scenario(
+        &Limits::tiny(),
+        || SharedSink::new(SINK, "a", 2),
+        async |world, sink| {
+            let interrupt = async |world: &World, cause: &str| {
+                seconds(40).await;
+                cluster(world, 1).pause_sink(TREE, SINK).await.expect("paused");
+                cluster(world, 1).resume_sink(TREE, SINK).await.expect("resumed");
+                seconds(7).await;
+                demand_reason(world, 1, &["sink out (t)", cause]);
+            };
+            world.isolate(1);
+            put(world, 0, "k", "1").await;
+            seconds(2).await;
+            assert!(sink.take_over(&world.sites[1]).await.expect("a standby").waiting.is_some());
+            interrupt(world, "1 write from a").await;
+            world.recover().await;
+            sink.demand_complete(world).await;
+
+            // A paused peer does not count as lost, so only the wait of the write is reported.
+            for other in [0, 2] {
+                cluster(world, 1).pause_peer(world.sites[other].id().as_str()).await.expect("paused");
+            }
+            put(world, 1, "k", "2").await;
+            interrupt(world, "until 2 sites have the next write").await;
+        },
+    );
+}

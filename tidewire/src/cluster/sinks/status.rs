@@ -103,8 +103,7 @@ impl Cluster {
             };
             let waiting = || {
                 let (reason, waited) = wait_of(&handle, handle.status().state)?;
-                (waited >= REPORTED_AFTER)
-                    .then(|| format!("no progress for {} s: {reason}", waited.as_secs()))
+                (waited >= REPORTED_AFTER).then(|| format!("held up for {} s: {reason}", waited.as_secs()))
             };
             reasons
                 .extend(lack.or_else(waiting).map(|reason| format!("sink {name} ({tree_name}): {reason}")));

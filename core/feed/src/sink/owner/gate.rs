@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::host::SinkHost;
 use crate::causal::{VersionVector, Watermarks};
+use crate::clock::WallClock;
 use crate::feed::{Batch, Cursor, FeedError, FeedReader};
 use crate::id::{Hlc, OriginTag};
 use crate::record::Group;
@@ -17,17 +18,19 @@ use crate::record::Group;
 pub(crate) struct ReplicaGate {
     host: Arc<dyn SinkHost>,
     pub(crate) min_replicas: usize,
-    waiting_since: Mutex<Option<Instant>>,
+    wall: Arc<dyn WallClock>,
+    /// When the current wait began, and how old the next write was then.
+    waiting_since: Mutex<Option<(Instant, Duration)>>,
 }
 
 impl ReplicaGate {
-    pub(super) fn new(host: Arc<dyn SinkHost>, min_replicas: usize) -> Self {
-        Self { host, min_replicas, waiting_since: Mutex::default() }
+    pub(super) fn new(host: Arc<dyn SinkHost>, min_replicas: usize, wall: Arc<dyn WallClock>) -> Self {
+        Self { host, min_replicas, wall, waiting_since: Mutex::default() }
     }
 
-    /// Returns how long the next write has been held back.
+    /// Returns the age of the next write if it is held back. A pause or a takeover does not restart this time.
     pub(crate) fn waited(&self) -> Option<Duration> {
-        self.waiting_since.lock().map(|since| since.elapsed())
+        self.waiting_since.lock().map(|(since, age)| age + since.elapsed())
     }
 
     /// Forgets the wait of a pump that has ended.
@@ -40,19 +43,20 @@ impl ReplicaGate {
         Box::new(GuardedReader { gate: self.clone(), reader, held: None })
     }
 
-    /// Waits until enough sites have every write below `watermarks`.
-    pub(crate) async fn wait_for_all(&self, watermarks: &Watermarks) {
+    /// Waits until enough sites have every write below `watermarks`. `written_ms` is the time of the next write to deliver.
+    pub(crate) async fn wait_for_all(&self, watermarks: &Watermarks, written_ms: Option<u64>) {
         let marks = watermarks
             .iter()
             .flat_map(|(origin, marks)| marks.iter().map(move |(_, mark)| (origin, mark.hlc)));
         let held: VersionVector = marks.collect();
-        self.wait_until(&held, |replicated| replicated.covers(&held)).await;
+        self.wait_until(&held, written_ms, |replicated| replicated.covers(&held)).await;
     }
 
     /// Waits until the replicated part of `held` is enough, and returns it.
     async fn wait_until(
         &self,
         held: &VersionVector,
+        written_ms: Option<u64>,
         suffices: impl Fn(&VersionVector) -> bool,
     ) -> VersionVector {
         loop {
@@ -62,7 +66,8 @@ impl ReplicaGate {
                 self.rest();
                 return replicated;
             }
-            self.waiting_since.lock().get_or_insert_with(Instant::now);
+            let age = written_ms.map_or(0, |written| self.wall.now_millis().saturating_sub(written));
+            self.waiting_since.lock().get_or_insert((Instant::now(), Duration::from_millis(age)));
             acknowledgement.await;
         }
     }
@@ -101,7 +106,7 @@ impl FeedReader for GuardedReader {
         }
         let has_first =
             |replicated: &VersionVector| groups.first().is_none_or(|group| is_replicated(group, replicated));
-        let replicated = self.gate.wait_until(&held, has_first).await;
+        let replicated = self.gate.wait_until(&held, batch.first_millis(), has_first).await;
         let ready = groups.iter().take_while(|group| is_replicated(group, &replicated)).count();
         if ready == groups.len() {
             self.held = None;

@@ -48,7 +48,8 @@ impl SinkSharing {
     /// Fails if the sink has an owner and its stored state cannot be read.
     pub async fn open(runner: &SinkRunner, host: Arc<dyn SinkHost>) -> Result<Self, Error> {
         let min_replicas = runner.settings.min_replicas;
-        let gate = (min_replicas > 1).then(|| Arc::new(ReplicaGate::new(host.clone(), min_replicas)));
+        let gate = (min_replicas > 1)
+            .then(|| Arc::new(ReplicaGate::new(host.clone(), min_replicas, runner.wall.clone())));
         let owned = match &runner.settings.owner {
             Some(owner) => Some(Arc::new(OwnedSink::open(runner, owner.clone(), host).await?)),
             None => None,

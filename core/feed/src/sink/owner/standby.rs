@@ -31,7 +31,8 @@ use crate::tasks::Tasks;
 /// How long a site waits to hear from another one, where the destination cannot tell who the owner is.
 pub(super) const HEARING_PATIENCE: Duration = Duration::from_secs(5);
 
-/// Progress that is heard after a silence of this length may be old. It ends a wait only once more progress follows.
+/// Progress that is heard after a silence of this length may be old. It ends a wait only if more progress follows
+/// after [`HEARING_PATIENCE`], by which time old reports have arrived over every path.
 const LONG_SILENCE: Duration = Duration::from_secs(30);
 
 /// The right to start delivering.
@@ -76,6 +77,10 @@ pub(crate) struct Standby {
     uncovered: Option<Arc<Group>>,
     /// When this site last heard of new progress.
     last_news: Instant,
+    /// The time from which new progress is known to be recent.
+    trusts_news_from: Instant,
+    /// The takeover that is in progress, and when it began.
+    pub(super) takeover: Option<(SinkOwner, Instant)>,
     /// When a pause began, until this site has compared the owner's progress with its log again.
     paused_at: Option<Instant>,
 }
@@ -100,6 +105,8 @@ impl Standby {
             baseline: None,
             uncovered: None,
             last_news: Instant::now(),
+            trusts_news_from: Instant::now(),
+            takeover: None,
             paused_at: None,
         }
     }
@@ -119,6 +126,7 @@ impl Standby {
             let ownership = self.owned.ownership();
             let role = self.owned.role(&ownership.owner);
             self.paused_at = self.paused_at.filter(|_| role == SinkRole::Standby);
+            self.takeover.take_if(|_| role != SinkRole::TakingOver);
             let continues = match role {
                 SinkRole::Standby => self.follow(&ownership.owner).await?,
                 SinkRole::TakingOver => self.take_over(sink, ownership).await?,
@@ -262,7 +270,11 @@ impl Standby {
         if has_news && obstacle.is_none() {
             // After a pause or a broken link, the first report may show progress that the owner made before it stalled.
             let silent_since = since.max(std::mem::replace(&mut self.last_news, now));
-            since = if now - silent_since < LONG_SILENCE { now } else { silent_since };
+            if now - silent_since >= LONG_SILENCE {
+                (since, self.trusts_news_from) = (silent_since, now + HEARING_PATIENCE);
+            } else if now >= self.trusts_news_from {
+                since = now;
+            }
         }
         *waiting = obstacle.or(delay).map(|reason| (reason, since));
     }

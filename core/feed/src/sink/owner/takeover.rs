@@ -25,7 +25,10 @@ impl Standby {
         ownership: Ownership,
     ) -> Result<bool, Error> {
         let (owned, owner) = (self.owned.clone(), ownership.owner.clone());
-        (self.is_informed, *owned.waiting.lock()) = (true, None);
+        self.is_informed = true;
+        if self.takeover.as_ref().is_none_or(|(known, _)| *known != owner) {
+            self.takeover = Some((owner.clone(), Instant::now()));
+        }
         let record = if self.is_fenced {
             let Some(record) = self.claim(sink, &ownership).await? else { return Ok(false) };
             if let Some(rival) = record.owner.as_ref().filter(|rival| **rival > owner) {
@@ -37,6 +40,7 @@ impl Standby {
             None
         };
         // Unless the destination has exact watermarks, give the former owner time to stop and to report how far it came.
+        self.show_takeover("waiting for the former owner to stop and report its progress");
         let committed = record.as_ref().and_then(|record| record.progress.as_ref());
         let has_stopped = |owned: &OwnedSink| {
             owned.heard().iter().all(|(site, report)| report.ownership.owner.site != *site)
@@ -57,6 +61,11 @@ impl Standby {
         self.wait_and_inherit(&owner, record.as_ref()).await
     }
 
+    /// Publishes what the takeover is waiting for. The time counts from its start, even if it was paused since.
+    fn show_takeover(&self, reason: &str) {
+        *self.owned.waiting.lock() = self.takeover.as_ref().map(|(_, began)| (reason.to_owned(), *began));
+    }
+
     /// Claims the destination, and returns the record that it had. Returns `None` if the runner is woken.
     async fn claim(&self, sink: &mut dyn Sink, ownership: &Ownership) -> Result<Option<OwnerRecord>, Error> {
         let OwnedSink { name, log, .. } = &*self.owned;
@@ -66,18 +75,18 @@ impl Standby {
         let (tasks, random) = (self.tasks.clone(), self.random.clone());
         let context = SinkContext::new(name.as_str(), log.clone(), log.clone(), start, tasks, random);
         let context = SinkContext { tenure: Some(tenure), ..context };
-        let reason = "the destination has not confirmed the new owner yet; check that it is reachable";
-        *self.owned.waiting.lock() = Some((reason.to_owned(), Instant::now()));
+        self.show_takeover("the destination has not confirmed the new owner yet; check that it is reachable");
         let claimed = match sink.stateful() {
             Some(destination) => self.unless_woken(destination.claim(&context)).await,
             None => None,
         };
-        *self.owned.waiting.lock() = None;
         if timeout(self.settings.pump.stop_budget, sink.close()).await.is_err() {
             tracing::warn!(sink = %name, "sink not closed in time");
         }
         let failed =
             |error| Error::new(ErrorKind::Unavailable, format!("cannot claim the destination: {error}"));
+        // A failed claim is shown with its own error.
+        *self.owned.waiting.lock() = None;
         claimed.transpose().map_err(failed)
     }
 
@@ -104,7 +113,7 @@ impl Standby {
             let is_foreign = progress.as_ref().is_some_and(|progress| progress.is_foreign_to(held));
             let may_arrive = !is_foreign && owned.host.other_writers().contains(&origin);
             let reason = self.describe_missing(origin, count, may_arrive);
-            *owned.waiting.lock() = Some((reason.clone(), since));
+            self.show_takeover(&reason);
             if may_arrive && since.elapsed() < self.settings.stall_after {
                 self.board.enter(Phase::Starting, None);
             } else {

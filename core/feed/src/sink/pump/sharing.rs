@@ -43,9 +43,12 @@ impl PumpWorker {
     /// Prepares for the snapshot rows up to `seed`, which may contain any write that the site has now. Returns false
     /// if the pump was stopped.
     pub(super) async fn begin_rows(&self, seed: SeedNumber) -> bool {
-        let standing = self.pump.log.standing();
+        let (standing, written_ms) = (self.pump.log.standing(), self.pump.log.written_ms(self.durable().lsn));
         if let Some(gate) = self.gate()
-            && self.unless_stopped(gate.wait_for_all(&standing.progress.watermarks)).await.is_none()
+            && self
+                .unless_stopped(gate.wait_for_all(&standing.progress.watermarks, written_ms))
+                .await
+                .is_none()
         {
             return false;
         }
