@@ -14,13 +14,13 @@ use tidewire_applier::LevellingRequest;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, TreeName};
 use tidewire_core::latest::{Follower, Latest};
-use tidewire_core::reports::{ReceivedReport, ReportBoard};
 use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::{ATTACHMENT, Inquiry};
 use super::levelling::{Situation, Step, TreeSurvey};
 use super::notice::Notice;
+use super::pacing::{Pace, ReportWatch};
 use super::progress::{Progress, disagreements};
 use super::store;
 use super::survey::Inbox;
@@ -28,7 +28,7 @@ use super::table::{NoticeRecord, NoticeTable};
 use crate::cluster::handle::Cluster;
 use crate::retirement::{RetirementStage, RetirementStatus};
 
-/// The pause after a round, which bounds the cost of busy trees, whose reports change all the time.
+/// The pause after a round, which bounds the cost of busy trees while a retirement is unfinished.
 const ROUND_PAUSE: Duration = Duration::from_millis(50);
 /// The interval between rounds while a retirement is unfinished.
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -59,27 +59,6 @@ pub(super) struct RoundState {
     requests: BTreeMap<(ClusterId, Incarnation), LevellingRequest>,
     /// Whether the last round had anything to say in its bulletins.
     has_bulletins: bool,
-}
-
-/// Follows the reports of one tree.
-struct ReportWatch {
-    board: Arc<ReportBoard>,
-    changes: Follower<()>,
-}
-
-impl ReportWatch {
-    /// Waits for a change that needs a round. While this site knows of no retirement, only a bulletin does, so a busy
-    /// tree does not cause the reports of all other trees to be read.
-    async fn changed(mut self, is_idle: bool) {
-        let has_bulletin = |received: &ReceivedReport| received.report.attachments.contains_key(ATTACHMENT);
-        loop {
-            self.changes.changed().await;
-            self.changes.get();
-            if !is_idle || self.board.received().iter().any(has_bulletin) {
-                return;
-            }
-        }
-    }
 }
 
 /// The retirements that a site knows.
@@ -180,17 +159,16 @@ impl Cluster {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let own = [cluster.0.retirements.changed.follow(), cluster.0.links.changes.follow()];
                 let trees = cluster.watch_reports();
-                let is_unfinished = cluster.run_round().await;
-                let is_idle = !cluster.0.retirements.turn.lock().await.has_bulletins;
+                let pace = cluster.run_round().await;
                 drop(cluster);
                 sleep(ROUND_PAUSE).await;
                 let mut changes: FuturesUnordered<_> = own.iter().map(Follower::changed).collect();
                 let mut reports: FuturesUnordered<_> =
-                    trees.into_iter().map(|tree| tree.changed(is_idle)).collect();
+                    trees.into_iter().map(|tree| tree.round_due(pace)).collect();
                 tokio::select! { biased;
                     _ = changes.next() => {}
                     Some(()) = reports.next() => {}
-                    () = sleep(ROUND_INTERVAL), if is_unfinished => {}
+                    () = sleep(ROUND_INTERVAL), if pace == Pace::Unfinished => {}
                 }
             }
         };
@@ -206,14 +184,14 @@ impl Cluster {
 
     fn watch_reports(&self) -> Vec<ReportWatch> {
         let boards = self.0.links.enrolled().into_iter().filter_map(|enrolled| enrolled.tree.report_board());
-        boards.map(|board| ReportWatch { changes: board.follow_reports(), board }).collect()
+        boards.map(ReportWatch::new).collect()
     }
 
-    /// Runs one round, and returns whether another is needed even if no report changes.
-    async fn run_round(&self) -> bool {
+    /// Runs one round, and returns how soon the next one is needed.
+    async fn run_round(&self) -> Pace {
         let mut turn = self.0.retirements.turn.lock().await;
         if self.0.links.is_stopping() {
-            return false;
+            return Pace::Watchful;
         }
         let mut reasons = Vec::new();
         let is_unfinished = match self.round(&mut turn, &mut reasons).await {
@@ -227,8 +205,17 @@ impl Cluster {
                 true
             }
         };
-        self.0.retirements.state.lock().reasons = reasons;
-        is_unfinished
+        let mut state = self.0.retirements.state.lock();
+        state.reasons = reasons;
+        if is_unfinished {
+            Pace::Unfinished
+        } else if !state.reasons.is_empty() || state.table.is_retired(self.id()) {
+            Pace::Watchful
+        } else if turn.has_bulletins {
+            Pace::Settled
+        } else {
+            Pace::Idle
+        }
     }
 
     async fn round(&self, turn: &mut RoundState, reasons: &mut Vec<String>) -> Result<bool, Error> {

@@ -19,6 +19,7 @@ mod handover;
 mod levelling;
 mod notice;
 mod obstacle;
+mod pacing;
 mod probing;
 mod progress;
 mod sealing;
