@@ -146,7 +146,7 @@ fn f55_a_copy_that_trims_its_log_before_it_connects_is_detected() {
 }
 
 #[test]
-fn f55_a_trimmed_copy_is_detected_after_it_has_reached_a_peer_without_the_lost_writes() {
+fn f55_a_trimmed_copy_is_repaired_after_it_has_reached_a_peer_without_the_lost_writes() {
     for seed in seeds(2) {
         virtual_time(async {
             let mut world = short_logs(seed, 3).await;
@@ -154,6 +154,7 @@ fn f55_a_trimmed_copy_is_detected_after_it_has_reached_a_peer_without_the_lost_w
             let older = world.sites[0].backup();
             world.isolate(2);
             write_keys(&world, "lost", 3).await;
+            world.tree(0).delete("shared").await.expect("deleted");
             sleep(5 * SECOND).await;
             assert!(world.tree(1).get("lost-2").is_some());
             world.sites[0].crash().await;
@@ -166,6 +167,12 @@ fn f55_a_trimmed_copy_is_detected_after_it_has_reached_a_peer_without_the_lost_w
             assert!(world.tree(2).get("copy-39").is_some(), "seed {seed}: {}", world.account());
             world.kill_and_start(0).await;
             demand_refusal(&world).await;
+            world.sites[0].cluster().expect("it runs").reseed("b", None).await.expect("requested");
+            world.demand_convergence(PATIENCE).await;
+            let lagging = world.tree(2);
+            let counts =
+                [&b"lost"[..], b"copy", b"shared"].map(|prefix| lagging.scan(prefix, None, 100).len());
+            assert_eq!(counts, [3, 40, 0], "seed {seed}");
         });
     }
 }

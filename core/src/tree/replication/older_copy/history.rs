@@ -67,6 +67,13 @@ impl RunHistory {
         self.gaps.iter().map(|gap| gap.before).find(|first| *first > last_sent)
     }
 
+    /// Returns whether a peer's last write is from a gap, and writes after that gap may have been sent to other peers.
+    pub(super) fn has_sent_after(&self, held: &OriginMarks) -> bool {
+        let (lost, last_sent) = (newest(held), self.unsent_from.as_ref().map(newest));
+        let mut gaps = self.gaps.iter().filter(|gap| gap.after < lost && lost < gap.before);
+        gaps.any(|gap| last_sent.is_none_or(|last_sent| last_sent >= gap.before))
+    }
+
     fn is_in_gap(&self, hlc: Hlc) -> bool {
         self.gaps.iter().any(|gap| gap.after < hlc && hlc < gap.before)
     }
@@ -154,7 +161,9 @@ mod tests {
         assert!(!contradicts(&history, 5, 50) && contradicts(&history, 6, 100));
         assert_eq!(history.overlap_from(&marks(7, 110)), Some(Hlc::new(100)));
         assert_eq!(history.overlap_from(&marks(7, 70)), None);
+        assert!(!history.has_sent_after(&marks(7, 70)));
         history.unsent_from = None;
+        assert!(history.has_sent_after(&marks(7, 70)) && !history.has_sent_after(&marks(7, 110)));
         assert!(!contradicts(&history, 5, 50) && !contradicts(&history, 6, 100));
         assert!(contradicts(&history, 6, 51) && contradicts(&history, 8, 99));
     }

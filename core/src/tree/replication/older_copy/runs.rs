@@ -112,6 +112,11 @@ impl Tree {
         Ok(held.and_then(|held| self.0.runs.history.read().overlap_from(held)))
     }
 
+    /// Returns whether this site has lost writes that a peer has, and may have sent newer ones to other peers.
+    pub(in crate::tree) fn has_sent_past_loss(&self, held: Option<&OriginMarks>) -> bool {
+        held.is_some_and(|held| self.0.runs.history.read().has_sent_after(held))
+    }
+
     /// Returns the timestamp of the first local write since the recorded start, if the log has it.
     async fn first_write_of_run(&self) -> Option<Hlc> {
         let (own, storage) = (self.0.identity.origin(), &self.0.storage);

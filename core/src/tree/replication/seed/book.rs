@@ -52,8 +52,9 @@ pub(crate) struct SeedBook {
     refusing: Mutex<Option<String>>,
     /// Set while peers may have writes from this site that the restored log lacks.
     pub(in crate::tree) catching_up: AtomicBool,
-    /// Set while range deletes are repeated. They would erase a concurrent write, so local writes are rejected.
-    pub(super) repeating_ranges: AtomicBool,
+    /// Set while range deletes or recovered writes are repeated. They would undo a concurrent write, so local writes
+    /// are rejected.
+    pub(super) repeating_writes: AtomicBool,
     /// Held while a seed is being received, so that only one arrives at a time.
     pub(super) staging: Arc<tokio::sync::Mutex<()>>,
 }
@@ -80,7 +81,7 @@ impl SeedBook {
             joining: AtomicBool::new(false),
             refusing: Mutex::default(),
             catching_up: AtomicBool::new(false),
-            repeating_ranges: AtomicBool::new(false),
+            repeating_writes: AtomicBool::new(false),
             staging: Arc::default(),
         }
     }
@@ -264,8 +265,8 @@ impl SeedBook {
 
     /// Checks that callers may write.
     pub(in crate::tree) fn check_writable(&self) -> Result<(), Error> {
-        if self.repeating_ranges.load(Ordering::SeqCst) {
-            let message = "a reseed is repeating this site's range deletes; retry in a moment";
+        if self.repeating_writes.load(Ordering::SeqCst) {
+            let message = "a reseed is repeating this site's earlier writes; retry in a moment";
             return Err(Error::new(ErrorKind::Unavailable, message));
         }
         let why = self.refusing.lock().clone();

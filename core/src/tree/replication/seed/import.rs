@@ -53,13 +53,14 @@ impl Tree {
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
         let rules = Arc::new(self.rules(&theirs, dropped).await?);
+        let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {
             0
         } else {
             self.await_own_writes(line).await;
-            self.rescue(&file, &rules, &theirs.cuts, line).await?
+            self.rescue(&file, &rules, &theirs.cuts, line, repeats_recovered).await?
         };
         self.take_dropped(&rules).await?;
         self.keep_joined(&file, &theirs, &rules).await?;

@@ -3,6 +3,9 @@
 //! Peers already know different writes at the same offsets. The local writes are therefore written again, at new
 //! offsets, before a seed brings back the earlier ones.
 //!
+//! If the copy has sent its writes to a peer that never had the lost ones, that peer counts the lost writes as covered
+//! and would ignore them. They are then written again too.
+//!
 //! A repeated write has a new version, so it must not win against anything that was newer than the original.
 
 use std::collections::{BTreeSet, VecDeque};
@@ -13,8 +16,8 @@ use bytes::Bytes;
 use futures::future::try_join_all;
 
 use super::import::LOOK;
-use super::join::{Join, JoinedKey};
-use super::rules::MergeRules;
+use super::join::{Join, JoinedKey, stand};
+use super::rules::{MergeChoice, MergeRules};
 use crate::causal::Watermark;
 use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId};
@@ -30,38 +33,48 @@ const AT_ONCE: usize = 32;
 
 impl Tree {
     /// Repeats the local writes up to `line` that the sender lacks, in the partitions that went back. Skips keys for
-    /// which the sender has a newer tombstone.
+    /// which the sender has a newer tombstone. With `repeats_recovered`, also repeats the writes that the seed brings
+    /// back.
     pub(super) async fn rescue(
         &self,
         file: &Arc<SnapshotFile>,
         rules: &MergeRules,
         theirs: &RangeTombstones,
         line: Hlc,
+        repeats_recovered: bool,
     ) -> Result<u64, Error> {
         let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
-        // A range delete cannot be conditional, so it would erase a key that a client writes behind the walk.
-        let barrier = (!ranges.0.is_empty()).then(|| WriteBarrier::raise(&self.0.seeds.repeating_ranges));
+        // Range deletes and recovered writes are not conditional, so they would undo what a client writes behind the
+        // walk.
+        let is_unconditional = repeats_recovered || !ranges.0.is_empty();
+        let barrier = is_unconditional.then(|| WriteBarrier::raise(&self.0.seeds.repeating_writes));
         // The barrier rejects new writes, so only those that were accepted before it are waited for.
         while barrier.is_some() && self.0.writer.local_promise().await.is_none() {
             tokio::time::sleep(LOOK).await;
         }
         let mut join = Join::new(file, &self.interest());
         loop {
-            let (mut keys, mut deletes, mut last) = (Vec::new(), Vec::new(), false);
-            while keys.len() + deletes.len() < AT_ONCE && !last {
+            let (mut keys, mut mutations, mut last) = (Vec::new(), Vec::new(), false);
+            while keys.len() + mutations.len() < AT_ONCE && !last {
                 match join.next(&self.0.applied).map_err(|fault| self.unusable(&fault))? {
                     Some(pair) => {
-                        deletes.extend(ranges.pass(&pair));
-                        keys.extend(lost(&pair, rules, theirs, line).cloned());
+                        mutations.extend(ranges.pass(&pair));
+                        match lost(&pair, rules, theirs, line) {
+                            Some(entry) => keys.push(entry.clone()),
+                            None if repeats_recovered => mutations.extend(recovered(&pair, rules)),
+                            None => {}
+                        }
                     }
                     None => last = true,
                 }
             }
             if last {
-                deletes.extend(ranges.0.drain(..).map(|range| Mutation::delete_range(range.from, range.to)));
+                mutations
+                    .extend(ranges.0.drain(..).map(|range| Mutation::delete_range(range.from, range.to)));
             }
-            let deleted = deletes.iter().map(|delete| self.0.writer.append(std::slice::from_ref(delete)));
-            rewritten += try_join_all(deleted).await?.len() as u64;
+            let appended =
+                mutations.iter().map(|mutation| self.0.writer.append(std::slice::from_ref(mutation)));
+            rewritten += try_join_all(appended).await?.len() as u64;
             let written = try_join_all(keys.into_iter().map(|entry| self.write_again(entry))).await?;
             rewritten += written.into_iter().map(u64::from).sum::<u64>();
             if last {
@@ -178,4 +191,21 @@ fn lost<'a>(
         return None;
     }
     Some(here)
+}
+
+/// Returns a write with the same effect as the lost local write that the seed brings back for a key, if there is one.
+fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
+    let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
+    let was_live = here.is_some_and(|here| here.value.is_some());
+    let deletion = || was_live.then(|| Mutation::delete(pair.key.clone()));
+    match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
+        MergeChoice::Row => {
+            let row = row.filter(|row| row.version.origin == rules.own)?;
+            let Some(value) = row.value.clone() else { return deletion() };
+            Some(Mutation { deadline_ms: row.deadline_ms, ..Mutation::set(pair.key.clone(), value) })
+        }
+        // If the tombstone has been removed, its origin is unknown.
+        MergeChoice::Grave(..) => deletion(),
+        MergeChoice::Here | MergeChoice::Nothing => None,
+    }
 }
