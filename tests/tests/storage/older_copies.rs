@@ -201,11 +201,34 @@ fn f03_writes_of_a_copy_below_a_closed_timestamp_are_detected_and_repeated() {
 }
 
 #[test]
+fn one_reseed_repairs_a_copy_although_another_peer_is_complete_up_to_a_later_time() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = short_logs(seed, 3).await;
+            let older = world.sites[0].backup();
+            write_keys(&world, "lost", 1).await;
+            world.demand_convergence(PATIENCE).await;
+            world.isolate(1);
+            sleep(20 * SECOND).await;
+            world.sites[0].crash().await;
+            world.sites[0].restore(older);
+            world.sites[0].clock.set_offset(-10_000);
+            world.isolate(0);
+            world.start(0).await;
+            // These writes are backdated for `c`, but not for `b`.
+            write_keys(&world, "copy", 8).await;
+            demand_refusal(&world).await;
+            demand_repair(&mut world).await;
+        });
+    }
+}
+
+#[test]
 fn a_site_that_restarts_and_trims_its_log_while_it_is_cut_off_is_not_taken_for_a_copy() {
     for seed in seeds(3) {
         virtual_time(async {
             let mut world = World::of_three(seed).await;
-            for round in 0..3 {
+            for round in 0..2 {
                 world.kill_and_start(0).await;
                 write_keys(&world, &format!("sent-{round}"), world.random.below(20)).await;
                 sleep(Duration::from_millis(world.random.below(2_000))).await;

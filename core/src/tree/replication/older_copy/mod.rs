@@ -28,11 +28,11 @@ impl Tree {
         closed: Hlc,
         interest: &Interest,
     ) -> Result<Located, Error> {
+        self.advance_clock_to(closed);
         let mut located = self.locate(self.0.identity.origin(), held).await?;
         if matches!(located, Located::WentBack { .. }) {
             return Ok(located);
         }
-        self.advance_clock_to(closed);
         let mut conflicts = self.trimmed_conflicts(held);
         if let Located::At(cursor) = located
             && closed > Hlc::ZERO

@@ -108,6 +108,13 @@ impl Tree {
             self.await_own_writes(closed).await;
         }
         gone_back.append(&mut self.backdated_partitions(held, closed, &self.interest()).await?);
+        if !gone_back.is_empty() {
+            // Another peer may be complete up to a later time than the sender, so repeat all writes of the copy.
+            let sent = |partition| held.map(|marks| marks.get(partition).next).unwrap_or_default();
+            let marks = self.own_marks();
+            let ahead = marks.iter().filter(|(partition, mark)| mark.next > sent(*partition));
+            gone_back.extend(ahead.map(|(partition, _)| partition));
+        }
         // The sender has deleted only writes that it had, whatever the timestamps of the unsent ones are.
         let mut progress = theirs.progress.clone();
         if let Some(first) = self.unsent_since(held).await? {

@@ -45,8 +45,8 @@ pub(super) struct MergeRules {
     pub(super) mine: Progress,
     /// The giver's progress at its position.
     pub(super) theirs: Progress,
-    /// The partitions in which the sender has different writes from this site than the local log, which means that the
-    /// log was restored from an older copy.
+    /// If the log was restored from an older copy, the partitions in which the sender and the local log have different
+    /// writes from this site.
     pub(super) gone_back: BTreeSet<PartitionId>,
     /// The deleted ranges of both.
     pub(super) ranges: RangeTombstones,
