@@ -78,7 +78,7 @@ fn a_size_limit_at_the_former_home_removes_no_item_of_the_heir() {
 }
 
 #[test]
-fn a_fork_of_the_former_home_is_readable_once_it_is_trimmed_like_its_source() {
+fn a_fork_of_the_former_home_can_be_read_and_trimmed_after_the_heir_trimmed_its_source() {
     virtual_time(async {
         let (mut world, mut items) = with_a_lost_home(World::new(1, 2)).await;
         let [old, heir] = [0, 1].map(|at| world.tree(at).stream("s"));
@@ -90,11 +90,11 @@ fn a_fork_of_the_former_home_is_readable_once_it_is_trimmed_like_its_source() {
         heir.trim(5).await.expect("trimmed");
         world.recover().await;
         let first = fork.read(StreamStart::Beginning).expect("readable").take().expect("no error");
-        assert!(first.is_none(), "readers wait at the gap, as the manual says: {first:?}");
+        assert_eq!(first.map(|item| item.position.number), Some(5));
 
-        fork.trim(5).await.expect("trimmed");
+        fork.trim(7).await.expect("trimmed");
         world.recover().await;
-        items.retain(|position, _| position.number >= 5);
+        items.retain(|position, _| position.number >= 7);
         demand_items(&world, "fork", &items, &Items::new());
     });
 }

@@ -153,13 +153,12 @@ impl Stream {
         let shared = self.within_limit(self.shared(&chain, first, leaving.last))?;
         check_items(target.path(), &options, leaving.rest.iter().chain(&fork.items).map(|item| &item[..]))?;
         let epoch = self.tree.new_epoch().await?;
-        let newest = self.writes_up_to(&chain, leaving.last);
         let (inherited, writes) = if chain.inheritance.as_ref().is_some_and(|it| it.is_after_failover) {
             // A former home of this stream does not know of the fork, so it may remove the shared items.
-            (newest, Vec::new())
+            (self.writes_up_to(&chain, leaving.last), Vec::new())
         } else {
             // So may a site that takes this stream over before it hears of the fork.
-            (Vec::new(), if self.has_received(&shared, first) { newest } else { Vec::new() })
+            (Vec::new(), self.shared_writes(&shared, first).unwrap_or_default())
         };
         let can_end = can_expire(&options);
         let begun = Begun { epoch, options, first, leaving, shared, inherited, writes };
@@ -237,16 +236,6 @@ impl Stream {
             })
         });
         parts.collect()
-    }
-
-    /// Returns whether the shared items from `first` on have reached this site. They may be missing during a `load`, and
-    /// in an eventual tree.
-    fn has_received(&self, shared: &[SharedRecord], first: u64) -> bool {
-        let has_last = |part: &SharedRecord| {
-            part.epoch()
-                .is_some_and(|epoch| self.tree.get(keys::of_item(&part.path, epoch, part.last)).is_some())
-        };
-        shared.iter().filter(|part| part.last > part.after && part.last >= first).all(has_last)
     }
 
     /// Keeps the shared epochs within [`MAX_FORK_ANCESTORS`] streams. Fails if more streams than that contribute items.

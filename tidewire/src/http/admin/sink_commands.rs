@@ -2,8 +2,7 @@
 
 use tidewire_core::error::Error;
 use tidewire_core::feed::KeyRange;
-use tidewire_core::tree::Start;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Start, Tree};
 
 use super::AdminResource;
 use crate::frontend::admin_command::{AdminCommand, SinkAction};

@@ -16,7 +16,7 @@ use crate::tree::streams::chain::{Chain, Epoch, Stretch};
 use crate::tree::streams::handle::{Stream, epoch_rows};
 use crate::tree::streams::keys::{self, Part};
 use crate::tree::streams::position::StreamPosition;
-use crate::tree::streams::records::{HoldRecord, StreamState, WriteRecord, read};
+use crate::tree::streams::records::{HoldRecord, SharedRecord, StreamState, WriteRecord, read};
 use crate::tree::streams::removing::FEW_FORKS;
 
 /// How many items before the last one of an epoch are always checked.
@@ -198,15 +198,34 @@ impl Stream {
 
     /// Returns the newest write of each origin among the epochs of `chain` and their items up to `last`.
     pub(in crate::tree::streams) fn writes_up_to(&self, chain: &Chain, last: u64) -> Vec<WriteRecord> {
-        let mut newest = BTreeMap::<OriginTag, Hlc>::new();
-        for stretch in &chain.stretches {
+        let rows = chain.stretches.iter().flat_map(|stretch| {
             let owner = stretch.path.as_deref().unwrap_or(self.path());
             let record = self.tree.get(keys::of_part(owner, stretch.epoch, Part::Record));
             let item = self.tree.get(stretch.item(self.path(), last.min(stretch.last.unwrap_or(last))));
-            for Version { hlc, origin } in record.into_iter().chain(item).map(|found| found.version) {
-                newest.entry(origin).and_modify(|known| *known = hlc.max(*known)).or_insert(hlc);
-            }
-        }
-        newest.into_iter().map(|(origin, hlc)| WriteRecord { origin: origin.get(), hlc: hlc.get() }).collect()
+            record.into_iter().chain(item)
+        });
+        newest_by_origin(rows.map(|found| found.version))
     }
+
+    /// Returns the newest write of each origin among the items from `first` on that a new fork shares. Returns `None` if
+    /// some have not reached this site, which can happen during a `load` and in an eventual tree.
+    pub(in crate::tree::streams) fn shared_writes(
+        &self,
+        shared: &[SharedRecord],
+        first: u64,
+    ) -> Option<Vec<WriteRecord>> {
+        let with_items = shared.iter().filter(|part| part.last > part.after && part.last >= first);
+        let last_write = |part: &SharedRecord| {
+            self.tree.get(keys::of_item(&part.path, part.epoch()?, part.last)).map(|found| found.version)
+        };
+        with_items.map(last_write).collect::<Option<Vec<_>>>().map(newest_by_origin)
+    }
+}
+
+fn newest_by_origin(versions: impl IntoIterator<Item = Version>) -> Vec<WriteRecord> {
+    let mut newest = BTreeMap::<OriginTag, Hlc>::new();
+    for Version { hlc, origin } in versions {
+        newest.entry(origin).and_modify(|known| *known = hlc.max(*known)).or_insert(hlc);
+    }
+    newest.into_iter().map(|(origin, hlc)| WriteRecord { origin: origin.get(), hlc: hlc.get() }).collect()
 }
