@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{BootId, ClusterId, Offset, OriginTag, PartitionId};
 use tidewire_core::transport::wire;
 use tokio::time::Instant;
@@ -21,6 +22,15 @@ use crate::protocol::holdings::Holdings;
 use crate::protocol::pause::{Pause, Stall};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
+/// The known end of the records that a peer has in one partition of an origin.
+#[derive(Debug, Default)]
+struct Tail {
+    /// The end according to pages and heartbeats.
+    end: Offset,
+    /// The end according to pages alone. It stands still while the link delivers nothing.
+    paged: Offset,
+}
+
 #[derive(Debug)]
 struct SlotState {
     boots: BootHistory,
@@ -34,7 +44,7 @@ struct SlotState {
     parted: Option<String>,
     wire: LoopGuard,
     /// The known end of the records that the peer has for this site.
-    tails: BTreeMap<(OriginTag, PartitionId), Offset>,
+    tails: BTreeMap<(OriginTag, PartitionId), Tail>,
     /// The peer's latest announcement, and when it arrived.
     holdings: Option<(Holdings, Instant)>,
     last_page: Option<Instant>,
@@ -155,9 +165,13 @@ impl Slot {
         self.state.lock().live.iter().flat_map(|port| port.origins().collect::<Vec<_>>()).collect()
     }
 
-    /// The origins whose records the peer has announced, in this session or an earlier one.
-    pub(crate) fn announced(&self) -> BTreeSet<OriginTag> {
-        self.state.lock().tails.keys().map(|(origin, _)| *origin).collect()
+    /// Counts the applied records, up to the ends that the peer's pages have shown in this session or an earlier one.
+    pub(crate) fn delivered(&self, applied: &Watermarks) -> u64 {
+        let state = self.state.lock();
+        let counts = state.tails.iter().filter_map(|((origin, partition), tail)| {
+            Some(applied.origin(*origin)?.get(*partition).next.min(tail.paged).get())
+        });
+        counts.fold(0, u64::saturating_add)
     }
 
     /// Records the peer's announcement of its holdings.
@@ -257,7 +271,10 @@ impl Slot {
         }
         for (partition, end) in ends {
             let tail = state.tails.entry((origin, *partition)).or_default();
-            *tail = (*tail).max(*end);
+            tail.end = tail.end.max(*end);
+            if by_page {
+                tail.paged = tail.paged.max(*end);
+            }
         }
     }
 
@@ -395,7 +412,7 @@ impl SlotState {
             watermarks.origin(origin).map_or(Offset::ZERO, |marks| marks.get(partition).next)
         };
         let behind =
-            self.tails.iter().map(|((origin, partition), tail)| tail.since(applied(*origin, *partition)));
+            self.tails.iter().map(|((origin, partition), tail)| tail.end.since(applied(*origin, *partition)));
         // The offsets come from the peer and cannot be trusted not to overflow.
         let by_pages = behind.fold(0, u64::saturating_add);
         let announced = self.holdings.iter().flat_map(|(holdings, _)| holdings.undelivered(watermarks));

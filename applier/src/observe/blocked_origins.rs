@@ -1,7 +1,6 @@
 //! [`BlockedOrigin`]: reports which dependency an origin's writes are waiting for.
 
-use std::collections::BTreeSet;
-
+use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{ClusterId, Hlc, OriginTag, TreeName};
 
 use crate::apply::applier::Applier;
@@ -44,10 +43,15 @@ impl Applier {
 }
 
 impl Server {
-    /// Returns the origins whose writes `peer` has announced for `tree` since this node started.
-    pub fn announced_origins(&self, peer: &ClusterId, tree: &TreeName) -> BTreeSet<OriginTag> {
+    /// Returns how many of the `applied` records of `tree` the pages from `peer` have reached. Later records that other
+    /// links deliver do not count, so the number stops rising when this link is stuck.
+    pub fn delivered_records(&self, peer: &ClusterId, tree: &TreeName, applied: &Watermarks) -> u64 {
         let state = self.inner.state.lock();
-        state.peers.get(peer).and_then(|peer| Some(peer.slots.get(tree)?.announced())).unwrap_or_default()
+        state
+            .peers
+            .get(peer)
+            .and_then(|peer| Some(peer.slots.get(tree)?.delivered(applied)))
+            .unwrap_or_default()
     }
 
     /// Returns the peers whose open links carry the writes of `origin` to `tree`.

@@ -111,6 +111,7 @@ fn a_stuck_link_is_reported_although_another_relay_delivers_the_origin_that_it_f
         write_for(&world, &[origin], STUCK_SECONDS + 4).await;
         assert_eq!(world.tree(receiver).get("key-2").expect("forwarded").value, "69");
         demand_stall(&world, sender, WorkKind::Sending, &["peer b (t)", "holding back"]);
+        demand_stall(&world, receiver, WorkKind::Receiving, &["peer a (t)", "to receive"]);
         for cluster in &pausing {
             cluster.resume_peer("d").await.expect("resumed");
         }

@@ -57,8 +57,7 @@ impl Links {
             return Some(self.state.lock().shippers.get(&(peer, name))?.advances());
         }
         let tree = self.state.lock().trees.get(&name)?.tree.clone();
-        let (origins, applied) = (self.server()?.announced_origins(&peer, &name), tree.progress().watermarks);
-        Some(origins.iter().filter_map(|origin| Some(applied.origin(*origin)?.covered())).sum())
+        Some(self.server()?.delivered_records(&peer, &name, &tree.progress().watermarks))
     }
 
     /// Records of a tree that wait for writes of other clusters.
