@@ -245,6 +245,7 @@ impl Cluster {
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds).await?;
         self.keep_readers(tree).await?;
         self.let_compare(tree);
+        self.guard_creation(tree);
         self.hold_writes(tree);
         Ok(())
     }

@@ -23,8 +23,9 @@ use crate::tree::handle::Tree;
 
 const MAX_CONTENT_TYPE_BYTES: usize = 256;
 pub(super) const MAX_SEQUENCE_BYTES: usize = 256;
-/// How long the creation of a stream or consumer waits for a new site to catch up.
+/// How long the creation of a stream or consumer waits for a new site to catch up, and how often it checks.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
+const CATCH_UP_POLL: Duration = Duration::from_millis(50);
 
 /// An atomic append of items to a stream, for [`Stream::write`] and [`Stream::create`].
 #[derive(Clone, Debug, Default)]
@@ -136,14 +137,13 @@ impl Tree {
     /// Waits until a new site has caught up. Until then, a stream or consumer that is missing here may well exist, and a
     /// second one with its name would compete with it. Returns whether it waited, in which case the caller looks again.
     pub(in crate::tree) async fn wait_before_creating(&self) -> Result<bool, Error> {
-        if !self.0.streams.is_incomplete.get() {
+        if !self.0.streams.is_incomplete() {
             return Ok(false);
         }
         self.check_first_stream()?;
-        let mut is_incomplete = self.0.streams.is_incomplete.follow();
         let catches_up = async {
-            while is_incomplete.get() {
-                is_incomplete.changed().await;
+            while self.0.streams.is_incomplete() {
+                tokio::time::sleep(CATCH_UP_POLL).await;
             }
         };
         tokio::time::timeout(CATCH_UP_WAIT, catches_up).await.map(|()| true).map_err(|_| {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use foldhash::fast::RandomState;
 use parking_lot::Mutex;
@@ -97,6 +97,15 @@ impl Drop for Slot {
 /// The slots of a tree by path. A slot removes itself when it is dropped, so never drop one while holding this lock.
 type SlotIndex = Mutex<HashMap<Arc<str>, Weak<Slot>, RandomState>>;
 
+/// Returns whether the site is new and still lacks data of its peers.
+struct CatchUpCheck(Box<dyn Fn() -> bool + Send + Sync>);
+
+impl std::fmt::Debug for CatchUpCheck {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("CatchUpCheck")
+    }
+}
+
 /// The streams of a tree that are in use, and the peers that they are replicated to.
 #[derive(Debug)]
 pub(in crate::tree) struct Streams {
@@ -134,8 +143,7 @@ pub(in crate::tree) struct Streams {
     /// The peers that have confirmed since the tree was opened that they have no writes of this site that are missing
     /// here, and whether each supports streams.
     met: Mutex<BTreeMap<ClusterId, bool>>,
-    /// Whether the site is new and may not have received the existing streams and consumers yet.
-    pub(super) is_incomplete: Latest<bool>,
+    catch_up: OnceLock<CatchUpCheck>,
 }
 
 impl Streams {
@@ -161,7 +169,7 @@ impl Streams {
             origin: config.cluster.tag(),
             receivers: Mutex::default(),
             met: Mutex::default(),
-            is_incomplete: Latest::new(false),
+            catch_up: OnceLock::new(),
         }
     }
 
@@ -294,6 +302,11 @@ impl Streams {
         !receivers.is_empty() && receivers.iter().all(|peer| met.contains_key(peer))
     }
 
+    /// Returns whether the site is new and may not have received the existing streams and consumers yet.
+    pub(super) fn is_incomplete(&self) -> bool {
+        self.catch_up.get().is_some_and(|check| (check.0)())
+    }
+
     /// Returns whether a peer is known not to support streams.
     pub(in crate::tree) fn has_met_older_peer(&self) -> bool {
         self.met.lock().values().any(|knows_streams| !knows_streams)
@@ -324,10 +337,10 @@ impl Tree {
         *self.0.streams.receivers.lock() = receivers;
     }
 
-    /// Sets whether the site is new and still lacks data of its peers. No stream or consumer is created while it does.
+    /// Keeps streams and consumers from being created while `is_incomplete` returns true. Only the first call counts.
     #[doc(hidden)]
-    pub fn declare_incomplete(&self, is_incomplete: bool) {
-        self.0.streams.is_incomplete.set(is_incomplete);
+    pub fn set_catch_up_check(&self, is_incomplete: impl Fn() -> bool + Send + Sync + 'static) {
+        self.0.streams.catch_up.get_or_init(|| CatchUpCheck(Box::new(is_incomplete)));
     }
 
     /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.

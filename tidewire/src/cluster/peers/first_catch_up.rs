@@ -87,29 +87,27 @@ impl Cluster {
         self.0.links.enrolled().iter().for_each(|enrolled| enrolled.applier.set_site_is_new(is_new));
     }
 
-    /// Tells each tree whether it may still lack streams and consumers that its peers have.
-    fn mark_incomplete_trees(&self) {
-        let incomplete = if self.is_new() { self.incomplete_trees() } else { BTreeSet::new() };
-        for enrolled in self.0.links.enrolled() {
-            enrolled.tree.declare_incomplete(incomplete.contains(&enrolled.tree.identity().tree));
-        }
+    /// Keeps a tree from creating streams and consumers while it may lack those that its peers have.
+    pub(in crate::cluster) fn guard_creation(&self, tree: &Tree) {
+        let (inner, name) = (Arc::downgrade(&self.0), tree.identity().tree.clone());
+        tree.set_catch_up_check(move || {
+            inner.upgrade().map(Cluster).is_some_and(|cluster| cluster.is_new() && cluster.lacks_data(&name))
+        });
     }
 
-    /// Returns the trees that have caught up with no peer, or are known to be behind one. Unlike readiness, this does not
+    /// Returns whether a tree has caught up with no peer, or is known to be behind one. Unlike readiness, this does not
     /// wait for an unreachable peer once another peer has sent everything.
-    fn incomplete_trees(&self) -> BTreeSet<TreeName> {
-        let incoming = self.0.links.incoming_trees();
-        let state = self.0.first_catch_up.0.lock();
+    fn lacks_data(&self, tree: &TreeName) -> bool {
         let was_caught_up = |link: &IncomingTree| {
-            let key = (link.peer.clone(), link.tree.clone());
-            state.as_ref().and_then(|state| state.timers.get(&key)?.caught_up_at).is_some()
+            let (state, key) = (self.0.first_catch_up.0.lock(), (link.peer.clone(), link.tree.clone()));
+            state
+                .as_ref()
+                .is_some_and(|state| state.timers.get(&key).is_some_and(|it| it.caught_up_at.is_some()))
         };
-        let (done, open): (Vec<&IncomingTree>, Vec<&IncomingTree>) =
-            incoming.iter().partition(|link| was_caught_up(link) || link.is_caught_up());
-        let filled: BTreeSet<&TreeName> = done.into_iter().map(|link| &link.tree).collect();
-        let missing =
-            open.into_iter().filter(|link| link.has_heard_from_peer() || !filled.contains(&link.tree));
-        missing.map(|link| link.tree.clone()).collect()
+        let incoming = self.0.links.incoming_trees().into_iter().filter(|link| link.tree == *tree);
+        let (done, open): (Vec<IncomingTree>, Vec<IncomingTree>) =
+            incoming.partition(|link| was_caught_up(link) || link.is_caught_up());
+        open.iter().any(|link| done.is_empty() || link.has_heard_from_peer())
     }
 
     /// Starts a task that updates the marker, and ends when the site has caught up with every peer.
@@ -117,7 +115,6 @@ impl Cluster {
         if self.0.first_catch_up.0.lock().is_none() {
             return;
         }
-        self.mark_incomplete_trees();
         let (inner, stop, began) = (Arc::downgrade(&self.0), self.stop_token(), Instant::now());
         self.0.tasks.spawn("first catch-up", async move {
             let mut has_failed = false;
@@ -143,9 +140,6 @@ impl Cluster {
     /// the site has caught up with every peer.
     async fn update_marker(&self) -> Result<bool, Error> {
         let (was_new, awaited) = (self.is_new(), self.awaited_peers());
-        if was_new {
-            self.mark_incomplete_trees();
-        }
         if was_new && awaited.values().any(|peer| peer.keeps_unready) {
             return Ok(false);
         }
@@ -168,7 +162,6 @@ impl Cluster {
             *state = state.take().filter(|_| !is_complete).map(|state| CatchUpState { given_up, ..state });
         }
         self.mark_appliers();
-        self.mark_incomplete_trees();
         if was_new && !is_complete {
             tracing::warn!(
                 peers = names,
