@@ -169,33 +169,34 @@ fn a_successor_repeats_a_range_delete_that_left_out_too_many_keys_to_list() {
     });
 }
 
-#[test]
-fn a_pause_does_not_hide_that_a_takeover_or_a_write_is_waiting() {
-    scenario(
-        &Limits::tiny(),
-        || SharedSink::new(SINK, "a", 2),
-        async |world, sink| {
-            let interrupt = async |world: &World, cause: &str| {
-                seconds(40).await;
-                cluster(world, 1).pause_sink(TREE, SINK).await.expect("paused");
-                cluster(world, 1).resume_sink(TREE, SINK).await.expect("resumed");
-                seconds(7).await;
-                demand_reason(world, 1, &["sink out (t)", cause]);
-            };
-            world.isolate(1);
-            put(world, 0, "k", "1").await;
-            seconds(2).await;
-            assert!(sink.take_over(&world.sites[1]).await.expect("a standby").waiting.is_some());
-            interrupt(world, "1 write from a").await;
-            world.recover().await;
-            sink.demand_complete(world).await;
+/// Pauses and resumes the sink in the middle of a long wait. Health must name the cause without a new grace period.
+async fn demand_reported_after_a_pause(world: &World, at: usize, cause: &str) {
+    seconds(40).await;
+    cluster(world, at).pause_sink(TREE, SINK).await.expect("paused");
+    cluster(world, at).resume_sink(TREE, SINK).await.expect("resumed");
+    seconds(7).await;
+    demand_reason(world, at, &["sink out (t)", cause]);
+}
 
-            // A paused peer does not count as lost, so only the wait of the write is reported.
-            for other in [0, 2] {
-                cluster(world, 1).pause_peer(world.sites[other].id().as_str()).await.expect("paused");
-            }
-            put(world, 1, "k", "2").await;
-            interrupt(world, "until 2 sites have the next write").await;
-        },
-    );
+#[test]
+fn a_pause_does_not_hide_that_a_takeover_is_waiting() {
+    scenario(&Limits::tiny(), owned_by_a, async |world, sink| {
+        world.isolate(1);
+        put(world, 0, "k", "1").await;
+        seconds(2).await;
+        assert!(sink.take_over(&world.sites[1]).await.expect("a standby").waiting.is_some());
+        demand_reported_after_a_pause(world, 1, "1 write from a").await;
+    });
+}
+
+#[test]
+fn a_pause_does_not_hide_that_a_write_is_waiting_for_replicas() {
+    scenario(&Limits::tiny(), with_two_replicas, async |world, _| {
+        // A paused peer does not count as lost, so only the wait of the write is reported.
+        for peer in ["b", "c"] {
+            cluster(world, 0).pause_peer(peer).await.expect("paused");
+        }
+        put(world, 0, "k", "1").await;
+        demand_reported_after_a_pause(world, 0, "until 2 sites have the next write").await;
+    });
 }
