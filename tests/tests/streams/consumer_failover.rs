@@ -264,7 +264,7 @@ fn a_reseed_recovers_the_effects_that_a_readmitted_home_sent_too_late() {
         world.demand_convergence(Duration::from_secs(30)).await;
         let _workers = start_workers(&world, 0);
         world.isolate(0);
-        sleep(Duration::from_secs(20)).await;
+        sleep(Duration::from_secs(25)).await;
         let cluster = world.sites[1].cluster().expect("it runs").clone();
         cluster.seal_peer("a").await.expect("sealed");
         append_some(&world, &[0], 6).await;
