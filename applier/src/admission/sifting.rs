@@ -55,7 +55,7 @@ pub(crate) fn sift(
             return Err(Refusal::new(RefusalKind::Malformed, detail));
         }
         if first <= reaped {
-            return Err(too_late(first, reaped));
+            return Err(too_late());
         }
         fresh.push((block, skip));
     }
@@ -64,11 +64,11 @@ pub(crate) fn sift(
 
 /// The refusal of a stale record: its origin was no member when tombstones were removed. Such records are parked one by
 /// one before this check; this is the refusal for a block whose records could not be separated.
-fn too_late(first: Hlc, reaped: Hlc) -> Refusal {
+fn too_late() -> Refusal {
     Refusal::new(
         RefusalKind::Reaped,
         format!(
-            "a record at {first} arrived too late and could restore a deleted key: tombstones up to {reaped} \
+            "a record arrived too late and could restore a deleted key: tombstones of that age \
              were removed here while its origin was not a member. It cannot be stored as a dead letter, \
              because its block cannot be split into records. {TOO_MUCH}"
         ),

@@ -9,9 +9,9 @@ use crate::id::Hlc;
 /// sender lacks some of the writes that may have created those tombstones.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{rows} of its keys are missing on this site and were written at or before {reaped} by {origin} or other \
-     sites that were not members then. Tombstones up to that time have been removed, and the sender lacks \
-     some writes from that time, so the seed might restore deleted keys. It is retried automatically. If the sender \
+    "{rows} of its keys are missing on this site and are older than tombstones that it has removed. They were \
+     written by {origin} or other sites that were not members then. The sender lacks some writes from that \
+     time, so the seed might restore deleted keys. It is retried automatically. If the sender \
      cannot catch up, write the keys that you want to keep again there and delete the others. \
      Alternatively, start this site over with an empty tree under a new name."
 )]
