@@ -33,11 +33,23 @@ impl Source {
         self.writes.unwrap_or(0).saturating_sub(writes_of(&self.enrolled.tree, lost).0)
     }
 
+    /// Returns whether the peer is known to lack keys that this site holds, in which case it cannot seed this site.
+    fn holds_fewer_keys(&self) -> bool {
+        let tree = &self.enrolled.tree;
+        let copy = tree.reports().site(&self.peer).and_then(|view| view.copy);
+        copy.is_some_and(|copy| !copy.interest.includes(&tree.interest()))
+    }
+
     /// Describes the writes that this peer has or may have, and that did not arrive.
     fn unfetched(&self, lost: &ClusterId) -> Option<String> {
         let (tree, peer) = (&self.enrolled.tree.identity().tree, &self.peer);
         match self.missing(lost) {
             0 if self.is_connected && self.writes.is_some() => None,
+            _ if self.holds_fewer_keys() => Some(format!(
+                "tree {tree}: {peer} may have writes of {lost} that are missing here, but it holds only some keys \
+                 (interest), so it can neither forward them nor seed this site; if no other peer has them, read them \
+                 on {peer} and write them again"
+            )),
             0 => Some(format!(
                 "tree {tree}: {peer} could not be asked for writes of {lost}; if `tidewire verify {tree} --peer \
                  {peer}` finds any missing here, run `tidewire peers reseed {peer} --tree {tree}`"
