@@ -115,6 +115,10 @@ pub(crate) struct SiteProbe {
     pub(crate) writes: WriteTally,
     /// The most that the site has ever held. Its peers cannot know if it has lost records since.
     held: RecordCounts,
+    /// What the site held when it was last measured.
+    latest: RecordCounts,
+    /// The records that the site lost and has received again.
+    regained: RecordCounts,
     /// For each peer, how far the site has applied the writes of third sites that this peer has sent.
     forwarded: BTreeMap<String, u64>,
 }
@@ -123,6 +127,7 @@ pub(crate) struct SiteProbe {
 pub(crate) struct HeldRecords {
     origin: OriginTag,
     counts: RecordCounts,
+    regained: RecordCounts,
     forwarded: BTreeMap<String, u64>,
 }
 
@@ -149,8 +154,11 @@ fn record_counts(tree: &Tree) -> RecordCounts {
 impl SiteProbe {
     /// Notes the records that `tree` holds.
     pub(crate) fn note(&mut self, tree: &Tree) {
-        for (origin, count) in record_counts(tree) {
+        let before = std::mem::replace(&mut self.latest, record_counts(tree));
+        for (&origin, &count) in &self.latest {
             let held = self.held.entry(origin).or_default();
+            let had = before.get(&origin).copied().unwrap_or(0);
+            *self.regained.entry(origin).or_default() += count.min(*held).saturating_sub(had);
             *held = count.max(*held);
         }
     }
@@ -172,7 +180,8 @@ impl SiteProbe {
                 *most = applied.sum::<u64>().max(*most);
             }
         }
-        HeldRecords { origin, counts: self.held.clone(), forwarded: self.forwarded.clone() }
+        let (counts, regained) = (self.held.clone(), self.regained.clone());
+        HeldRecords { origin, counts, regained, forwarded: self.forwarded.clone() }
     }
 
     /// Returns all pending work of the site. `held` has the records of every site, by its name.
@@ -207,14 +216,16 @@ impl SiteRun {
         let peers =
             self.cluster.peers().into_iter().filter(|member| !member.sealed).filter_map(|member| member.peer);
         let behind = peers.filter(|peer| peer.send).filter_map(|peer| {
-            let HeldRecords { origin: receiver, counts: there, forwarded } = held.get(&peer.id)?;
+            let HeldRecords { origin: receiver, counts: there, regained, forwarded } = held.get(&peer.id)?;
             let is_sent =
                 |origin: OriginTag| origin == own || peer.forward == Forward::Always && origin != *receiver;
             let sent = || here.iter().filter(|(origin, _)| is_sent(**origin));
             let delivered: u64 =
                 sent().map(|(origin, count)| there.get(origin).map_or(0, |held| *held.min(count))).sum();
             // A link that delivers writes on demand makes progress too, although the site's own writes may be waiting.
-            let position = delivered + forwarded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
+            let on_demand = forwarded.get(self.cluster.id().as_str()).copied().unwrap_or(0);
+            let repeated: u64 = sent().filter_map(|(origin, _)| regained.get(origin)).sum();
+            let position = delivered + on_demand + repeated;
             let mention = format!("peer {} ({TREE}): ", peer.id);
             (delivered < sent().map(|(_, count)| count).sum())
                 .then(|| work(WorkKind::Sending, &peer.id, position, [mention]))

@@ -185,6 +185,7 @@ impl Site {
         }
         let tree = cluster.tree(TREE).await?;
         *self.tree.lock() = Some(tree.clone());
+        self.probe.lock().note(&tree);
         let run = SiteRun::new(cluster.clone(), tree, arrivals);
         self.probe.lock().run = Some(run);
         self.cluster = Some(cluster);
