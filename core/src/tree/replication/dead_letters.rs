@@ -29,7 +29,7 @@ impl State {
         });
         stale.next().map(|_| {
             format!(
-                "the dead letter is stale: tombstones up to {reaped} have been removed, so it might restore a \
+                "the dead letter is stale: tombstones of its age have been removed, so it might restore a \
                  deleted key. It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has \
                  it, or write the key again. Then drop the dead letter."
             )
