@@ -239,10 +239,10 @@ fn explain(
     writeln!(out, "  {} is damaged at byte {}: {}", shown(&damage.file), damage.at, damage.what)?;
     writeln!(
         out,
-        "  the log is readable up to position {}; after the damage, {} groups with {} records are intact ({})",
+        "  the log is readable up to position {}; intact after the damage: {} with {} ({})",
         damage.end,
-        lost.groups,
-        lost.records,
+        counted(lost.groups, "group"),
+        counted(lost.records, "record"),
         bytes_for_people(lost.bytes)
     )?;
     match cut {

@@ -4,6 +4,7 @@ use axum::response::Response;
 use serde::Serialize;
 use tidewire_connectors::json::text_or_base64;
 use tidewire_core::error::Error;
+use tidewire_core::tree::Tree;
 
 use crate::http::api::Api;
 use crate::http::failure::invalid;
@@ -25,6 +26,7 @@ impl Api {
     pub(in crate::http) async fn trace(&self, tree: &str, raw: Option<&str>) -> Result<Response, Error> {
         let key = Query::parse(raw, &["key", "key_base64"])?.take_bytes("key", "key_base64")?;
         let key = key.ok_or_else(|| invalid("key is missing; set it to the key to trace"))?;
+        Tree::check_key(&key)?;
         self.tree(tree)?;
         let trace = self.site.trace(tree, &key).await?;
         let (key, key_base64) = text_or_base64(&key);
