@@ -27,7 +27,7 @@ const SINK: &str = "out";
 /// The value with which every stream begins.
 const FIRST_ITEM: &str = "first";
 
-const SEEDS: u64 = 4;
+const SEEDS: u64 = 7;
 const ROUNDS: usize = 2;
 const STEPS_PER_ROUND: usize = 36;
 
