@@ -192,6 +192,12 @@ impl DeliveryTracker {
         self.state.lock().refused_batch
     }
 
+    /// Returns whether the client has dropped messages in this round, and no report has said why.
+    pub(super) fn lacks_cause(&self) -> bool {
+        let state = self.state.lock();
+        state.fell.is_some() && state.too_large.is_none() && state.found.is_none() && state.fault.is_none()
+    }
+
     /// A round of polling is over: reports the fault that was found in it. `fatal` asks the client why it gave up.
     pub(super) fn end_round(&self, fatal: impl FnOnce() -> Option<SinkError>) {
         let mut state = self.state.lock();
@@ -356,6 +362,17 @@ mod tests {
         };
         assert_eq!(fault_of(&[5]), (SinkErrorKind::Record, None));
         assert_eq!(fault_of(&[5, 700, 5]), (SinkErrorKind::Transient, Some(710)));
+    }
+
+    #[test]
+    fn a_refusal_that_is_reported_after_the_dropped_messages_is_the_cause() {
+        let progress = DeliveryTracker::new("t".into());
+        progress.refused("t", RDKafkaErrorCode::PurgeQueue, 5);
+        assert!(progress.lacks_cause());
+        progress.refused("t", RDKafkaErrorCode::MessageSizeTooLarge, 5);
+        assert!(!progress.lacks_cause());
+        progress.end_round(|| None);
+        assert_eq!(progress.look().unwrap_err().kind(), SinkErrorKind::Record);
     }
 
     #[test]

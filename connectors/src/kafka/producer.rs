@@ -28,6 +28,9 @@ const ROUND: Duration = Duration::from_millis(10);
 /// take.
 const END_PATIENCE: Duration = Duration::from_secs(4);
 
+/// The number of extra polls that wait for the report that explains why the client gave up.
+const POLLS_FOR_CAUSE: usize = 50;
+
 pub(super) type Client = BaseProducer<Callbacks>;
 
 /// A message on its way to the client's queue: slices of its batch, and its number.
@@ -179,6 +182,13 @@ struct Poller {
 impl Poller {
     fn round(&mut self) {
         self.client.poll(ROUND);
+        // The client may report the messages that it dropped before the refused batch that made it give up.
+        for _ in 0..POLLS_FOR_CAUSE {
+            if !self.progress.lacks_cause() || self.client.in_flight_count() == 0 {
+                break;
+            }
+            self.client.poll(ROUND);
+        }
         let is_time = Instant::now() >= self.next_check;
         if is_time {
             self.look();
