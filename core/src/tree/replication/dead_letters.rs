@@ -28,11 +28,10 @@ impl State {
             record.kind == Kind::Set && record.hlc <= reaped && self.find(record.key).is_none()
         });
         stale.next().map(|_| {
-            format!(
-                "the dead letter is stale: tombstones of its age have been removed, so it might restore a \
-                 deleted key. It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has \
-                 it, or write the key again. Then drop the dead letter."
-            )
+            "the dead letter is stale: tombstones of its age have been removed, so it might restore a deleted key. \
+             It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has it, or write \
+             the key again. Then drop the dead letter."
+                .to_owned()
         })
     }
 }
