@@ -45,7 +45,7 @@
 //! | Feature | Default | Enables |
 //! |---|---|---|
 //! | `grpc` | yes | Replication over gRPC |
-//! | `server` | yes | The HTTP API, the command line and the binary |
+//! | `server` | yes | The HTTP API, the Redis port, the command line and the binary |
 //! | `jsonl`, `http`, `kafka` | yes | The JSON lines, webhook and Kafka sinks |
 //! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
 //! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
@@ -74,6 +74,8 @@ mod log_lines;
 mod memory;
 pub mod plugin;
 mod record_text;
+#[cfg(feature = "server")]
+pub mod redis;
 pub mod retirement;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod serve;

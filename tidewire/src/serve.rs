@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::limits::MemoryBound;
+use tidewire_core::limits::{Limits, MemoryBound};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::CommandFailure;
@@ -19,6 +19,7 @@ use crate::http::{HttpConfig, HttpServer, StartupListener};
 use crate::local::runtime;
 use crate::log_lines;
 use crate::memory::{share_of_what_there_is, used_bytes};
+use crate::redis::{RedisConfig, RedisServer};
 
 /// The arguments of `serve`.
 #[derive(Debug, Args)]
@@ -55,18 +56,7 @@ fn raise_open_files() {
 
 async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result<ExitCode, Error> {
     let mut signals = Signals::new()?;
-    let mut http = HttpConfig::new(config.listen.http, &config.limits());
-    http.tokens = read_tokens(&config)?;
-    http.metrics_token = config.listen.metrics_token;
-    http.names.clone_from(&config.listen.names);
-    http.cors_origins.clone_from(&config.listen.cors_origins);
-    // The only tree of the file stays the default when others are created later.
-    let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
-    http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
-    http.long_poll = config.streams.long_poll.get();
-    if config.listen.http_tls {
-        http.certificate = read_certificate(&config)?.map(Arc::new);
-    }
+    let http = http_config(&config)?;
     let data_dir = &config.cluster.data_dir;
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
@@ -80,19 +70,29 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     if config.limits.max_memory_bytes.is_none() {
         limits.memory = Arc::new(MemoryBound::new(share_of_what_there_is().unwrap_or_default(), used_bytes));
     }
+    let redis = match redis_config(&config, &limits, &http)? {
+        Some(redis) => Some(RedisServer::start_loading(redis).await?),
+        None => None,
+    };
     let builder =
         Cluster::builder(config.clone()).limits(limits).accept_clock(args.accept_clock).types(types.clone());
     let cluster = opening.during(builder.open()).await?;
     let site = Arc::new(cluster.clone());
-    let server = match HttpServer::start_on(opening.into_parts(), http, site, cluster.tasks()) {
+    let server = match HttpServer::start_on(opening.into_parts(), http, site.clone(), cluster.tasks()) {
         Ok(server) => server,
         Err(error) => {
             cluster.shutdown().await?;
             return Err(error);
         }
     };
+    let mut tokens = vec![server.tokens.clone()];
+    if let Some(redis) = &redis {
+        redis.attach(site, cluster.tasks());
+        tokens.push(redis.tokens());
+    }
     tracing::info!(
         http = %server.address(),
+        redis = redis.map(|redis| tracing::field::display(redis.address())),
         replication = cluster.replication_address().unwrap_or_default(),
         "listening"
     );
@@ -105,7 +105,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
         tokio::select! {
             biased;
             () = signals.stop() => break,
-            () = reload(&args.config, types, &mut last_valid, &cluster, &server.tokens) => {}
+            () = reload(&args.config, types, &mut last_valid, &cluster, &tokens) => {}
         }
     }
     tracing::info!(
@@ -123,6 +123,42 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
             Ok(ExitCode::FAILURE)
         }
     }
+}
+
+fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {
+    let mut http = HttpConfig::new(config.listen.http, &config.limits());
+    http.tokens = read_tokens(config)?;
+    http.metrics_token = config.listen.metrics_token;
+    http.names.clone_from(&config.listen.names);
+    http.cors_origins.clone_from(&config.listen.cors_origins);
+    // The only tree of the file stays the default when others are created later.
+    let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
+    http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
+    http.long_poll = config.streams.long_poll.get();
+    if config.listen.http_tls {
+        http.certificate = read_certificate(config)?.map(Arc::new);
+    }
+    Ok(http)
+}
+
+/// Returns the configuration of the Redis port if it is on. It accepts the same tokens as the HTTP API.
+fn redis_config(
+    config: &ClusterConfig,
+    limits: &Limits,
+    http: &HttpConfig,
+) -> Result<Option<RedisConfig>, Error> {
+    let Some(address) = config.listen.redis else { return Ok(None) };
+    let mut redis = RedisConfig::new(address, limits);
+    redis.tokens.clone_from(&http.tokens);
+    redis.databases = match (config.redis.databases.as_slice(), config.trees.as_slice()) {
+        // The only tree of the file stays database 0 when others are created later.
+        ([], [tree]) => vec![tree.name.clone()],
+        (databases, _) => databases.to_vec(),
+    };
+    if config.listen.redis_tls {
+        redis.certificate = read_certificate(config)?.map(Arc::new);
+    }
+    Ok(Some(redis))
 }
 
 fn name_trees_and_peers(cluster: &Cluster, config: &ClusterConfig) {
@@ -188,7 +224,7 @@ async fn reload(
     types: &Types,
     last_valid: &mut ClusterConfig,
     cluster: &Cluster,
-    tokens: &AcceptedTokens,
+    tokens: &[Arc<AcceptedTokens>],
 ) {
     match config::load_with(file, types) {
         Ok(config) => *last_valid = config,
@@ -244,10 +280,10 @@ fn log_needs_restart(key: &str) {
     tracing::warn!(key, "a changed setting needs a restart; the old value stays in force");
 }
 
-/// Replaces the accepted tokens with those in the files, and returns the problems with those files. A server that
+/// Replaces the tokens of each port with those in the files, and returns the problems with those files. A server that
 /// started without tokens stays open until a restart.
-fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> Vec<String> {
-    let Some(current) = accepted.current() else {
+fn reload_tokens(config: &ClusterConfig, servers: &[Arc<AcceptedTokens>]) -> Vec<String> {
+    let Some(current) = servers.first().and_then(|accepted| accepted.current()) else {
         if config.listen.token_file.is_some() {
             log_needs_restart("listen.token_file");
         }
@@ -266,7 +302,9 @@ fn reload_tokens(config: &ClusterConfig, accepted: &AcceptedTokens) -> Vec<Strin
         );
     }
     let secrets: usize = tokens.iter().map(|token| token.secrets.len()).sum();
-    accepted.replace(tokens);
+    for accepted in servers {
+        accepted.replace(tokens.clone());
+    }
     tracing::info!(secrets, "access tokens read again");
     problems
 }

@@ -137,6 +137,12 @@ pub struct ListenStatus {
     pub http: Option<String>,
     /// The address for links from peers, if there is one.
     pub replication: Option<String>,
+    /// The address of the Redis port, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redis: Option<String>,
+    /// The number of open connections to the Redis port, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redis_connections: Option<u64>,
     /// The most recent replication callers whose certificate did not match the id that they claimed, newest last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused: Vec<RefusedStatus>,

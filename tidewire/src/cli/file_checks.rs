@@ -37,10 +37,11 @@ pub(super) fn check_files(config: &ClusterConfig) -> FileFindings {
             _ => true,
         });
     }
-    if config.listen.http_tls
+    if (config.listen.http_tls || config.listen.redis_tls)
         && let Some(https) = read_certificate(config).transpose()
     {
-        findings.add("listen.http_tls", https.map(|https| https.report()), |_| true);
+        let key = if config.listen.http_tls { "listen.http_tls" } else { "listen.redis_tls" };
+        findings.add(key, https.map(|https| https.report()), |_| true);
     }
     for (index, sink) in config.sinks.iter().enumerate() {
         if let Some(files) = sink.files() {

@@ -33,6 +33,10 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         address(&status.listen.http),
         address(&status.listen.replication)
     )?;
+    if let Some(redis) = &status.listen.redis {
+        let connections = status.listen.redis_connections.unwrap_or(0);
+        writeln!(out, "redis {}  connections {connections}", on_one_line(redis))?;
+    }
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");

@@ -1,8 +1,13 @@
 //! Implements the interface that the HTTP API uses for a cluster.
 
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
+use tidewire_connectors::tls::ServerCertificate;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
@@ -11,6 +16,7 @@ use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
+use super::redis_port::RedisPort;
 use crate::config::{ClusterConfig, ConfigError, Peer, Problem, tree_of, tree_with};
 use crate::frontend::admin_command::{AdminCommand, PeerAction, SinkAction};
 use crate::frontend::site::Site;
@@ -100,8 +106,25 @@ impl Cluster {
 #[async_trait]
 impl Site for Cluster {
     #[cfg(feature = "grpc")]
-    fn watch_certificate(&self, certificate: std::sync::Arc<tidewire_connectors::tls::ServerCertificate>) {
+    fn watch_certificate(&self, certificate: Arc<ServerCertificate>) {
         *self.0.certificates.https.lock() = Some(certificate);
+    }
+
+    #[cfg_attr(
+        not(feature = "grpc"),
+        expect(unused_variables, reason = "this build watches no certificates")
+    )]
+    fn watch_redis(
+        &self,
+        address: SocketAddr,
+        connections: Arc<AtomicU64>,
+        certificate: Option<Arc<ServerCertificate>>,
+    ) {
+        *self.0.redis.lock() = Some(RedisPort { address, connections });
+        #[cfg(feature = "grpc")]
+        if let Some(certificate) = certificate {
+            *self.0.certificates.redis.lock() = Some(certificate);
+        }
     }
 
     fn id(&self) -> &ClusterId {

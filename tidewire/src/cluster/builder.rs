@@ -263,6 +263,7 @@ impl ClusterBuilder {
             site_files: Arc::new(SiteFiles::open(disk.as_ref(), &directory.root, &meta)?),
             stall_timers: Mutex::default(),
             reload_problems: Mutex::default(),
+            redis: Mutex::default(),
             limits,
             tasks,
             disk,

@@ -76,6 +76,7 @@ pub(super) struct Inner {
     pub(super) reloading: tokio::sync::Mutex<()>,
     /// What the last SIGHUP could not apply, as health reasons.
     pub(super) reload_problems: Mutex<Vec<String>>,
+    pub(super) redis: Mutex<Option<super::redis_port::RedisPort>>,
     pub(super) id: ClusterId,
     pub(super) boot: BootId,
     pub(super) random: Random,
@@ -280,6 +281,7 @@ impl Cluster {
         memory::show(&self.0.limits.memory, &self.0.metrics);
         self.0.links.show_buffers(&self.0.buffers);
         self.show_certificates();
+        self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);
         &self.0.metrics

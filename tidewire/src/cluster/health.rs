@@ -17,6 +17,7 @@ impl Cluster {
     /// Returns the current status of the site, with its trees, peers, sinks and health.
     pub fn status(&self) -> Status {
         let (peers, sinks) = (self.links(), self.0.sinks.status());
+        let redis = self.0.redis.lock().clone();
         Status {
             cluster: self.id().to_string(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -25,6 +26,8 @@ impl Cluster {
             listen: ListenStatus {
                 http: None,
                 replication: self.replication_address(),
+                redis: redis.as_ref().map(|port| port.address.to_string()),
+                redis_connections: redis.map(|port| port.connections()),
                 refused: self.0.links.refused_callers(),
             },
             health: self.health(&peers, &sinks),

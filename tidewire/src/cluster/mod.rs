@@ -14,6 +14,7 @@ mod directory_watch;
 mod handle;
 mod health;
 mod peers;
+mod redis_port;
 mod reload;
 mod retirement;
 mod sinks;

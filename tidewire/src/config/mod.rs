@@ -51,6 +51,7 @@ pub use sections::listen::Listen;
 pub use sections::log::{LogSettings, ProviderSettings};
 pub use sections::peer::Peer;
 pub use sections::peer_rights::TreeRight;
+pub use sections::redis::RedisSettings;
 pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
 pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
 pub use sections::streams::{StreamRuleConfig, StreamSettings};

@@ -1,6 +1,8 @@
 //! [`Site`]: the interface through which client protocols use a site.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
@@ -89,6 +91,17 @@ pub trait Site: Send + Sync + 'static {
     #[doc(hidden)]
     fn watch_certificate(&self, certificate: Arc<ServerCertificate>) {
         drop(certificate);
+    }
+
+    /// Receives the address, the connection count and the certificate of a Redis server, for the status and for reloads.
+    #[doc(hidden)]
+    fn watch_redis(
+        &self,
+        address: SocketAddr,
+        connections: Arc<AtomicU64>,
+        certificate: Option<Arc<ServerCertificate>>,
+    ) {
+        drop((address, connections, certificate));
     }
 
     /// Returns a token that is cancelled when the API must shut down.

@@ -31,12 +31,12 @@ pub(crate) fn read_certificate(
 ///
 /// # Errors
 /// If the client takes too long, disconnects, or does not use TLS.
-pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
+pub(crate) async fn handshake<S: AsyncRead + AsyncWrite + Unpin, F: FnOnce(TcpStream) -> S>(
     stream: TcpStream,
     certificate: &ServerCertificate,
     plaintext_reply: &'static [u8],
-    wrap: impl FnOnce(TcpStream) -> S,
-) -> io::Result<impl AsyncRead + AsyncWrite + Unpin> {
+    wrap: F,
+) -> io::Result<impl AsyncRead + AsyncWrite + Unpin + use<S, F>> {
     let opened = async {
         let mut first = [0];
         if stream.peek(&mut first).await? == 1 && first != [HANDSHAKE] {

@@ -28,6 +28,8 @@ pub(in crate::cluster) struct CertificateWatch {
     pub(in crate::cluster) links: OnceLock<Arc<dyn Renewable>>,
     /// The certificate of the HTTP API.
     pub(in crate::cluster) https: Mutex<Option<Arc<dyn Renewable>>>,
+    /// The certificate of the Redis port.
+    pub(in crate::cluster) redis: Mutex<Option<Arc<dyn Renewable>>>,
     sinks: Mutex<BTreeMap<SinkKey, WatchedSinkFiles>>,
     /// Polling starts with the first sink that has files, so that other sites have no timer for it.
     is_polling: AtomicBool,
@@ -39,6 +41,7 @@ pub(in crate::cluster) struct CertificateWatch {
 enum CertificateUse {
     Links,
     Https,
+    Redis,
     Sink(SinkKey),
 }
 
@@ -47,6 +50,7 @@ impl CertificateUse {
         match self {
             Self::Links => "replication".to_owned(),
             Self::Https => "HTTPS".to_owned(),
+            Self::Redis => "Redis port".to_owned(),
             Self::Sink((tree, name)) => format!("sink {name} ({tree})"),
         }
     }
@@ -55,6 +59,7 @@ impl CertificateUse {
         match self {
             Self::Links => Vec::new(),
             Self::Https => vec![("use", "https".to_owned())],
+            Self::Redis => vec![("use", "redis".to_owned())],
             Self::Sink((tree, name)) => {
                 vec![("use", "sink".to_owned()), ("tree", tree.to_string()), ("sink", name.to_string())]
             }
@@ -88,7 +93,7 @@ impl Cluster {
     /// Reads all certificates and the secrets of sinks again, and starts using those that have changed.
     pub(crate) async fn reread_certificates(&self) {
         let watch = &self.0.certificates;
-        let listeners = [watch.links.get().cloned(), watch.https.lock().clone()];
+        let listeners = [watch.links.get().cloned(), watch.https.lock().clone(), watch.redis.lock().clone()];
         for certificate in listeners.into_iter().flatten() {
             if self.0.tasks.blocking(move || renew_now(&*certificate)).await.is_err() {
                 return; // the site is stopping
@@ -126,9 +131,11 @@ impl Cluster {
     fn certificate_reports(&self) -> Vec<(CertificateUse, CertificateReport)> {
         let watch = &self.0.certificates;
         let https = watch.https.lock().clone();
+        let redis = watch.redis.lock().clone();
         let mut reports = Vec::new();
         reports.extend(watch.links.get().map(|links| (CertificateUse::Links, links.report())));
         reports.extend(https.map(|https| (CertificateUse::Https, https.report())));
+        reports.extend(redis.map(|redis| (CertificateUse::Redis, redis.report())));
         for (key, watched) in &*watch.sinks.lock() {
             if self.0.sinks.handle(&key.0, &key.1).is_ok() {
                 reports.push((CertificateUse::Sink(key.clone()), watched.report.clone()));

@@ -17,8 +17,8 @@ pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
 use super::{
-    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, SinkConfig, StreamRuleConfig,
-    StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
+    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig,
+    StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
 };
 
 /// One section of the file.
@@ -68,6 +68,7 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
             "stream_rules",
             "A rule that trims old stream items. Only the longest matching prefix applies. Repeat for each rule.",
         ),
+        single::<RedisSettings>("redis", "The Redis port, which listen.redis turns on."),
         single::<BackupSettings>("backup", "Backups of the running node."),
         repeated::<TreeConfig>(
             "trees",

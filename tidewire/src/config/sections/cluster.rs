@@ -12,8 +12,8 @@ use tidewire_core::limits::{Limits, MemoryBound};
 
 use crate::config::declaration::settings;
 use crate::config::{
-    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, SinkConfig, StreamRuleConfig, StreamSettings,
-    TlsSettings, TokenConfig, TreeConfig,
+    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, StreamRuleConfig,
+    StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
 use crate::memory::used_bytes;
 
@@ -57,6 +57,9 @@ pub struct ClusterConfig {
     /// Streams over HTTP.
     #[serde(default)]
     pub streams: StreamSettings,
+    /// The databases of the Redis port.
+    #[serde(default)]
+    pub redis: RedisSettings,
     /// Where online backups are written.
     #[serde(default)]
     pub backup: BackupSettings,
@@ -88,6 +91,7 @@ impl ClusterConfig {
             limits: LimitSettings::default(),
             log: LogSettings::default(),
             streams: StreamSettings::default(),
+            redis: RedisSettings::default(),
             backup: BackupSettings::default(),
             stream_rules: Vec::new(),
             trees: Vec::new(),

@@ -47,24 +47,25 @@ impl TlsSettings {
 }
 
 impl Listen {
-    /// Checks the certificate settings of the HTTP API, and returns the key and message of a problem.
+    /// Checks the certificate settings of the client ports, and returns the key and message of a problem.
     pub(in crate::config) fn certificate_problem(
         &self,
         tls: &TlsSettings,
     ) -> Option<(&'static str, &'static str)> {
-        let message = match (self.http_tls, &self.certificate, &self.key) {
+        let message = match (self.http_tls || self.redis_tls, &self.certificate, &self.key) {
             (false, None, None) | (true, Some(_), Some(_)) => return None,
             (true, None, None) if tls.is_set() => return None,
             (true, None, None) => {
                 "needs a certificate: set the files in [tls], or listen.certificate and listen.key"
             }
-            (false, ..) => "has no effect without http_tls = true",
+            (false, ..) => "has no effect without http_tls = true or redis_tls = true",
             (true, ..) => "cannot be set alone: set both listen.certificate and listen.key",
         };
         let key = match (&self.certificate, &self.key) {
             (Some(_), _) => "listen.certificate",
             (None, Some(_)) => "listen.key",
-            (None, None) => "listen.http_tls",
+            (None, None) if self.http_tls => "listen.http_tls",
+            (None, None) => "listen.redis_tls",
         };
         Some((key, message))
     }

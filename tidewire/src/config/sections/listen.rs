@@ -16,7 +16,12 @@ settings! {
         pub replication: SocketAddr = (Ipv4Addr::LOCALHOST, 7400).into(),
         /// If true, the HTTP API accepts only HTTPS.
         pub http_tls: bool = false,
-        /// A PEM file with the certificate that the HTTP API presents. Default: the certificate in [tls].
+        /// The address of the Redis port, such as "127.0.0.1:6379". Default: no Redis port.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub redis: Option<SocketAddr> = None,
+        /// If true, the Redis port accepts only TLS.
+        pub redis_tls: bool = false,
+        /// A PEM file with the certificate for HTTPS and the Redis port. Default: the certificate in [tls].
         #[serde(skip_serializing_if = "Option::is_none")]
         pub certificate: Option<PathBuf> = None,
         /// The private key of that certificate.

@@ -9,6 +9,7 @@ pub(super) mod listen;
 pub(super) mod log;
 pub(super) mod peer;
 pub(super) mod peer_rights;
+pub(super) mod redis;
 pub(super) mod sink;
 pub(super) mod streams;
 pub(super) mod tree;

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::net::IpAddr;
 
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, SinkName};
+use tidewire_core::id::{ClusterId, SinkName, TreeName};
 use tidewire_core::limits::MAX_KNOWN_CLUSTERS;
 
 use super::peers::{is_loopback, mistakable, url_host};
@@ -58,6 +58,7 @@ impl ClusterConfig {
                 .push(Problem::new(*key, "begins with ~, which only a shell expands; write the full path"));
         }
         self.check_listen(&mut problems);
+        self.check_redis(&mut problems);
         self.check_tls(&mut problems);
         self.check_tokens(&mut problems);
         self.check_names(&mut problems);
@@ -100,6 +101,27 @@ impl ClusterConfig {
             problems.push_relying_on(&["listen", "tls"], Problem::new(key, message));
         }
         problems.extend(listen.origin_problems());
+    }
+
+    fn check_redis(&self, problems: &mut Problems<'_>) {
+        let (listen, databases) = (&self.listen, &self.redis.databases);
+        for (index, name) in databases.iter().enumerate() {
+            check_name("redis.databases", TreeName::new(name), problems);
+            if databases[..index].contains(name) {
+                let message = format!("{name:?} is listed twice; give each database its own tree");
+                problems.push(Problem::new("redis.databases", message));
+            }
+        }
+        let Some(address) = listen.redis else { return };
+        for (key, other) in [("listen.http", listen.http), ("listen.replication", listen.replication)] {
+            if address == other && address.port() != 0 {
+                let message = format!("{address} is taken by {key}; give each its own port");
+                problems.push_relying_on(&["listen"], Problem::new("listen.redis", message));
+            }
+        }
+        if !address.ip().is_loopback() && !listen.redis_tls {
+            self.need_plaintext("listen.redis", &address, problems);
+        }
     }
 
     fn check_tls(&self, problems: &mut Problems<'_>) {
@@ -176,6 +198,7 @@ impl ClusterConfig {
         if !self.listen.insecure_plaintext {
             let way = match key {
                 "listen.http" => "set listen.http_tls = true, ",
+                "listen.redis" => "set listen.redis_tls = true, ",
                 "listen.replication" => "set the files in [tls], ",
                 _ => "use https:// and set the files in [tls], ",
             };
@@ -353,6 +376,22 @@ mod tests {
         assert_eq!(keys(&config), [""; 0]);
         config.listen.http_tls = false;
         assert_eq!(keys(&config), ["listen.http", "listen.certificate"]);
+    }
+
+    #[test]
+    fn the_redis_port_needs_its_own_address_and_tls_if_others_reach_it() {
+        let mut config = ClusterConfig::new("eu-west", "./data");
+        config.listen.redis = Some(config.listen.http);
+        assert_eq!(keys(&config), ["listen.redis"]);
+        config.listen.redis = "10.0.0.1:6379".parse().ok();
+        assert_eq!(keys(&config), ["listen.redis"]);
+        config.listen.redis_tls = true;
+        assert_eq!(keys(&config), ["listen.redis_tls"]);
+        (config.listen.certificate, config.listen.key) = (Some("a.crt".into()), Some("a.key".into()));
+        assert_eq!(keys(&config), [""; 0]);
+        assert!(config.warnings()[0].contains("requires no password"));
+        config.redis.databases = ["a", "a", "B"].map(str::to_owned).into();
+        assert_eq!(keys(&config), ["redis.databases"; 2]);
     }
 
     #[test]

@@ -1,0 +1,26 @@
+//! [`RedisPort`]: what a site knows about its Redis server, for the status and the metrics.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use tidewire_core::metrics::Metrics;
+
+/// The Redis server of a site.
+#[derive(Clone)]
+#[cfg_attr(not(feature = "server"), allow(dead_code, reason = "only the server has a Redis port"))]
+pub(super) struct RedisPort {
+    pub(super) address: SocketAddr,
+    pub(super) connections: Arc<AtomicU64>,
+}
+
+impl RedisPort {
+    pub(super) fn connections(&self) -> u64 {
+        self.connections.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn show(&self, metrics: &Metrics) {
+        let gauges = metrics.gauges("tidewire_redis_connections", "Open connections to the Redis port");
+        gauges.get_or_create(&Vec::new()).set(self.connections().cast_signed());
+    }
+}

@@ -1,0 +1,47 @@
+//! `[redis]`: the databases of the Redis port, and the warnings about its settings.
+
+use crate::config::ClusterConfig;
+use crate::config::declaration::settings;
+
+settings! {
+    /// The `[redis]` section: the databases of the Redis port, which `listen.redis` turns on.
+    #[derive(Clone, Debug, PartialEq, Eq)]
+    #[serde(deny_unknown_fields)]
+    pub struct RedisSettings {
+        /// The trees that SELECT 0, SELECT 1 and so on choose. Default: the only tree.
+        pub databases: Vec<String> = Vec::new(),
+    }
+}
+
+impl Default for RedisSettings {
+    fn default() -> Self {
+        Self::with_defaults()
+    }
+}
+
+impl ClusterConfig {
+    /// Returns the warnings about the Redis port. A missing tree is not an error, because trees can be created and
+    /// deleted at run time.
+    pub(super) fn redis_warnings(&self) -> Vec<String> {
+        let Some(address) = self.listen.redis else { return Vec::new() };
+        let mut warnings = Vec::new();
+        if !address.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty() {
+            let message = "other machines can reach the Redis port, and it requires no password, so anyone can read \
+                and write; set listen.token_file";
+            warnings.push(message.to_owned());
+        }
+        if self.redis.databases.is_empty() && self.trees.len() > 1 {
+            let message = "there are several trees, so Redis commands fail until redis.databases names one";
+            warnings.push(message.to_owned());
+        }
+        for name in
+            self.redis.databases.iter().filter(|name| !self.trees.iter().any(|tree| tree.name == **name))
+        {
+            warnings.push(format!(
+                "redis.databases names the tree {name}, which is not under [[trees]]; commands for it fail until it \
+                 is created"
+            ));
+        }
+        warnings
+    }
+}

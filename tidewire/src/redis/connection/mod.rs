@@ -1,0 +1,210 @@
+//! [`Connection`]: the loop that reads commands, runs them and sends their replies.
+//!
+//! A batch of commands costs one read and one write. Arguments are parsed in place, replies go into one buffer, and
+//! timers are used only for large requests and blocked writes.
+
+mod executor;
+mod input;
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::timeout;
+
+use self::executor::{BlockedCommand, Executor};
+use self::input::InputBuffer;
+use super::error::CommandError;
+use super::protocol::RequestParser;
+use super::session::Session;
+use super::state::Counted;
+
+/// How much input is buffered while replies cannot be sent or a command is blocked. Many libraries send a whole
+/// pipeline before they read, and would deadlock with a server that stopped reading at once.
+const READ_AHEAD_BYTES: usize = 32 * 1024 * 1024;
+/// How long a client may pause within a command that is large enough to count towards the memory budget.
+const UPLOAD_PAUSE: Duration = Duration::from_secs(30);
+/// How long input is discarded after the last reply. Closing with unread input would reset the connection, and the
+/// client might never see that reply.
+const LINGER: Duration = Duration::from_secs(1);
+/// This many commands count as one I/O operation towards the limit at which Tokio makes a task yield.
+const COMMANDS_PER_TURN: usize = 32;
+
+/// A client's byte stream, with or without TLS.
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
+
+/// Asks a connection to finish its current command, send its replies and close.
+///
+/// Setting it wakes nobody, which makes waiting for it free. The connection's own task must set it, and then poll the
+/// connection again.
+#[derive(Default)]
+pub(crate) struct CloseRequest(AtomicBool);
+
+impl CloseRequest {
+    pub(crate) fn set(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// One client connection.
+pub(crate) struct Connection {
+    socket: Box<dyn Socket>,
+    input: InputBuffer,
+    parser: RequestParser,
+    executor: Executor,
+}
+
+impl Connection {
+    pub(crate) fn new(socket: Box<dyn Socket>, session: Session) -> Self {
+        let input = InputBuffer::new(session.server.memory.share());
+        Self { socket, input, parser: RequestParser::default(), executor: Executor::new(session) }
+    }
+
+    /// Serves the client until one side closes the connection.
+    pub(crate) async fn run(mut self, close: &CloseRequest) -> io::Result<()> {
+        if !self.executor.session.server.requires_password()
+            && let Err(error) = self.executor.session.take_seat()
+        {
+            self.executor.reply.error(&error);
+        }
+        loop {
+            self.run_buffered_commands(close).await?;
+            self.executor.commit_writes().await;
+            self.flush().await?;
+            if close.is_set() {
+                return self.socket.shutdown().await;
+            }
+            if self.executor.session.is_closing {
+                return self.linger().await;
+            }
+            if !self.input.has_unparsed() && !self.receive(close).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn run_buffered_commands(&mut self, close: &CloseRequest) -> io::Result<()> {
+        let mut count = 0_usize;
+        while !self.executor.session.is_closing && !close.is_set() {
+            let limits = self.executor.session.request_limits();
+            let length = match self.parser.parse(self.input.unread_mut(), limits) {
+                Ok(Some(length)) => length,
+                Ok(None) => {
+                    self.input.mark_parsed();
+                    break;
+                }
+                Err(error) => {
+                    self.executor.close_with(&error).await;
+                    break;
+                }
+            };
+            let blocked = self.executor.run(self.parser.args(&self.input.unread()[..length])).await;
+            self.input.consume(length);
+            if let Some(blocked) = blocked {
+                self.flush().await?;
+                self.wait_for(blocked, close).await;
+            }
+            if self.executor.must_flush() {
+                self.executor.commit_writes().await;
+                self.flush().await?;
+            }
+            count += 1;
+            if count.is_multiple_of(COMMANDS_PER_TURN) {
+                tokio::task::coop::consume_budget().await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for more input or a request to close. Returns `false` if the client has closed the connection.
+    async fn receive(&mut self, close: &CloseRequest) -> io::Result<bool> {
+        let max = self.executor.session.request_limits().command_bytes;
+        if !self.input.prepare_read(max, self.parser.memory()) {
+            self.executor.close_with(&CommandError::BUFFERS_FULL).await;
+            return Ok(true);
+        }
+        let is_large_upload = self.input.holds_large_command();
+        let read = poll_fn(|cx| {
+            if close.is_set() { Poll::Ready(Ok(true)) } else { self.input.poll_read(&mut self.socket, cx) }
+        });
+        if is_large_upload { timeout(UPLOAD_PAUSE, read).await? } else { read.await }
+    }
+
+    /// Sends all replies. While the client does not take them, its commands are buffered but not run.
+    async fn flush(&mut self) -> io::Result<()> {
+        self.executor.prepare_flush();
+        let replies = self.executor.reply.as_bytes();
+        if replies.is_empty() {
+            return Ok(());
+        }
+        let read_ahead = if self.executor.session.rights().is_ok() { READ_AHEAD_BYTES } else { 0 };
+        let (socket, input, mut sent) = (&mut self.socket, &mut self.input, 0);
+        poll_fn(|cx| {
+            let result = poll_send(socket, cx, replies, &mut sent);
+            if result.is_pending() {
+                // If no more can be read, the write or its timeout still wakes this task.
+                let _stopped = input.poll_read_ahead(socket, cx, read_ahead);
+            }
+            result
+        })
+        .await?;
+        self.executor.flushed();
+        Ok(())
+    }
+
+    /// Runs a blocked command to its end, and tells it to give up if the connection is closing.
+    async fn wait_for(&mut self, mut blocked: BlockedCommand, close: &CloseRequest) {
+        let server = self.executor.session.server.clone();
+        let _counted = Counted::new(&server.blocked_clients);
+        let result = poll_fn(|cx| {
+            // A disconnect shows only after all earlier input, so a client that fills the buffer is given up too.
+            if !blocked.give_up.is_cancelled()
+                && (close.is_set()
+                    || self.input.poll_read_ahead(&mut self.socket, cx, READ_AHEAD_BYTES).is_ready())
+            {
+                blocked.give_up.cancel();
+            }
+            blocked.reply.as_mut().poll(cx)
+        })
+        .await;
+        self.executor.session.is_closing |= blocked.give_up.is_cancelled();
+        self.executor.finish_blocked(blocked.command, result);
+    }
+
+    async fn linger(self) -> io::Result<()> {
+        let Self { mut socket, input, parser, executor } = self;
+        drop((input, parser, executor));
+        socket.shutdown().await?;
+        let discard = async {
+            let mut rest = vec![0; 8 * 1024];
+            while socket.read(&mut rest).await.is_ok_and(|length| length > 0) {}
+        };
+        let _timed_out = timeout(LINGER, discard).await;
+        Ok(())
+    }
+}
+
+fn poll_send(
+    socket: &mut Box<dyn Socket>,
+    cx: &mut Context<'_>,
+    bytes: &[u8],
+    sent: &mut usize,
+) -> Poll<io::Result<()>> {
+    while *sent < bytes.len() {
+        match ready!(Pin::new(&mut *socket).poll_write(cx, &bytes[*sent..]))? {
+            0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+            written => *sent += written,
+        }
+    }
+    Pin::new(socket).poll_flush(cx)
+}

@@ -1,0 +1,95 @@
+//! [`CommandError`]: an error reply, and the mapping from Tidewire's errors to Redis error codes.
+
+use std::borrow::Cow;
+use std::fmt::Display;
+
+use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
+
+/// The text of an error reply, starting with its code. It can quote arguments, so it may not be UTF-8.
+///
+/// Client libraries match on some of these texts, so those that Redis also has must stay exactly as they are.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CommandError(Cow<'static, [u8]>);
+
+impl CommandError {
+    pub(crate) const SYNTAX: Self = Self::fixed("ERR syntax error");
+    pub(crate) const NOT_AN_INTEGER: Self = Self::fixed("ERR value is not an integer or out of range");
+    pub(crate) const NO_AUTH: Self = Self::fixed("NOAUTH Authentication required.");
+    pub(crate) const WRONG_PASSWORD: Self =
+        Self::fixed("WRONGPASS invalid username-password pair or user is disabled.");
+    pub(crate) const LOADING: Self = Self::fixed("LOADING Redis is loading the dataset in memory");
+    pub(crate) const MAX_CLIENTS: Self = Self::fixed("ERR max number of clients reached");
+    pub(crate) const BUFFERS_FULL: Self =
+        Self::fixed("ERR too many large requests and replies are in progress; retry in a moment");
+
+    /// Creates an error from a complete text, including its code.
+    pub(crate) const fn fixed(text: &'static str) -> Self {
+        Self(Cow::Borrowed(text.as_bytes()))
+    }
+
+    /// Like [`fixed`](Self::fixed), for a text that is built at run time.
+    pub(crate) fn from_text(text: impl Into<Vec<u8>>) -> Self {
+        Self(Cow::Owned(text.into()))
+    }
+
+    /// Creates an error with the code `ERR`.
+    pub(crate) fn new(message: impl Display) -> Self {
+        Self::from_text(format!("ERR {message}"))
+    }
+
+    /// Creates an `ERR` that quotes an argument between two texts.
+    pub(crate) fn quoting(before: &str, argument: &[u8], after: &str) -> Self {
+        let quoted = excerpt(argument, MAX_QUOTED_BYTES);
+        Self::from_text([b"ERR ", before.as_bytes(), b"'", quoted, b"'", after.as_bytes()].concat())
+    }
+
+    pub(crate) fn wrong_arity(command: &str) -> Self {
+        Self::new(format_args!("wrong number of arguments for '{command}' command"))
+    }
+
+    pub(crate) fn text(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+/// The most bytes of an argument that an error quotes.
+pub(crate) const MAX_QUOTED_BYTES: usize = 128;
+
+/// Returns the part of an argument that Redis would quote: at most `max` bytes, and nothing after a zero byte.
+pub(crate) fn excerpt(argument: &[u8], max: usize) -> &[u8] {
+    let start = &argument[..argument.len().min(max)];
+    &start[..memchr::memchr(0, start).unwrap_or(start.len())]
+}
+
+impl From<Error> for CommandError {
+    /// `NOPERM` is left to the check of a token's rights, because a tree also refuses writes for other reasons.
+    fn from(error: Error) -> Self {
+        if error.is_memory_full() {
+            Self::from_text(format!("OOM command not allowed when used memory > 'maxmemory'. {error}"))
+        } else if error.detail() == Some(ErrorDetail::OutcomeUnknown) {
+            Self::new(format_args!("outcome unknown, the write may have happened: {error}"))
+        } else if error.kind() == ErrorKind::Unauthorized {
+            Self::WRONG_PASSWORD
+        } else {
+            Self::new(error)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_error_gets_the_code_that_clients_expect() {
+        for (error, start) in [
+            (Error::memory_full("full"), "OOM "),
+            (Error::outcome_unknown("no answer"), "ERR outcome unknown, the write may have happened"),
+            (Error::new(ErrorKind::Unauthorized, "unknown token"), "WRONGPASS "),
+            (Error::shutting_down(), "ERR shutting down"),
+        ] {
+            let reply = CommandError::from(error);
+            assert!(reply.text().starts_with(start.as_bytes()), "{}", reply.text().escape_ascii());
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! The wire format, RESP: parsing requests and writing replies. Nothing here does I/O or knows any command.
+
+mod args;
+mod inline;
+mod number;
+mod parser;
+mod reply;
+
+#[cfg(test)]
+mod tests;
+
+pub(crate) use args::{Args, Span};
+pub(crate) use number::parse_integer;
+pub(crate) use parser::{RequestLimits, RequestParser};
+pub(crate) use reply::{Protocol, ReplyWriter};

@@ -1,0 +1,212 @@
+//! [`RedisServer`]: accepts connections, and closes them at shutdown or when their token is revoked.
+
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use tidewire_connectors::tls::keep_current;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tasks::{Tasks, Threads};
+use tokio::net::TcpStream;
+
+use super::config::RedisConfig;
+use super::connection::{CloseRequest, Connection, Socket};
+use super::metrics::RedisMetrics;
+use super::session::Session;
+use super::state::{Counted, OpenSite, ServerState};
+use crate::frontend::accepted_tokens::OpenRequest;
+use crate::frontend::connection_budget::{ConnectionSlot, connection_limit};
+use crate::frontend::drain::Drain;
+use crate::frontend::listener::{ClientListener, bind, bind_error};
+use crate::frontend::site::Site;
+use crate::frontend::tls::handshake;
+use crate::frontend::write_timeout::WriteTimeout;
+
+/// The name of the protocol in messages and in the `[listen]` settings.
+const PROTOCOL: &str = "redis";
+/// The reply to a client that does not use TLS on a TLS port.
+const TLS_REQUIRED: &[u8] = b"-ERR this port requires TLS; use rediss:// in URLs, or redis-cli --tls\r\n";
+/// Connections that are accepted beyond the client limit, so that they can be told about it instead of waiting.
+const SPARE_CONNECTIONS: usize = 32;
+/// How long a client may take for each 64 KiB of replies that wait for it.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A running Redis server for one site.
+///
+/// The server stops when its site does. This handle only reports the address, and dropping it has no effect.
+///
+/// # Examples
+///
+/// ```
+/// use std::sync::Arc;
+/// use tidewire::redis::{RedisConfig, RedisServer};
+/// use tidewire::{Cluster, ClusterConfig, Limits};
+/// use tidewire_core::tasks::{Tasks, Threads};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let dir = tempfile::tempdir()?;
+/// # let mut site = ClusterConfig::new("eu-west", dir.path());
+/// # site.listen.replication = "127.0.0.1:0".parse()?;
+/// let cluster = Cluster::open(site).await?;
+/// cluster.tree("sessions").await?;
+///
+/// let tasks = Tasks::new(Threads::Spawn);
+/// let mut config = RedisConfig::new("127.0.0.1:0".parse()?, &Limits::default());
+/// config.databases.push("sessions".to_owned());
+/// let server = RedisServer::start(config, Arc::new(cluster.clone()), &tasks).await?;
+/// assert_ne!(server.address().port(), 0);
+///
+/// cluster.shutdown().await?;
+/// tasks.join().await;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct RedisServer {
+    pub(super) state: Arc<ServerState>,
+    /// Runs the listener, and the connections that arrive before the site exists.
+    own_tasks: Tasks,
+}
+
+impl std::fmt::Debug for RedisServer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RedisServer").field("address", &self.address()).finish_non_exhaustive()
+    }
+}
+
+impl RedisServer {
+    /// Binds the configured address and serves clients on `tasks` until the site's stop token is cancelled.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
+    /// the process may not bind it, or a token is empty.
+    pub async fn start(config: RedisConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
+        let server = Self::start_loading(config).await?;
+        server.attach(site, tasks);
+        Ok(server)
+    }
+
+    /// Starts a server that replies `LOADING` to commands that need the site, until [`attach`](Self::attach) is called.
+    pub(crate) async fn start_loading(mut config: RedisConfig) -> Result<Self, Error> {
+        if config.tokens.iter().flat_map(|token| &token.secrets).any(|secret| secret.trim().is_empty()) {
+            let message = "a token for redis is empty, so anyone could authenticate with it";
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        let socket = bind(PROTOCOL, config.address).await?;
+        config.address = socket.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
+        let connections = connection_limit(config.max_clients.saturating_add(SPARE_CONNECTIONS), 4);
+        config.max_clients = config.max_clients.min(connections - SPARE_CONNECTIONS.min(connections / 8));
+
+        let server =
+            Self { state: Arc::new(ServerState::new(config)), own_tasks: Tasks::new(Threads::Spawn) };
+        let drain = Drain::new(server.own_tasks.stop_token());
+        let listener = ClientListener::new(PROTOCOL, socket, connections, drain.clone());
+        let Self { state, own_tasks } = server.clone();
+        let spawn_connection = move |stream: TcpStream, slot: ConnectionSlot| {
+            let tasks = state.open.get().map_or(&own_tasks, |open| &open.tasks);
+            tasks.spawn("redis connection", serve(stream, Arc::new(slot), state.clone(), drain.clone()));
+        };
+        server.own_tasks.spawn("redis", listener.run(Vec::new(), spawn_connection));
+        Ok(server)
+    }
+
+    /// Starts serving the site's trees, also on the connections that are already open.
+    pub(crate) fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) {
+        let certificate = self.state.config.certificate.clone();
+        site.watch_redis(self.address(), self.state.connections.clone(), certificate.clone());
+        if let Some(certificate) = certificate {
+            tasks.spawn("redis certificate", keep_current(certificate, tasks.clone()));
+        }
+        let (site_stop, own_tasks) = (site.stop_token(), self.own_tasks.clone());
+        // The guard also stops the listener if the site aborts its tasks.
+        let stop_on_drop = own_tasks.stop_token().drop_guard();
+        self.state.open.get_or_init(|| OpenSite {
+            metrics: RedisMetrics::new(site.metrics()),
+            site: site.clone(),
+            tasks: tasks.clone(),
+        });
+        tasks.spawn("redis shutdown", async move {
+            site_stop.cancelled().await;
+            drop(stop_on_drop);
+            own_tasks.join().await;
+        });
+    }
+
+    /// Returns the tokens, for a reload to replace.
+    #[cfg(feature = "grpc")]
+    pub(crate) fn tokens(&self) -> Arc<crate::frontend::accepted_tokens::AcceptedTokens> {
+        self.state.tokens.clone()
+    }
+
+    /// Returns the address that the server listens on.
+    pub fn address(&self) -> SocketAddr {
+        self.state.config.address
+    }
+}
+
+/// The reason why the server closes a connection that the client would keep open.
+enum CloseReason {
+    Stop,
+    OtherConnection,
+    TokenRevoked,
+}
+
+async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerState>, drain: Drain) {
+    let _counted = Counted::new(&state.connections);
+    let (open_request, close) = (Arc::new(OpenRequest::default()), CloseRequest::default());
+    let mut connection = pin!(async {
+        let socket = open_socket(stream, &slot, &state).await?;
+        let session = Session::new(state.clone(), slot.clone(), open_request.clone());
+        Connection::new(socket, session).run(&close).await
+    });
+    // These are polled only when one of them wakes. Polling them for each batch would take locks that all connections
+    // share.
+    let mut reasons = FuturesUnordered::from_iter([
+        drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
+        slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
+        open_request.revoked(&state.tokens).map(|()| CloseReason::TokenRevoked).boxed(),
+    ]);
+    let reason = tokio::select! {
+        biased;
+        Some(reason) = reasons.next() => reason,
+        ended = connection.as_mut() => return log_failure(ended),
+    };
+    match reason {
+        CloseReason::Stop => {}
+        CloseReason::OtherConnection => {
+            return tracing::debug!("closed an unauthenticated redis connection to make room for a new one");
+        }
+        CloseReason::TokenRevoked => tracing::info!("closing a redis connection whose token was revoked"),
+    }
+    close.set();
+    match drain.finish(connection).await {
+        Some(ended) => log_failure(ended),
+        None => tracing::debug!("aborted a redis connection that did not finish in time"),
+    }
+}
+
+async fn open_socket(
+    stream: TcpStream,
+    slot: &ConnectionSlot,
+    state: &ServerState,
+) -> io::Result<Box<dyn Socket>> {
+    stream.set_nodelay(true)?;
+    let unsent = slot.unsent();
+    // Below TLS, so that it counts what the client really takes.
+    let with_timeout = move |stream: TcpStream| WriteTimeout::new(stream, WRITE_TIMEOUT, unsent);
+    let Some(certificate) = &state.config.certificate else { return Ok(Box::new(with_timeout(stream))) };
+    // Boxed, because the handshake's state would otherwise enlarge the task of every connection.
+    let secured = Box::pin(handshake(stream, certificate, TLS_REQUIRED, with_timeout)).await?;
+    Ok(Box::new(secured))
+}
+
+fn log_failure(ended: io::Result<()>) {
+    if let Err(error) = ended {
+        tracing::debug!(%error, "redis connection failed");
+    }
+}

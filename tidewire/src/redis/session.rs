@@ -1,0 +1,165 @@
+//! [`Session`]: the state that commands keep for one connection, and the checks before a command runs.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tidewire_core::tree::Tree;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::commands::{Access, Command, flags};
+use super::error::CommandError;
+use super::metrics::CommandTally;
+use super::protocol::RequestLimits;
+use super::rights::Rights;
+use super::state::ServerState;
+use crate::frontend::accepted_tokens::{OpenRequest, OpenRequestGuard};
+use crate::frontend::access::authenticate;
+use crate::frontend::connection_budget::{ActiveRequest, ConnectionSlot};
+
+/// The password that a connection has presented.
+struct Login {
+    secret: Vec<u8>,
+    /// Makes a reload close the connection if the token loses access.
+    _watch: OpenRequestGuard,
+}
+
+/// The state of one client.
+pub(crate) struct Session {
+    pub(crate) server: Arc<ServerState>,
+    pub(crate) id: u64,
+    /// Empty if the client has set none.
+    pub(crate) name: Vec<u8>,
+    /// Set to close the connection after the current reply.
+    pub(crate) is_closing: bool,
+    database: usize,
+    /// The tree of `database`, kept for one batch of commands.
+    tree: Option<Tree>,
+    /// `None` until the client has authenticated.
+    rights: Option<Rights>,
+    login: Option<Login>,
+    open_request: Arc<OpenRequest>,
+    slot: Arc<ConnectionSlot>,
+    /// Protects the connection from eviction. Only clients that have not authenticated give way to new ones.
+    seat: Option<(OwnedSemaphorePermit, ActiveRequest)>,
+    tally: CommandTally,
+}
+
+impl Session {
+    pub(crate) fn new(
+        server: Arc<ServerState>,
+        slot: Arc<ConnectionSlot>,
+        open_request: Arc<OpenRequest>,
+    ) -> Self {
+        Self {
+            id: server.accepted.fetch_add(1, Ordering::Relaxed) + 1,
+            name: Vec::new(),
+            is_closing: false,
+            database: 0,
+            tree: None,
+            rights: (!server.requires_password()).then(Rights::default),
+            login: None,
+            open_request,
+            slot,
+            seat: None,
+            tally: CommandTally::default(),
+            server,
+        }
+    }
+
+    /// Restores the state of a new connection.
+    pub(crate) fn reset(&mut self) {
+        self.name = Vec::new();
+        self.select(0);
+        if self.server.requires_password() {
+            (self.rights, self.login) = (None, None);
+        }
+    }
+
+    /// Counts the connection towards the client limit, or marks it for closing if the limit is reached.
+    pub(crate) fn take_seat(&mut self) -> Result<(), CommandError> {
+        if self.seat.is_some() {
+            return Ok(());
+        }
+        let Ok(permit) = self.server.seats.clone().try_acquire_owned() else {
+            if let Some(open) = self.server.open.get() {
+                open.metrics.rejected_connections.inc();
+            }
+            self.is_closing = true;
+            return Err(CommandError::MAX_CLIENTS);
+        };
+        self.seat = Some((permit, self.slot.begin_request()));
+        Ok(())
+    }
+
+    /// Checks a password. If it is wrong, the connection keeps the rights that it had.
+    pub(crate) fn authenticate(&mut self, secret: &[u8]) -> Result<(), CommandError> {
+        let Some(tokens) = self.server.tokens.current() else { return Ok(()) };
+        let rights = Rights::of(authenticate(secret, &tokens, None)?);
+        self.take_seat()?;
+        // Dropping the old guard clears the watched secret, so that has to come first.
+        self.login = None;
+        self.login = Some(Login { secret: secret.to_vec(), _watch: self.open_request.begin(secret) });
+        self.rights = Some(rights);
+        Ok(())
+    }
+
+    /// Returns the rights of the client, or `NOAUTH`.
+    pub(crate) fn rights(&self) -> Result<&Rights, CommandError> {
+        self.rights.as_ref().ok_or(CommandError::NO_AUTH)
+    }
+
+    pub(crate) fn request_limits(&self) -> RequestLimits {
+        if self.rights.is_some() { self.server.limits } else { RequestLimits::UNAUTHENTICATED }
+    }
+
+    /// Checks that the client may run a command now.
+    pub(crate) fn admit(&mut self, command: &Command) -> Result<(), CommandError> {
+        if command.access != Access::Anyone {
+            self.rights()?;
+        }
+        if !command.has(flags::LOADING) {
+            self.server.site()?;
+        }
+        if matches!(command.access, Access::Tree(_)) && self.authorize(command).is_err() {
+            // A reload that takes rights away closes the connection. One that adds rights is noticed here.
+            if let Some(secret) = self.login.as_ref().map(|login| login.secret.clone()) {
+                self.authenticate(&secret)?;
+            }
+            self.authorize(command)?;
+        }
+        Ok(())
+    }
+
+    fn authorize(&mut self, command: &Command) -> Result<(), CommandError> {
+        if let Some(name) = self.server.config.databases.get(self.database) {
+            return self.rights()?.check(command, name);
+        }
+        let tree = self.tree()?.clone();
+        self.rights()?.check(command, tree.identity().tree.as_str())
+    }
+
+    pub(crate) fn select(&mut self, database: usize) {
+        (self.database, self.tree) = (database, None);
+    }
+
+    /// Returns the tree of the selected database.
+    pub(crate) fn tree(&mut self) -> Result<&Tree, CommandError> {
+        let tree = self.tree.take().map_or_else(|| self.server.find_tree(self.database), Ok)?;
+        Ok(self.tree.insert(tree))
+    }
+
+    /// Counts a reply in the metrics. `command` is `None` if it is unknown.
+    pub(crate) fn count(&mut self, command: Option<&Command>, is_ok: bool) {
+        if let Some(open) = self.server.open.get() {
+            self.tally.add(&open.metrics, command, is_ok);
+        }
+    }
+
+    /// Publishes the counts, and releases the tree so that an idle connection does not keep a deleted one in memory.
+    pub(crate) fn end_batch(&mut self) {
+        self.tree = None;
+        if let Some(open) = self.server.open.get() {
+            self.tally.publish(&open.metrics);
+        }
+    }
+}
