@@ -1,0 +1,198 @@
+"""The allowed differences from Redis. Their names must be exactly those in the table "Differences" of docs/redis.md.
+
+To add one, add a row there and an entry to DIFFERENCES. Its `probe` must be true for Tidewire and false for Redis, so a row
+that is no longer true fails. If random sequences or cases run into it, `explains` has to recognize exactly those replies.
+"""
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from decimal import Decimal
+
+import manual
+import servers
+from resp import OK, Connection
+
+PASSWORD = "a-password-for-the-tests"
+LARGE = b"x" * 900_000
+
+
+@dataclass
+class Difference:
+    # Takes an authenticated connection to an empty server. None if one client cannot observe the difference reliably.
+    probe: Callable | None
+    # Takes the command, the reply of Redis, and that of Tidewire.
+    explains: Callable | None = None
+    # Whether the servers may hold different data afterwards.
+    changes_data: bool = False
+
+
+def refuses(*commands):
+    """A probe: each command fails, and the connection stays open."""
+    return lambda server: all(server.call(*command).is_error and server("PING") == b"PONG" for command in commands)
+
+
+def refuses_large(*command):
+    """A probe: the command fails and writes nothing. The server may close the connection."""
+    def probe(server):
+        with Connection(server.socket.getpeername()[1]) as other:
+            other("AUTH", PASSWORD)
+            return other.call(*command).is_error and server("DBSIZE") == 0
+    return probe
+
+
+def transaction_fails(server, *commands):
+    replies = server.pipeline([["MULTI"], *commands, ["EXEC"]])
+    return replies[-1].is_error or any(reply.is_error for reply in replies[-1].value or ())
+
+
+def fill_set(server, count):
+    for start in range(0, count, 1000):
+        server("SADD", "set", *range(start, min(count, start + 1000)))
+
+
+def large_transaction(server):
+    return transaction_fails(server, *(["SET", key, LARGE] for key in range(6))) and server("DBSIZE") == 0
+
+
+def large_reply(server):
+    server("SET", "k", LARGE)
+    return server.call("MGET", *["k"] * 76).is_error
+
+
+def large_rename(server):
+    fill_set(server, 5001)
+    return server.call("RENAME", "set", "other").is_error and server("SCARD", "set") == 5001
+
+
+def large_removal(server):
+    fill_set(server, 10_001)
+    refused = transaction_fails(server, ["DEL", "set"]) and server("SCARD", "set") == 10_001
+    return refused and server("DEL", "set") == 1 and server("EXISTS", "set") == 0
+
+
+def identity(server):
+    lines = server("INFO").decode().split()
+    wanted = {"redis_version:7.0.0", "redis_mode:standalone", "role:master", "loading:0"}
+    return (wanted <= set(lines) and any(line.startswith("tidewire_version:") for line in lines)
+            and b"7.0.0" in server("HELLO", 2) and server("COMMAND", "DOCS") == [])
+
+
+def explains_identity(command, expected, actual):
+    name = b" ".join(command[:2]).upper()
+    if expected.kind != actual.kind or expected.is_error or actual.value is None:
+        return False
+    if name.split()[0] == b"HELLO" and expected.is_aggregate and len(expected.value) == len(actual.value):
+        fields = zip(expected.value[::2], actual.value[::2], expected.value[1::2], actual.value[1::2])
+        return all(key == other and (left == right or (key.value in (b"version", b"id") and left.kind == right.kind))
+                   for key, other, left, right in fields)
+    if name == b"COMMAND INFO" and expected.is_aggregate:
+        # The name, the arity and the positions of the keys have to match.
+        left, right = ([entry.value[:2] + entry.value[3:6] if entry.is_aggregate else entry for entry in reply.value]
+                       for reply in (expected, actual))
+        return left == right
+    return name in (b"CLIENT ID", b"COMMAND COUNT", b"COMMAND DOCS") or name.split()[0] == b"INFO"
+
+
+def settings(server):
+    pairs = server("CONFIG", "GET", "*")
+    found = dict(zip(pairs[::2], pairs[1::2]))
+    return (set(found) == {b"save", b"appendonly", b"appendfsync", b"databases", b"maxmemory", b"maxmemory-policy"}
+            and (found[b"appendonly"], found[b"appendfsync"]) == (b"yes", b"always"))
+
+
+def explains_rounding(command, expected, actual):
+    if command[0].upper() not in (b"INCRBYFLOAT", b"HINCRBYFLOAT"):
+        return False
+    if not all(reply.kind == "$" and re.fullmatch(rb"-?\d+(\.\d*[1-9])?", reply.value or b"") for reply in (expected, actual)):
+        return False
+    left, right = (Decimal(reply.value.decode()) for reply in (expected, actual))
+    scale = max(abs(left), abs(Decimal(command[-1].decode())))
+    # Redis prints 17 decimal places at most.
+    return left != right and abs(left - right) <= scale * Decimal("1e-15") + Decimal("1e-17")
+
+
+def rounding(server):
+    server("SET", "k", 2**53 + 1)
+    return Decimal(server("INCRBYFLOAT", "k", "0.5").decode()) != Decimal(2**53 + 1) + Decimal("0.5")
+
+
+def script_limits(server):
+    bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)"]
+    replies = [server.call("EVAL", f"redis.call('SET', KEYS[1], 1) {body}", 1, "k") for body in bodies]
+    return all(reply.is_error for reply in replies) and server("EXISTS", "k") == 0
+
+
+def script_cache(server):
+    hashes = [reply.value for reply in server.pipeline([["SCRIPT", "LOAD", f"return {number}"] for number in range(1001)])]
+    return sum(server("SCRIPT", "EXISTS", *hashes)) <= 1000
+
+
+def script_time(server):
+    script = "local first = redis.call('TIME') for i = 1, 200000 do end return {first, redis.call('TIME')}"
+    first, second = server("EVAL", script, 0)
+    return first == second
+
+
+DIFFERENCES = {
+    "commands": Difference(refuses(
+        ["PUBLISH", "c", "m"], ["XADD", "x", "*", "f", "v"], ["GETRANGE", "k", 0, 1], ["SETBIT", "b", 0, 1], ["SUNION", "s", "t"],
+        ["LINSERT", "l", "BEFORE", "a", "b"], ["FLUSHALL"], ["FUNCTION", "LIST"], ["DUMP", "k"], ["CLIENT", "TRACKING", "ON"])),
+    "eviction": Difference(lambda server: server.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru").is_error
+                           and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
+    "settings": Difference(settings),
+    "identity": Difference(identity, explains_identity),
+    "users": Difference(lambda server: server.call("AUTH", "anyone", PASSWORD) == OK),
+    # Redis specifies no order either, so pair.py never compares it.
+    "order": Difference(None),
+    "rounding": Difference(rounding, explains_rounding, changes_data=True),
+    "empty-key": Difference(refuses(["SET", "", "v"], ["SADD", "", "m"])),
+    "long-key": Difference(lambda server: server.call("SET", "k" * 4096, "v") == OK and refuses(["SET", "k" * 4097, "v"])(server)),
+    "long-element": Difference(lambda server: server("SADD", "s", "m" * 4000) == 1 and refuses(
+        ["SADD", "s", "m" * 4096], ["HSET", "h", "f" * 4096, "v"], ["ZADD", "z", 1, "m" * 4096])(server)),
+    "large-value": Difference(refuses_large("SET", "k", b"x" * (2**20 + 1))),
+    "large-transaction": Difference(large_transaction),
+    "large-reply": Difference(large_reply),
+    "large-rename": Difference(large_rename),
+    "large-removal": Difference(large_removal),
+    "flush": Difference(None),
+    "select-in-transaction": Difference(lambda server: transaction_fails(server, ["SELECT", 1])),
+    "script-keys": Difference(refuses(["EVAL", "return redis.call('GET', 'undeclared')", 0])),
+    "script-limits": Difference(script_limits),
+    "script-libraries": Difference(refuses(*(["EVAL", f"return {call}", 0] for call in (
+        "cmsgpack.pack(1)", "struct.pack('b', 1)", "loadstring('return 1')()")))),
+    "script-cache": Difference(script_cache),
+    "script-time": Difference(script_time),
+}
+
+
+def explaining(command, expected, actual):
+    return next((entry for entry in DIFFERENCES.values() if entry.explains and entry.explains(command, expected, actual)), None)
+
+
+def require_documented():
+    manual.require_same("Differences", DIFFERENCES)
+
+
+def observe(probe, port):
+    with Connection(port) as server:
+        server("AUTH", PASSWORD)
+        server("FLUSHDB")
+        try:
+            return bool(probe(server))
+        except AssertionError as error:
+            return error
+
+
+def run(options):
+    require_documented()
+    failures = 0
+    probes = {name: entry.probe for name, entry in DIFFERENCES.items() if entry.probe and options.match in name}
+    with servers.redis(password=PASSWORD) as redis, servers.site(options.binary, password=PASSWORD) as tested:
+        for name, probe in probes.items():
+            for who, port, wanted in ("Redis", redis, False), ("Tidewire", tested, not servers.is_redis(options.binary)):
+                if (seen := observe(probe, port)) is not wanted:
+                    print(f"FAILED {name}: {who} does not behave as docs/redis.md says: the probe gave {seen!r}")
+                    failures += 1
+    print(f"{len(probes)} differences probed, {failures} failures")
+    return failures == 0
