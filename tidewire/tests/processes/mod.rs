@@ -39,6 +39,7 @@ mod paths;
 mod peers;
 mod proxies;
 mod readers;
+mod redis_port;
 mod released;
 mod replicas;
 mod replication;
