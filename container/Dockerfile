@@ -23,7 +23,8 @@ RUN ["tidewire", "--version"]
 # A relative cluster.data_dir is resolved against this directory.
 WORKDIR /var/lib/tidewire
 VOLUME /var/lib/tidewire
-EXPOSE 7400 7401
+# 6379 is in use only if listen.redis is set to it.
+EXPOSE 6379 7400 7401
 # A liveness check, which also passes while the trees are being opened. Override it if you set listen.http_tls or
 # use another port.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s \
