@@ -30,7 +30,7 @@ use crate::frontend::write_timeout::WriteTimeout;
 const PROTOCOL: &str = "redis";
 /// The reply to a client that does not use TLS on a TLS port.
 const TLS_REQUIRED: &[u8] = b"-ERR this port requires TLS; use rediss:// in URLs, or redis-cli --tls\r\n";
-/// Connections that are accepted beyond the client limit, so that they can be told about it instead of waiting.
+/// Connections that are accepted beyond the client limit, so that they get an error instead of waiting.
 const SPARE_CONNECTIONS: usize = 32;
 /// How long a client may take for each 64 KiB of replies that wait for it.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
