@@ -43,6 +43,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) unpacks: bool,
     /// Whether it knows streams.
     pub(crate) knows_streams: bool,
+    /// Whether it supports merged values.
+    pub(crate) knows_merge: bool,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
     /// Whether it accepts announcements of the records that this site has.
@@ -91,6 +93,7 @@ pub(crate) fn hello(
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
+        (true, wire::MERGE),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -168,7 +171,8 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
     let not_taken = welcome.not_forwarded.into_iter();
     let marks = watermarks.origin(me.origin()).filter(|marks| marks.covered() > 0).cloned();
     check_incarnation(marks.as_ref(), peer, me)?;
-    let reports = welcome.capabilities.iter().any(|capability| capability == wire::REPORTS);
+    let supports = |name: &str| welcome.capabilities.iter().any(|capability| capability == name);
+    let reports = supports(wire::REPORTS);
     // An older version does not say why it wants a snapshot.
     let wants_seed = welcome.snapshot.as_ref().is_some_and(|request| request.now);
     Ok(PeerWelcome {
@@ -186,13 +190,14 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         interest,
         clock_ms: welcome.clock_ms,
         credit: welcome.credit_bytes,
-        unpacks: welcome.capabilities.iter().any(|capability| capability == ZSTD),
-        knows_streams: welcome.capabilities.iter().any(|capability| capability == wire::STREAMS),
-        compares: welcome.capabilities.iter().any(|capability| capability == wire::VERIFY),
-        levels: welcome.capabilities.iter().any(|capability| capability == wire::LEVELLING),
-        takes_holdings: welcome.capabilities.iter().any(|capability| capability == wire::HOLDINGS),
-        joins_appends: welcome.capabilities.iter().any(|capability| capability == wire::APPEND_PARTS),
-        serves_consumers: welcome.capabilities.iter().any(|capability| capability == wire::CONSUMERS),
+        unpacks: supports(ZSTD),
+        knows_streams: supports(wire::STREAMS),
+        knows_merge: supports(wire::MERGE),
+        compares: supports(wire::VERIFY),
+        levels: supports(wire::LEVELLING),
+        takes_holdings: supports(wire::HOLDINGS),
+        joins_appends: supports(wire::APPEND_PARTS),
+        serves_consumers: supports(wire::CONSUMERS),
         snapshot: welcome.snapshot.map(|request| SeedTerms {
             now: request.now,
             origins: request.origins.into_iter().map(OriginTag::new).collect(),
@@ -227,6 +232,24 @@ pub(crate) fn check_received(
          `tidewire status` on {peer} shows what they are waiting for"
     );
     Err(ShipError::Refused { peer: peer.clone(), kind: "busy".to_owned(), detail, retry: true })
+}
+
+/// Checks that the peer supports everything that the tree uses. A tree can start to use merged values at any time, so
+/// call this after reading records or rows and before sending them.
+pub(crate) fn check_features(
+    log: &dyn LogView,
+    peer: &ClusterId,
+    knows_merge: bool,
+) -> Result<(), ShipError> {
+    if knows_merge || !log.requires_merge_support() {
+        return Ok(());
+    }
+    let detail = format!(
+        "tree {} uses merged values (counters, collections or extended deadlines), which the version of Tidewire on \
+         {peer} does not support; upgrade {peer}. Until then, it receives no writes of this tree",
+        log.identity().tree
+    );
+    Err(ShipError::Refused { peer: peer.clone(), kind: "features".to_owned(), detail, retry: false })
 }
 
 /// Returns the position at which shipping starts.

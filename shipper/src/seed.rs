@@ -14,7 +14,7 @@ use tidewire_core::tree::{LogView, SeedReader};
 use tokio::time::{Instant, sleep_until};
 
 use crate::error::ShipError;
-use crate::handshake::PeerWelcome;
+use crate::handshake::{PeerWelcome, check_features};
 use crate::outbox::Outbox;
 use crate::sink::Shipper;
 
@@ -130,6 +130,7 @@ impl Shipper {
             self.board().seeding(&peer, flow.sent);
             while outbox.is_empty() && flow.has_room() {
                 let piece = seed.next().await?;
+                check_features(log.as_ref(), &peer, welcomed.knows_merge)?;
                 outbox.push(flow.send(piece));
             }
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;

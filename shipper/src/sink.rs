@@ -40,6 +40,7 @@ struct OpenLink {
     reports: Reporting,
     /// `None` if the peer is too old to accept holdings.
     holdings: Option<HoldingsAnnouncer>,
+    knows_merge: bool,
 }
 
 /// The number of consecutive seeds after which the shipper backs off.
@@ -230,6 +231,7 @@ impl Shipper {
             log: log.clone(),
             reports,
             holdings,
+            knows_merge: welcomed.knows_merge,
         });
         self.stand_at = Instant::now();
         self.announce_holdings();
@@ -306,7 +308,7 @@ impl Shipper {
     /// Waits for the next thing that happens on the link, and acts on it. Cancel-safe.
     async fn step(&mut self) -> Result<(), SinkError> {
         let peer = self.peer().clone();
-        let Some(OpenLink { session, outbox, receiver, log, reports, holdings }) = &mut self.live else {
+        let Some(OpenLink { session, outbox, receiver, log, reports, holdings, .. }) = &mut self.live else {
             return self.live().map(drop);
         };
         let full_peer = session.flow().full_peer_bytes().filter(|_| session.has_backlog());
@@ -370,6 +372,10 @@ impl Sink for Shipper {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
+        if let Some(OpenLink { log, knows_merge, .. }) = &self.live {
+            let checked = handshake::check_features(log.as_ref(), self.peer(), *knows_merge);
+            checked.map_err(|error| self.fail(error))?;
+        }
         self.look(batch.resolved().is_some()).await?;
         for (count, group) in (1..).zip(batch.groups()) {
             while !self.live()?.session.has_room(group) {

@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkSender};
-use tidewire_core::tree::{KeyRanges, Listing, RangeSums, SumTerms, Tree};
+use tidewire_core::tree::{KeyRanges, Listing, LogView, RangeSums, SumTerms, Tree};
 use tokio::time::sleep;
 
 use super::link::farewell;
@@ -112,6 +112,11 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
     let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
     let tree = server.tree_to_read(&caller)?;
+    if tree.requires_merge_support() && !caller.capabilities.iter().any(|name| name == wire::MERGE) {
+        let detail =
+            format!("tree {} uses merged values; upgrade {} to compare it", caller.tree, caller.peer);
+        return Err(Refusal::new(RefusalKind::Protocol, detail));
+    }
     let ranges =
         KeyRanges::new(request.bits).ok_or_else(|| malformed("the request asks for too many ranges"))?;
     let common = caller.interest.common(&tree.interest());
@@ -191,6 +196,7 @@ fn entries(listing: &Listing) -> Vec<Frame> {
             hlc: row.version.hlc.get(),
             value: row.value,
             deadline_ms: row.deadline_ms.unwrap_or_default(),
+            ..wire::EntryVersion::default()
         });
         take(&mut next, row.key.len());
     }

@@ -119,6 +119,8 @@ pub struct Hello {
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "reports": the caller sends and accepts Reports.
+    /// - "merge": the caller supports merged values. A site that does not list it gets neither pages nor snapshots of a
+    ///    tree that uses them.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The other origins whose records the caller offers to forward on this link, never including the applier. If it is
@@ -788,6 +790,10 @@ pub struct EntryVersion {
     /// When the value expires, in milliseconds since 1970, or 0 if it never does.
     #[prost(uint64, tag = "5")]
     pub deadline_ms: u64,
+    /// For an entry of a merged value, its contributions (docs/format.md). Each value and removed total that is not empty
+    /// is replaced by its 64-bit xxh3, little-endian.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub contributions: ::prost::bytes::Bytes,
 }
 /// Atomically appends items to a stream.
 #[derive(Clone, PartialEq, ::prost::Message)]

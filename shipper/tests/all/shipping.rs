@@ -41,6 +41,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "holdings".into(),
             "append_parts".into(),
             "consumers".into(),
+            "merge".into(),
             "levelling".into(),
         ],
         forwarded: vec![],

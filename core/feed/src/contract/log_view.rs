@@ -66,6 +66,16 @@ pub trait LogView: Send + Sync + 'static {
     /// Records that a peer has no more of this log than this site has, and whether the peer supports streams.
     fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
 
+    /// Records whether a peer supports merged values.
+    fn note_merge_support(&self, _peer: &ClusterId, _is_supported: bool) {}
+
+    /// Returns whether the tree uses merged values, so that it must not be sent to a peer that does not support them.
+    ///
+    /// This becomes true before the first such record or row can be read, and then stays true.
+    fn requires_merge_support(&self) -> bool {
+        false
+    }
+
     /// Returns what this site knows about the other copies of the tree, or `None` if it keeps no reports.
     #[doc(hidden)]
     fn report_board(&self) -> Option<Arc<ReportBoard>> {

@@ -17,6 +17,7 @@ const CAPABILITIES: &[&str] = &[
     wire::APPEND_PARTS,
     wire::CONSUMERS,
     wire::REPORTS,
+    wire::MERGE,
 ];
 
 /// An inclusive range of protocol versions.
