@@ -34,6 +34,9 @@ pub const MAX_ATTACHMENT_BYTES: usize = 256 * 1024;
 pub const MAX_SINK_STATE_BYTES: usize = 4 * 1024;
 /// The maximum number of operations in an atomic batch.
 pub const MAX_BATCH_OPERATIONS: usize = 10_000;
+/// The maximum size of the value of a field or a list item in bytes, if `max_record_bytes` allows that much. The
+/// concurrent values of several sites share one entry, which must fit in a chunk of a snapshot.
+pub const MAX_ELEMENT_BYTES: usize = 2 * 1024 * 1024;
 /// The maximum number of frames in a group. The frame header stores the count in 16 bits.
 pub const MAX_GROUP_FRAMES: usize = 60_000;
 /// The maximum number of groups that a writer has in flight, if the log provider accepts more than one. Each group can

@@ -1,4 +1,7 @@
-//! The key range that is reserved for streams and consumers. Scans and change readers skip it unless they ask for it.
+//! The key range that is reserved for streams, consumers, merged values and the owners of sinks. Scans and change
+//! readers skip it unless they ask for it.
+
+use crate::record::merged::is_merged_key;
 
 /// The prefix of every key in the range. It was drawn at random, and is not valid UTF-8.
 pub const STREAMS: [u8; 8] = [0xff, 0x8f, 0xf0, 0x6a, 0x43, 0xaa, 0x9d, 0xfc];
@@ -17,5 +20,5 @@ pub fn is_stream_key(key: &[u8]) -> bool {
 /// Returns whether `key` belongs to a stream or a consumer, as opposed to the rest of the reserved range.
 #[inline]
 pub fn is_stream_data(key: &[u8]) -> bool {
-    is_stream_key(key) && !key.starts_with(&SINK_OWNERS)
+    is_stream_key(key) && !key.starts_with(&SINK_OWNERS) && !is_merged_key(key)
 }

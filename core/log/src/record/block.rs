@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::checksum::checksum;
 use super::error::FormatError;
+use super::merged::is_merged_key;
 use super::mutation::Kind;
 use super::view::RecordView;
 use crate::causal::VersionVector;
@@ -83,6 +84,8 @@ pub struct Checked {
     pub largest: usize,
     /// Whether the block contains a [`Kind::Mark`] record.
     pub marks: bool,
+    /// Whether the block contains a record of a merged value.
+    pub merged: bool,
 }
 
 impl Block {
@@ -186,6 +189,7 @@ impl Block {
             record.check_in(self, partitions)?;
             checked.largest = checked.largest.max(record.payload_bytes());
             checked.marks |= record.kind == Kind::Mark;
+            checked.merged |= is_merged_key(record.key);
             if let Some(offset) = record.offset {
                 let covers = |run: PartitionRun| {
                     let in_time =

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::block::{Block, DEP_BYTES, FIXED_BYTES, FLAG_DEPS, MAGIC, RUN_BYTES, Records, VERSION};
 use super::checksum::checksum;
 use super::mutation::Mutation;
-use super::view;
+use super::view::{self, RecordView};
 use crate::causal::VersionVector;
 use crate::id::{Hlc, Incarnation, Offset, OriginTag, PartitionId};
 use crate::limits::{MAX_KNOWN_CLUSTERS, MAX_PARTITIONS};
@@ -65,6 +65,12 @@ impl BlockBuilder {
         hlc: Hlc,
         in_batch: bool,
     ) {
+        self.push_record(&RecordView { partition, hlc, in_batch, ..mutation.view() }, offset);
+    }
+
+    /// Like [`push`](Self::push), for a record that borrows its keys and value.
+    pub(crate) fn push_record(&mut self, record: &RecordView<'_>, offset: Offset) {
+        let RecordView { partition, hlc, .. } = *record;
         assert!(hlc >= self.last_hlc, "within a block HLCs do not fall");
         let run = &mut self.runs[partition.index()];
         if run.count == 0 {
@@ -77,7 +83,7 @@ impl BlockBuilder {
         }
         self.count += 1;
         self.last_hlc = hlc;
-        view::encode(&mut self.buffer, mutation, partition, hlc, in_batch);
+        view::encode(&mut self.buffer, record);
     }
 
     /// Returns the size of the records so far in bytes.

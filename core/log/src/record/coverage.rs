@@ -84,7 +84,7 @@ impl Coverage {
         let (partition, range) = self.ranges.first_key_value().expect("there is something to cover");
         let mark = Mutation { kind: Kind::Mark, ..Mutation::set(Bytes::new(), Bytes::new()) };
         let mut record = Vec::new();
-        view::encode(&mut record, &mark, *partition, self.last, false);
+        view::encode(&mut record, &view::RecordView { partition: *partition, hlc: self.last, ..mark.view() });
         let offset = Offset::new(range.end.get().saturating_sub(1));
         Parts { origin, last: self.last, records: vec![(*partition, offset, self.last, &record)], deps: &[] }
             .seal(&self.ranges, incarnation)

@@ -95,7 +95,8 @@ fn records() -> Vec<Vec<u8>> {
     let all = [ttl, Mutation::set("k", ""), Mutation::delete("a key"), Mutation::delete_range("from", "to")];
     let encoded = all.iter().map(|mutation| {
         let mut bytes = Vec::new();
-        view::encode(&mut bytes, mutation, PartitionId::new(3), Hlc::new(99), true);
+        let (partition, hlc) = (PartitionId::new(3), Hlc::new(99));
+        view::encode(&mut bytes, &view::RecordView { partition, hlc, in_batch: true, ..mutation.view() });
         bytes
     });
     encoded.collect()

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::block::{Block, PartitionRun};
+use super::merged::visible_key;
 use super::mutation::{Kind, Mutation};
 use super::view::RecordView;
 use crate::limits::{MAX_INTEREST_BYTES, MAX_INTEREST_PREFIXES, MAX_KEY_BYTES, MAX_PARTITIONS};
@@ -96,9 +97,9 @@ impl Interest {
         &self.0
     }
 
-    /// Returns `true` if the interest includes `key`.
+    /// Returns `true` if the interest includes `key`. The hidden keys of a merged value count as its key.
     pub fn contains(&self, key: &[u8]) -> bool {
-        self.is_all() || self.prefix_of(key).is_some()
+        self.is_all() || self.prefix_of(&visible_key(key)).is_some()
     }
 
     /// The prefix under which a key is held: the last one at or below it, or none.

@@ -5,6 +5,7 @@
 //! that log. See `docs/format.md` for the byte layout.
 
 mod block;
+mod buffer;
 mod builder;
 mod checksum;
 mod coverage;
@@ -16,6 +17,8 @@ mod frame;
 mod group;
 mod interest;
 mod merge;
+#[doc(hidden)]
+pub mod merged;
 mod mutation;
 mod ready;
 mod view;
@@ -27,6 +30,7 @@ pub use block::FILTERED_RECORD_BYTES;
 #[doc(hidden)]
 pub use block::FIXED_BYTES as BLOCK_HEADER_BYTES;
 pub use block::{Block, Checked, PartitionRun, Records, Runs};
+pub(crate) use buffer::RecordBuffer;
 pub use builder::BlockBuilder;
 pub use checksum::checksum;
 pub use coverage::Coverage;

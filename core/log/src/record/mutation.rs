@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::error::FormatError;
+use super::view::RecordView;
 
 /// The effect of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -67,8 +68,14 @@ impl Mutation {
 
     /// Returns the size of the encoded record in bytes.
     pub fn record_bytes(&self) -> usize {
-        let deadline = if self.deadline_ms.is_some() { 8 } else { 0 };
-        let end_key = self.end_key.as_ref().map_or(0, |end_key| 4 + end_key.len());
-        super::RECORD_HEADER_BYTES + deadline + self.key.len() + end_key + self.value.len()
+        self.view().record_bytes()
+    }
+
+    /// Returns the mutation as a record that has no partition and no HLC yet.
+    #[doc(hidden)]
+    #[inline]
+    pub fn view(&self) -> RecordView<'_> {
+        let record = RecordView::unplaced(&self.key, Some(&self.value), self.deadline_ms);
+        RecordView { kind: self.kind, end_key: self.end_key.as_deref(), ..record }
     }
 }

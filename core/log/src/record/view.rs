@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::block::Block;
 use super::error::FormatError;
 use super::fields::Fields;
+use super::merged;
 use super::mutation::{Kind, Mutation};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::limits::MAX_KEY_BYTES;
@@ -44,6 +45,24 @@ pub struct RecordView<'a> {
 }
 
 impl<'a> RecordView<'a> {
+    /// Creates a record that sets a key, or deletes it if `value` is `None`. It has no partition and no HLC yet.
+    #[doc(hidden)]
+    #[inline]
+    pub fn unplaced(key: &'a [u8], value: Option<&'a [u8]>, deadline_ms: Option<u64>) -> Self {
+        Self {
+            kind: if value.is_some() { Kind::Set } else { Kind::Delete },
+            partition: PartitionId::ZERO,
+            hlc: Hlc::ZERO,
+            in_batch: false,
+            deadline_ms,
+            key,
+            end_key: None,
+            extended: None,
+            value: value.unwrap_or_default(),
+            offset: None,
+        }
+    }
+
     /// Parses the record at the start of `bytes`, and returns it with its encoded length.
     ///
     /// # Errors
@@ -89,6 +108,15 @@ impl RecordView<'_> {
         parts.into_iter().flatten().map(<[u8]>::len).sum()
     }
 
+    /// Returns the size of the encoded record in bytes, without its extended fields.
+    #[doc(hidden)]
+    #[inline]
+    pub fn record_bytes(&self) -> usize {
+        let deadline = if self.deadline_ms.is_some() { 8 } else { 0 };
+        let end_key = self.end_key.map_or(0, |end_key| 4 + end_key.len());
+        RECORD_HEADER_BYTES + deadline + self.key.len() + end_key + self.value.len()
+    }
+
     /// Copies the record into a mutation. Its extended fields are left out.
     pub fn to_mutation(self) -> Mutation {
         Mutation {
@@ -123,6 +151,11 @@ impl RecordView<'_> {
             };
         }
         self.check()?;
+        let has_foreign_value =
+            || merged::contributions(self.value).live().any(|live| live.site != block.origin());
+        if merged::is_merged_key(self.key) && has_foreign_value() {
+            return Err(FormatError::Field("a record sets a contribution of another site"));
+        }
         if self.partition == PartitionId::of(self.key, partitions) {
             return Ok(());
         }
@@ -154,41 +187,42 @@ impl RecordView<'_> {
         if deletes && (self.deadline_ms.is_some() || !self.value.is_empty()) {
             return Err(FormatError::Field("a delete has a value or a deadline"));
         }
+        if merged::is_merged_key(self.key) {
+            if self.kind != Kind::Set || self.deadline_ms.is_some() {
+                return Err(FormatError::Field("a record of a merged value is not a set, or has a deadline"));
+            }
+            merged::check(self.key, self.value, self.hlc)?;
+        }
         Ok(())
     }
 }
 
-/// Appends the record of a mutation.
-pub(super) fn encode(
-    into: &mut Vec<u8>,
-    mutation: &Mutation,
-    partition: PartitionId,
-    hlc: Hlc,
-    in_batch: bool,
-) {
+/// Appends a record, without its extended fields.
+pub(super) fn encode(into: &mut Vec<u8>, record: &RecordView<'_>) {
+    let RecordView { partition, hlc, in_batch, .. } = *record;
     let flag = |present: bool, flag: u8| if present { flag } else { 0 };
-    let flags = flag(mutation.deadline_ms.is_some(), HAS_TTL)
-        | flag(mutation.end_key.is_some(), HAS_END_KEY)
+    let flags = flag(record.deadline_ms.is_some(), HAS_TTL)
+        | flag(record.end_key.is_some(), HAS_END_KEY)
         | flag(in_batch, HAS_BATCH);
-    let key_length = u32::try_from(mutation.key.len()).expect("a key over its limit is refused at the door");
+    let key_length = u32::try_from(record.key.len()).expect("a key over its limit is refused at the door");
     let value_length =
-        u32::try_from(mutation.value.len()).expect("a value over its limit is refused at the door");
+        u32::try_from(record.value.len()).expect("a value over its limit is refused at the door");
     let mut head = [0_u8; RECORD_HEADER_BYTES];
-    head[0] = mutation.kind as u8;
+    head[0] = record.kind as u8;
     head[1] = flags;
     head[2..4].copy_from_slice(&partition.get().to_le_bytes());
     head[4..8].copy_from_slice(&key_length.to_le_bytes());
     head[8..12].copy_from_slice(&value_length.to_le_bytes());
     head[12..20].copy_from_slice(&hlc.get().to_le_bytes());
     into.extend_from_slice(&head);
-    if let Some(deadline) = mutation.deadline_ms {
+    if let Some(deadline) = record.deadline_ms {
         into.extend_from_slice(&deadline.to_le_bytes());
     }
-    into.extend_from_slice(&mutation.key);
-    if let Some(end_key) = &mutation.end_key {
+    into.extend_from_slice(record.key);
+    if let Some(end_key) = record.end_key {
         let length = u32::try_from(end_key.len()).expect("a key over its limit is refused at the door");
         into.extend_from_slice(&length.to_le_bytes());
         into.extend_from_slice(end_key);
     }
-    into.extend_from_slice(&mutation.value);
+    into.extend_from_slice(record.value);
 }

@@ -23,6 +23,8 @@ pub use commit::{
     Chain, CommitRunner, Conditional, Decide, DurableGroups, Found, Handed, LogState, Lookup, Writer,
     WriterConfig, WriterStart,
 };
+#[doc(hidden)]
+pub use commit::{Decider, Job, JobProgress, OpenRound, SubmittedJob};
 pub use metrics::WalMetrics;
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]

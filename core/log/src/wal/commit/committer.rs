@@ -123,7 +123,7 @@ impl Committer {
     /// Decides the writes of a round, and has them written with the pending group.
     fn decide(&self, round: Round) {
         let shared = &self.shared;
-        let decided = round.decide(&*shared.groups, shared.clock.shown_millis());
+        let decided = round.decide(&*shared.groups, &shared.clock);
         let sent = {
             let mut state = shared.state.lock();
             let sent = state.place_round(shared, decided);

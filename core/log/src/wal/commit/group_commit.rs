@@ -79,6 +79,13 @@ impl CommitRole {
         shared.lead(records);
         drop(leader);
     }
+
+    /// Leaves the commit to a committer.
+    pub(super) fn decline(self, shared: &Arc<WriterShared>) {
+        if self != Self::Waits {
+            drop(Leader(shared));
+        }
+    }
 }
 
 /// Hands the pending group to a committer if its leader is dropped.

@@ -9,7 +9,9 @@ mod failure;
 mod flight;
 mod foreign;
 mod group_commit;
+mod job;
 mod pending;
+mod queue;
 mod round;
 mod runner;
 mod state;
@@ -20,6 +22,7 @@ mod writer;
 
 pub use failure::LogState;
 pub use foreign::{Chain, Handed};
-pub use round::{Conditional, Decide, Found, Lookup};
+pub use job::{Decider, Job, JobProgress, SubmittedJob};
+pub use round::{Conditional, Decide, Found, Lookup, OpenRound};
 pub use runner::CommitRunner;
 pub use writer::{DurableGroups, Writer, WriterConfig, WriterStart};

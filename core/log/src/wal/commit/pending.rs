@@ -6,9 +6,9 @@ use tokio::time::Instant;
 
 use super::ticket::Ticket;
 use crate::causal::VersionVector;
-use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
+use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag};
 use crate::limits::BLOCK_BYTES;
-use crate::record::{Block, BlockBuilder, FRAME_BYTES, Frame, FramedBlock, Group, Mutation, RecordView};
+use crate::record::{Block, BlockBuilder, FRAME_BYTES, Frame, FramedBlock, Group, RecordView};
 
 /// A block of another origin, to be written as it is.
 #[derive(Debug)]
@@ -109,15 +109,8 @@ impl Pending {
     }
 
     /// Adds a local record; the block in the making is closed when it is full.
-    pub(super) fn push(
-        &mut self,
-        mutation: &Mutation,
-        at: (PartitionId, Offset),
-        hlc: Hlc,
-        deps: usize,
-        in_batch: bool,
-    ) {
-        let bytes = mutation.record_bytes();
+    pub(super) fn push(&mut self, record: &RecordView<'_>, offset: Offset, deps: usize) {
+        let bytes = record.record_bytes();
         let full =
             self.builders.last().is_none_or(|last| last.bytes() + bytes > BLOCK_BYTES && !last.is_empty());
         if std::mem::take(&mut self.block_is_closed) || full {
@@ -125,7 +118,7 @@ impl Pending {
             self.builders.push(BlockBuilder::new(self.origin, self.partitions, deps, room));
         }
         let builder = self.builders.last_mut().expect("one was just made if there was none");
-        builder.push(mutation, at.0, at.1, hlc, in_batch);
+        builder.push_record(record, offset);
         self.opened.get_or_insert_with(Instant::now);
         self.bytes += bytes;
         self.records += 1;

@@ -4,24 +4,27 @@
 //! decided, based on the applied keys and on the records that already have positions. Its own records follow
 //! immediately in the same group, so no write can come between a decision and its records. Unapplied values are not
 //! retained, so a failure leaves nothing to undo.
+//!
+//! A round issues the HLCs of its writes while it decides them, so the log makes no promises until it has ended.
 
 use std::cell::Cell;
-use std::collections::{HashSet, VecDeque};
-use std::sync::{Arc, OnceLock};
+use std::collections::HashSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use foldhash::fast::RandomState;
-use tokio::sync::Notify;
-use tokio::time::Instant;
 
-use super::failure::FailureCause;
+use super::job::{Decider, JobProgress};
+use super::queue::{Outcome, Queued, Write};
 use super::state::WriterState;
-use super::ticket::Ticket;
 use super::unapplied::Unapplied;
 use super::writer::{DurableGroups, WriterShared};
-use crate::error::Error;
+use crate::clock::HybridClock;
+use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
-use crate::record::{Group, Mutation};
+use crate::limits::MAX_GROUP_FRAMES;
+use crate::record::merged::is_merged_key;
+use crate::record::{Group, Kind, Mutation, RecordBuffer, RecordView};
 use crate::wal::provider::completion::Completion;
 
 /// The state of a key as the next write sees it.
@@ -76,208 +79,232 @@ impl Conditional {
     }
 }
 
-/// The outcome of a conditional write.
-#[derive(Clone, Debug)]
-pub(super) enum Outcome {
-    /// The records are in a group. The flag is set if other writes of the round were rejected.
-    Placed(Hlc, Arc<Ticket>, bool),
-    /// The write was rejected. If the decision depends on a group's records, it holds only once that group is durable.
-    Refused(Error, Option<Arc<Ticket>>),
-    /// The clock has reached its ceiling, so the write must be retried.
-    NoClock(Error),
-    /// The log failed, or is stopping.
-    Failed(Error),
-}
-
-/// Waits for the outcome.
-#[derive(Debug, Default)]
-pub(super) struct Waiter {
-    outcome: OnceLock<Outcome>,
-    done: Notify,
-}
-
-impl Waiter {
-    /// Wakes the writer: now, or when the group is answered that its outcome depends on.
-    pub(super) fn wake(&self) {
-        self.done.notify_one();
-    }
-
-    /// Whether its records are in a group.
-    pub(super) fn is_placed(&self) -> bool {
-        matches!(self.outcome.get(), Some(Outcome::Placed(..)))
-    }
-
-    async fn outcome(&self) -> Outcome {
-        loop {
-            self.done.notified().await;
-            if let Some(outcome) = self.outcome.get() {
-                return outcome.clone();
-            }
-        }
-    }
-
-    /// Waits for the HLC or an error. An inner error means that the write must be retried.
-    pub(super) async fn answer(&self) -> Result<Result<Hlc, Error>, Error> {
-        match self.outcome().await {
-            Outcome::Placed(hlc, ticket, refuses_others) => {
-                ticket.wait().await?;
-                if refuses_others {
-                    // This write may have caused the rejections, so let the rejected writers retry first.
-                    tokio::task::yield_now().await;
-                }
-                Ok(Ok(hlc))
-            }
-            Outcome::Refused(error, ticket) => {
-                if let Some(ticket) = ticket {
-                    ticket.wait().await?;
-                }
-                Err(error)
-            }
-            Outcome::NoClock(error) => Ok(Err(error)),
-            Outcome::Failed(error) => Err(error),
-        }
-    }
-}
-
-/// A write that waits for its round.
-pub(super) struct Queued {
-    write: Conditional,
-    waiter: Arc<Waiter>,
-    since: Instant,
-}
-
-impl Queued {
-    pub(super) fn new(write: Conditional) -> (Self, Arc<Waiter>) {
-        let waiter = Arc::<Waiter>::default();
-        (Self { write, waiter: waiter.clone(), since: Instant::now() }, waiter)
-    }
-
-    /// It will not be decided.
-    fn fail(self, error: &Error) {
-        self.settle(Outcome::Failed(error.clone()));
-    }
-
-    /// Notes the outcome, and wakes the writer unless a group has to be answered first.
-    fn settle(self, outcome: Outcome) -> Option<Arc<Waiter>> {
-        let waits = matches!(outcome, Outcome::Placed(..) | Outcome::Refused(_, Some(_)));
-        // It is decided once.
-        let _first = self.waiter.outcome.set(outcome);
-        waits.then(|| self.waiter.clone())
-    }
-}
-
-impl Drop for Queued {
-    /// Wakes the writer even if a committer panics, so that it never waits forever.
-    fn drop(&mut self) {
-        let outcome = self.waiter.outcome.get_or_init(|| Outcome::Failed(FailureCause::panicked().undone));
-        if !matches!(outcome, Outcome::Placed(..) | Outcome::Refused(_, Some(_))) {
-            self.waiter.wake();
-        }
-    }
-}
-
-/// The writes that wait for a round, in the order in which they came.
-#[derive(Default)]
-pub(super) struct Queue {
-    writes: VecDeque<Queued>,
-    bytes: usize,
-}
-
-impl Queue {
-    pub(super) fn is_empty(&self) -> bool {
-        self.writes.is_empty()
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.writes.len()
-    }
-
-    /// When the first of them came.
-    pub(super) fn since(&self) -> Option<Instant> {
-        self.writes.front().map(|first| first.since)
-    }
-
-    /// Bytes that they take.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    pub(super) fn push(&mut self, queued: Queued) {
-        self.bytes += queued.write.held;
-        self.writes.push_back(queued);
-    }
-
-    fn take(&mut self, count: usize) -> Vec<Queued> {
-        let taken: Vec<Queued> = self.writes.drain(..count).collect();
-        self.bytes -= taken.iter().map(|queued| queued.write.held).sum::<usize>();
-        taken
-    }
-
-    /// None of them is decided any more.
-    pub(super) fn fail(&mut self, error: &Error) {
-        self.take(self.len()).into_iter().for_each(|queued| queued.fail(error));
-    }
-}
-
 /// Writes that are being decided, and the records before them that are not applied.
 pub(super) struct Round {
     writes: Vec<Queued>,
     unapplied: Unapplied,
+    /// The pending records that jobs may read, or `None` if the round has no jobs.
+    pending: Option<RecordBuffer>,
+    output: Output,
 }
 
-/// A write with its decision, and whether that rests on records that are not applied.
-struct Decided {
-    write: Queued,
-    said: Result<Vec<Mutation>, Error>,
-    rests: bool,
+/// The records of a round, and the room that is left for more.
+#[derive(Default)]
+struct Output {
+    /// The HLC and the mutations of each decision that writes.
+    placed: Vec<(Hlc, Vec<Mutation>)>,
+    /// How many of the `encoded` records belong to each of these decisions.
+    counts: Vec<usize>,
+    encoded: RecordBuffer,
+    free_bytes: usize,
+    free_records: usize,
+    /// Whether the group has no records yet, in which case a write of any size fits.
+    is_empty: bool,
+}
+
+/// The result of deciding one write.
+enum Verdict {
+    Written(Hlc),
+    /// A job wrote nothing. The flag is set if it has read records that are not applied.
+    Answered(bool),
+    /// A conditional write was rejected, with the same flag.
+    Refused(Error, bool),
+    NoClock(Error),
 }
 
 /// A round whose writes are decided.
-pub(super) struct DecidedRound(Vec<Decided>);
+pub(super) struct DecidedRound {
+    verdicts: Vec<(Queued, Verdict)>,
+    /// The writes that have to wait for the next round.
+    left: Vec<Queued>,
+    output: Output,
+    refuses_some: bool,
+}
+
+/// A round as its jobs see it: a source of HLCs, and a place for records.
+#[doc(hidden)]
+pub struct OpenRound<'a> {
+    clock: &'a HybridClock,
+    wall: u64,
+    now: u64,
+    applied: Lookup<'a>,
+    unapplied: &'a mut Unapplied,
+    output: &'a mut Output,
+    /// Whether the current write has read a record that is not applied.
+    rests: Cell<bool>,
+    refuses_some: bool,
+}
+
+impl OpenRound<'_> {
+    /// Issues the HLC of the next decision.
+    pub fn tick(&self) -> Result<Hlc, Error> {
+        self.clock.tick_at(self.wall)
+    }
+
+    /// Returns the time by which readers judged expiry when the round began.
+    pub fn shown_millis(&self) -> u64 {
+        self.now
+    }
+
+    /// Looks up one of the keys that the write has declared.
+    pub fn look(&self, key: &[u8]) -> Option<Found> {
+        match self.unapplied.look(key, self.now) {
+            Some(found) => {
+                self.note_unapplied_read();
+                found
+            }
+            None => (self.applied)(key),
+        }
+    }
+
+    /// Makes the result of the current write wait until the round's group is durable.
+    pub fn note_unapplied_read(&self) {
+        self.rests.set(true);
+    }
+
+    /// Notes that a decision was rejected, so that its caller can retry before the other writers continue.
+    pub fn note_refusal(&mut self) {
+        self.refuses_some = true;
+    }
+
+    /// Returns whether the group has room for a decision of this size.
+    pub fn fits(&self, bytes: usize, records: usize) -> bool {
+        self.output.is_empty || (bytes <= self.output.free_bytes && records <= self.output.free_records)
+    }
+
+    /// Adds the records of a decision, followed by its mutations. They become one atomic batch.
+    pub fn write(
+        &mut self,
+        hlc: Hlc,
+        records: &mut dyn Iterator<Item = RecordView<'_>>,
+        mutations: Vec<Mutation>,
+    ) {
+        let (mut bytes, mut count) = (0, 0);
+        for record in records {
+            self.unapplied.add_record(&record);
+            self.output.encoded.push(&record);
+            (bytes, count) = (bytes + record.record_bytes(), count + 1);
+        }
+        for mutation in &mutations {
+            self.unapplied.add(mutation);
+            bytes += mutation.record_bytes();
+        }
+        let output = &mut *self.output;
+        output.free_bytes = output.free_bytes.saturating_sub(bytes);
+        output.free_records = output.free_records.saturating_sub(count + mutations.len());
+        output.is_empty &= bytes == 0;
+        output.counts.push(count);
+        output.placed.push((hlc, mutations));
+    }
+
+    /// Decides one write. Returns `None` if it has to wait for the next round.
+    fn decide(&mut self, write: &mut Write, decider: &mut Option<&mut dyn Decider>) -> Option<Verdict> {
+        self.rests.set(false);
+        let write = match write {
+            Write::Conditional(write) => write,
+            Write::Job(job) => {
+                let before = self.output.placed.len();
+                if decider.as_mut()?.decide(&mut *job.work, self) == JobProgress::Deferred {
+                    return None;
+                }
+                let written = self.output.placed[before..].last();
+                return Some(
+                    written.map_or(Verdict::Answered(self.rests.get()), |(hlc, _)| Verdict::Written(*hlc)),
+                );
+            }
+        };
+        if !self.fits(write.bytes, write.records) {
+            return None;
+        }
+        let decided = (write.decide)(&|key| self.look(key));
+        let mutations = match decided {
+            Ok(mutations) => mutations,
+            Err(error) => {
+                self.note_refusal();
+                return Some(Verdict::Refused(error, self.rests.get()));
+            }
+        };
+        let hlc = match self.tick() {
+            Ok(hlc) => hlc,
+            Err(error) => return Some(Verdict::NoClock(error)),
+        };
+        if let Some(decider) = decider {
+            mutations.iter().for_each(|mutation| decider.absorb(&RecordView { hlc, ..mutation.view() }));
+        }
+        self.write(hlc, &mut std::iter::empty(), mutations);
+        Some(Verdict::Written(hlc))
+    }
+}
 
 impl Round {
     /// Decides in the order in which they came; each sees the results of those before it.
-    pub(super) fn decide(self, groups: &dyn DurableGroups, now: u64) -> DecidedRound {
-        let Self { mut writes, mut unapplied } = self;
-        let mut decided = Vec::with_capacity(writes.len());
-        groups.show(&mut |applied| {
-            for write in writes.drain(..) {
-                let rests = Cell::new(false);
-                let look = |key: &[u8]| match unapplied.look(key, now) {
-                    Some(found) => {
-                        rests.set(true);
-                        found
-                    }
-                    None => applied(key),
-                };
-                let said = (write.write.decide)(&look);
-                let rests = rests.get();
-                said.iter().flatten().for_each(|mutation| unapplied.add(mutation));
-                decided.push(Decided { write, said, rests });
-            }
-        });
-        DecidedRound(decided)
+    pub(super) fn decide(self, groups: &dyn DurableGroups, clock: &HybridClock) -> DecidedRound {
+        let Self { mut writes, mut unapplied, pending, mut output } = self;
+        let (wall, now) = (clock.wall_millis(), clock.shown_millis());
+        let (mut verdicts, mut refuses_some) = (Vec::with_capacity(writes.len()), false);
+        let mut decide_all = |applied: Lookup<'_>, mut decider: Option<&mut dyn Decider>| {
+            let (unapplied, output, rests) = (&mut unapplied, &mut output, Cell::new(false));
+            let mut round =
+                OpenRound { clock, wall, now, applied, unapplied, output, rests, refuses_some: false };
+            verdicts
+                .extend(writes.iter_mut().map_while(|queued| round.decide(&mut queued.write, &mut decider)));
+            refuses_some = round.refuses_some;
+        };
+        match pending {
+            None => groups.show(&mut |applied| decide_all(applied, None)),
+            Some(pending) => groups.show_with_decider(&mut |applied, decider| {
+                pending.iter().for_each(|record| decider.absorb(&record));
+                decide_all(applied, Some(decider));
+            }),
+        }
+        let left = writes.split_off(verdicts.len());
+        DecidedRound { verdicts: writes.into_iter().zip(verdicts).collect(), left, output, refuses_some }
     }
 }
 
 impl WriterState {
     /// Starts a round with as many writes as fit in the pending group. No other write gets a position until it ends.
     pub(super) fn begin_round(&mut self, shared: &WriterShared) -> Round {
+        let limits = &shared.limits;
         let (mut bytes, mut records, mut count) = (0, 0, 0);
-        for next in &self.queue.writes {
-            (bytes, records) = (bytes + next.write.bytes, records + next.write.records);
+        for (more_bytes, more_records) in self.queue.iter().map(Write::size) {
+            (bytes, records) = (bytes + more_bytes, records + more_records);
             let is_alone = self.pending.is_empty() && count == 0;
-            if !is_alone && !self.fits(bytes, records, shared.limits.pending_records, &shared.limits) {
+            if !is_alone && !self.fits(bytes, records, limits.pending_records, limits) {
                 break;
             }
             count += 1;
         }
         self.is_held = count == 0;
         let writes = self.queue.take(count);
-        let keys = writes.iter().flat_map(|queued| queued.write.keys.iter().cloned());
+        let keys = writes.iter().flat_map(|queued| queued.write.keys().iter().cloned());
         let unapplied = Unapplied::of(&self.pending, keys.collect());
-        self.in_round = true;
-        Round { writes, unapplied }
+        let output = Output {
+            free_bytes: limits.pending_bytes.saturating_sub(self.pending.bytes()),
+            free_records: (limits.pending_records.saturating_sub(self.pending.local_records()))
+                .min(MAX_GROUP_FRAMES.saturating_sub(self.pending.frames())),
+            is_empty: self.pending.is_empty(),
+            ..Output::default()
+        };
+        (self.in_round, self.round_floor, self.round_is_stale) = (true, shared.clock.last(), false);
+        Round { pending: self.pending_for_jobs(&writes, &unapplied), writes, unapplied, output }
+    }
+
+    /// Copies the pending local records that the jobs among `writes` may read. Returns `None` if there are no jobs.
+    fn pending_for_jobs(&self, writes: &[Queued], unapplied: &Unapplied) -> Option<RecordBuffer> {
+        let jobs = writes.iter().filter_map(|queued| match &queued.write {
+            Write::Job(job) => Some(job.reads_any_key),
+            Write::Conditional(_) => None,
+        });
+        let reads_any_key = jobs.max()?;
+        let mut copied = RecordBuffer::default();
+        for record in self.pending.local() {
+            let is_watched = || record.kind == Kind::DeleteRange || unapplied.watches(record.key);
+            if reads_any_key || is_merged_key(record.key) || is_watched() {
+                copied.push(&record);
+            }
+        }
+        Some(copied)
     }
 
     /// Gives the records of a round their places, and sends the group off before anything else can join it.
@@ -287,36 +314,29 @@ impl WriterState {
         round: DecidedRound,
     ) -> Option<(Arc<Group>, Completion)> {
         self.in_round = false;
-        let (ticket, count) = (self.pending.ticket.clone(), round.0.len());
-        let mut refuses = self.stopping.then(Error::shutting_down).map(Outcome::Failed);
-        if let Some(failure) = &self.failure {
-            refuses = Some(Outcome::Failed(failure.cause.undone.clone()));
+        let DecidedRound { verdicts, left, output, refuses_some } = round;
+        let (ticket, count) = (self.pending.ticket.clone(), verdicts.len());
+        let refusal = self.round_refusal();
+        if refusal.is_none() {
+            self.push_output(output, &*shared.groups);
         }
-        let mut placed = Vec::with_capacity(count);
-        let refuses_some = round.0.iter().any(|decided| decided.said.is_err());
-        for Decided { write, said, rests } in round.0 {
-            let outcome = match (&refuses, said) {
-                (Some(refuses), _) => refuses.clone(),
-                (None, Err(error)) => Outcome::Refused(error, rests.then(|| ticket.clone())),
-                (None, Ok(mutations)) => match shared.clock.tick() {
-                    Ok(hlc) => {
-                        placed.push((hlc, mutations));
-                        Outcome::Placed(hlc, ticket.clone(), refuses_some)
-                    }
-                    // Later writes of the round may depend on this one, so they are retried too.
-                    Err(error) => refuses.insert(Outcome::NoClock(error)).clone(),
-                },
+        self.is_held |= !left.is_empty();
+        self.queue.put_back(left);
+        for (write, verdict) in verdicts {
+            let group = |rests: bool| (rests && !self.pending.is_empty()).then(|| ticket.clone());
+            let outcome = match (&refusal, verdict) {
+                (Some(refusal), _) => Outcome::Failed(refusal.clone()),
+                (None, Verdict::Answered(rests)) => Outcome::Answered(group(rests)),
+                (None, Verdict::Refused(error, rests)) => Outcome::Refused(error, group(rests)),
+                (None, Verdict::NoClock(error)) => Outcome::NoClock(error),
+                (None, Verdict::Written(hlc)) => {
+                    self.pending.add_writer();
+                    Outcome::Placed(hlc, ticket.clone(), refuses_some)
+                }
             };
             if let Some(waiter) = write.settle(outcome) {
                 ticket.wake_also(waiter);
             }
-        }
-        leave_out_passing(&mut placed, &*shared.groups);
-        for (hlc, mutations) in &placed {
-            for mutation in mutations {
-                self.push(mutation, *hlc, mutations.len() > 1);
-            }
-            self.pending.add_writer();
         }
         // The next round waits already, but this one may have nothing to write.
         if self.pending.is_empty() || !self.can_seal(shared) {
@@ -324,6 +344,30 @@ impl WriterState {
             return None;
         }
         Some(self.send_off(shared, false))
+    }
+
+    /// Returns the error for all writes of the round if its records must not be placed.
+    fn round_refusal(&self) -> Option<Error> {
+        let stale = || {
+            let message =
+                "a reseed is advancing this site's log: the write did not happen; retry in a moment";
+            Error::new(ErrorKind::Unavailable, message)
+        };
+        let failure = self.failure.as_ref().map(|failure| failure.cause.undone.clone());
+        failure
+            .or_else(|| self.stopping.then(Error::shutting_down))
+            .or_else(|| self.round_is_stale.then(stale))
+    }
+
+    fn push_output(&mut self, output: Output, groups: &dyn DurableGroups) {
+        let Output { mut placed, counts, encoded, .. } = output;
+        leave_out_passing(&mut placed, groups);
+        let mut encoded = encoded.iter();
+        for ((hlc, mutations), count) in placed.iter().zip(counts) {
+            let in_batch = count + mutations.len() > 1;
+            encoded.by_ref().take(count).for_each(|record| self.push(&record, *hlc, in_batch));
+            mutations.iter().for_each(|mutation| self.push(&mutation.view(), *hlc, in_batch));
+        }
     }
 }
 

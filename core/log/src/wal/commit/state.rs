@@ -10,14 +10,15 @@ use super::failure::{FailureCause, FailureStreak, LogFailure, LogState, Repair};
 use super::flight::{Flights, InFlight, Landed, OldestGroup};
 use super::group_commit::BRIEF;
 use super::pending::{Pending, Seal};
-use super::round::{Queue, Round};
+use super::queue::Queue;
+use super::round::Round;
 use super::ticket::Unanswered;
 use super::writer::{WriterShared, WriterStart};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind, StorageError};
 use crate::id::{GroupSequence, Hlc, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::{Limits, MAX_GROUP_FRAMES};
-use crate::record::{Group, Mutation};
+use crate::record::{Group, RecordView};
 use crate::wal::provider::completion::Completion;
 use crate::wal::provider::outcome::StorageOutcome;
 
@@ -50,6 +51,10 @@ pub(super) struct WriterState {
     pub(super) queue: Queue,
     /// Whether a round is being decided. No write gets a position meanwhile.
     pub(super) in_round: bool,
+    /// The HLCs of that round are above this one.
+    pub(super) round_floor: Hlc,
+    /// Whether the offsets were raised during that round. Its HLCs may then be too low for them.
+    pub(super) round_is_stale: bool,
     /// Whether the first queued write did not fit in the pending group. No other write gets a position before it.
     pub(super) is_held: bool,
     pub(super) flights: Flights,
@@ -91,6 +96,8 @@ impl WriterState {
             pending: Pending::new(origin, partitions, 0),
             queue: Queue::default(),
             in_round: false,
+            round_floor: Hlc::ZERO,
+            round_is_stale: false,
             is_held: false,
             flights: Flights::default(),
             repair: None,
@@ -114,6 +121,7 @@ impl WriterState {
     pub(super) fn step_above(&mut self, offsets: &[(PartitionId, Offset)], observed: &VersionVector) {
         for (partition, offset) in offsets {
             if let Some(next) = self.offsets.get_mut(partition.index()) {
+                self.round_is_stale |= *offset > *next;
                 *next = (*next).max(*offset);
             }
         }
@@ -122,12 +130,12 @@ impl WriterState {
     }
 
     /// Gives a record its offset and its place in the pending group.
-    pub(super) fn push(&mut self, mutation: &Mutation, hlc: Hlc, in_batch: bool) {
+    pub(super) fn push(&mut self, record: &RecordView<'_>, hlc: Hlc, in_batch: bool) {
         let partitions = u16::try_from(self.offsets.len()).expect("partitions are counted in 16 bits");
-        let partition = PartitionId::of(&mutation.key, partitions);
+        let partition = PartitionId::of(record.key, partitions);
         let offset = self.offsets[partition.index()];
         self.offsets[partition.index()] = offset.next();
-        self.pending.push(mutation, (partition, offset), hlc, self.observed.len(), in_batch);
+        self.pending.push(&RecordView { partition, hlc, in_batch, ..*record }, offset, self.observed.len());
     }
 
     pub(super) fn has_room(&self, bytes: usize, frames: usize, limits: &Limits) -> bool {

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::failure::FailureCause;
-use super::round::Waiter;
+use super::queue::Waiter;
 use crate::error::Error;
 
 /// The outcome of one group.

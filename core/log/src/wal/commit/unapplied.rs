@@ -7,7 +7,7 @@ use foldhash::fast::RandomState;
 
 use super::pending::Pending;
 use super::round::Found;
-use crate::record::{Kind, Mutation};
+use crate::record::{Kind, Mutation, RecordView};
 
 /// A value that is not applied yet, and when it expires; None: the key is deleted.
 type Value = Option<(Bytes, Option<u64>)>;
@@ -31,6 +31,18 @@ impl Unapplied {
             }
         }
         unapplied
+    }
+
+    /// Returns whether a write of the round has declared that it reads `key`.
+    pub(super) fn watches(&self, key: &[u8]) -> bool {
+        self.watched.contains(key)
+    }
+
+    /// Like [`add`](Self::add), for the set or delete of one key. Copies the record only if its key is watched.
+    pub(super) fn add_record(&mut self, record: &RecordView<'_>) {
+        if self.watches(record.key) {
+            self.add(&record.to_mutation());
+        }
     }
 
     /// One more write.

@@ -4,6 +4,7 @@
 //! is never assigned twice, and a failed group leaves a gap. The committer writes and applies the groups.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -11,7 +12,9 @@ use tokio::sync::Notify;
 
 use super::failure::LogState;
 use super::group_commit::{CommitRole, Placed};
-use super::round::{Conditional, Lookup, Queued, Waiter};
+use super::job::Decider;
+use super::queue::{Queued, Write};
+use super::round::{Conditional, Lookup};
 use super::runner::CommitRunner;
 use super::state::WriterState;
 use crate::causal::VersionVector;
@@ -37,6 +40,10 @@ pub trait DurableGroups: Send + Sync + 'static {
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
         read(&|_| None);
     }
+
+    /// Like [`show`](Self::show), for a round with jobs. Required only if jobs are submitted.
+    #[doc(hidden)]
+    fn show_with_decider(&self, _read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {}
 
     /// Returns `true` if all readers of the log need only the latest value of this key. A round of conditional writes
     /// then writes the key only once.
@@ -159,15 +166,28 @@ impl Writer {
     /// Returns `Unavailable` if the log failed or is stopping. Nothing was applied, and nothing appears after a restart
     /// unless the detail is [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
     pub async fn append(&self, mutations: &[Mutation]) -> Result<Hlc, Error> {
+        let hlc = self.append_unless(mutations, &AtomicBool::new(false)).await?;
+        Ok(hlc.expect("the flag is never set"))
+    }
+
+    /// Like [`append`](Self::append), but writes nothing and returns `None` if `flag` is set. The flag is read when
+    /// the positions are assigned, so the records precede every write that is queued after it was set.
+    #[doc(hidden)]
+    pub async fn append_unless(
+        &self,
+        mutations: &[Mutation],
+        flag: &AtomicBool,
+    ) -> Result<Option<Hlc>, Error> {
         let bytes: usize = mutations.iter().map(Mutation::record_bytes).sum();
         let mut tries = CLOCK_TRIES;
         loop {
             let mut wall = Some(self.0.clock.ready_to_write().await?);
             // After a wait for room the wall clock is read again.
-            match self.0.with_room(|| self.0.place(mutations, bytes, wall.take())).await {
-                Ok((hlc, placed)) => {
+            match self.0.with_room(|| self.0.place(mutations, bytes, wall.take(), flag)).await {
+                Ok(None) => return Ok(None),
+                Ok(Some((hlc, placed))) => {
                     placed.wait(&self.0).await?;
-                    return Ok(hlc);
+                    return Ok(Some(hlc));
                 }
                 // A page from a site with a faster clock used up the space below the ceiling that `ready` had found.
                 Err(_) if tries > 0 && !self.0.clock.has_room() => tries -= 1,
@@ -190,7 +210,11 @@ impl Writer {
         let mut tries = CLOCK_TRIES;
         loop {
             self.0.clock.ready_to_write().await?;
-            let (waiter, part, records) = self.0.with_room(|| self.0.queue(write)).await?;
+            let (queued, waiter) = Queued::new(Write::Conditional(write.clone()));
+            let mut queued = Some(queued);
+            let accepted = self.0.with_room(|| self.0.queue(&mut queued)).await;
+            let (part, records) =
+                accepted.inspect_err(|error| queued.into_iter().for_each(|it| it.fail(error)))?;
             part.play(&self.0, records).await;
             match waiter.answer().await? {
                 Ok(hlc) => return Ok(hlc),
@@ -213,15 +237,16 @@ impl Writer {
 
     /// Returns the closed timestamp of the local origin, and the end of the applied log.
     ///
-    /// The applied log contains every local write up to that timestamp. Returns `None` while a write is pending or in
-    /// flight, or while the log has failed.
+    /// The applied log contains every local write up to that timestamp. Returns `None` while a write is being decided,
+    /// pending or in flight, or while the log has failed.
     ///
     /// # Errors
     /// Fails if the clock has reached its ceiling and cannot store a new one.
     pub async fn resolved(&self) -> Result<Option<(Hlc, Lsn)>, Error> {
         self.0.clock.ready().await?;
         let state = self.0.state.lock();
-        if !state.flights.is_empty() || state.failure.is_some() || !state.pending.is_empty() {
+        if state.in_round || !state.flights.is_empty() || state.failure.is_some() || !state.pending.is_empty()
+        {
             return Ok(None);
         }
         // Taken under the lock that gives out positions: every later write gets a higher HLC.
@@ -235,7 +260,8 @@ impl Writer {
         let state = self.0.state.lock();
         let pending = state.pending.local().next().map(|record| record.hlc);
         let oldest = state.flights.oldest_of(self.0.origin).or(pending);
-        state.failure.is_none() && oldest.is_none_or(|oldest| oldest > hlc)
+        let may_be_in_round = state.in_round && hlc > state.round_floor;
+        state.failure.is_none() && !may_be_in_round && oldest.is_none_or(|oldest| oldest > hlc)
     }
 
     /// Returns the number of bytes waiting to be committed.
@@ -246,11 +272,11 @@ impl Writer {
 
     /// Returns an HLC up to which every local write is applied.
     ///
-    /// Returns `None` while a local write is pending or in flight, or while the log has failed. Remote writes in flight
-    /// do not matter.
+    /// Returns `None` while a local write is being decided, pending or in flight, or while the log has failed. Remote
+    /// writes in flight do not matter.
     pub async fn local_promise(&self) -> Option<Hlc> {
         self.0.clock.ready().await.ok()?;
-        let state = self.0.state.lock();
+        let state = Some(self.0.state.lock()).filter(|state| !state.in_round)?;
         if state.flights.holds(self.0.origin) || state.failure.is_some() || state.pending.has_local() {
             return None;
         }
@@ -379,40 +405,44 @@ impl WriterShared {
         }
     }
 
-    /// Has a write wait for its round, if there is room for it.
-    fn queue(
+    /// Takes a write and has it wait for its round, if there is room for it.
+    pub(super) fn queue(
         self: &Arc<Self>,
-        write: &Conditional,
-    ) -> Result<Option<(Arc<Waiter>, CommitRole, usize)>, Error> {
+        write: &mut Option<Queued>,
+    ) -> Result<Option<(CommitRole, usize)>, Error> {
         let mut state = self.admit()?;
-        let is_full = state.queue.bytes() + write.held > self.limits.pending_bytes;
-        if is_full && !state.queue.is_empty() {
+        let free = self.limits.pending_bytes.saturating_sub(state.queue.bytes());
+        let Some(queued) = write.take_if(|queued| state.queue.is_empty() || queued.write.held() <= free)
+        else {
             return Ok(None);
-        }
-        let (queued, waiter) = Queued::new(write.clone());
+        };
         state.queue.push(queued);
         let records = state.pending.records();
-        Ok(Some((waiter, self.start(state), records)))
+        Ok(Some((self.start(state), records)))
     }
 
-    /// Gives mutations their positions, if there is room for them.
+    /// Gives mutations their positions, if there is room for them. The inner `None` means that `unless` is set.
     fn place(
         self: &Arc<Self>,
         mutations: &[Mutation],
         bytes: usize,
         wall_millis: Option<u64>,
-    ) -> Result<Option<(Hlc, Placed)>, Error> {
+        unless: &AtomicBool,
+    ) -> Result<Option<Option<(Hlc, Placed)>>, Error> {
         let mut state = self.admit()?;
+        if unless.load(Ordering::Acquire) {
+            return Ok(Some(None));
+        }
         if !state.has_room(bytes, mutations.len(), &self.limits) {
             return Ok(None);
         }
         let hlc = wall_millis.map_or_else(|| self.clock.tick(), |wall| self.clock.tick_at(wall))?;
         for mutation in mutations {
-            state.push(mutation, hlc, mutations.len() > 1);
+            state.push(&mutation.view(), hlc, mutations.len() > 1);
         }
         state.pending.add_writer();
         let (ticket, records) = (state.pending.ticket.clone(), state.pending.records());
         let part = self.start(state);
-        Ok(Some((hlc, Placed { ticket, records, part })))
+        Ok(Some(Some((hlc, Placed { ticket, records, part }))))
     }
 }

@@ -1,0 +1,21 @@
+//! The encoding of merged values: counters, collections, and deadlines that can be extended. This module does no I/O.
+//!
+//! A merged value consists of [`Contribution`]s, which are stored under [`HiddenKey`]s. Records, entries and snapshots
+//! use the same bytes, and [`join`] combines them in any order. See `docs/format.md` for the byte layout.
+
+mod contribution;
+mod key;
+mod number;
+mod reading;
+mod validation;
+
+#[cfg(test)]
+mod tests;
+
+pub use contribution::{
+    Contribution, ContributionKind, Contributions, FORMAT_VERSION, Removal, contributions, join,
+};
+pub use key::{AFTER_MERGED_KEYS, HiddenKey, ItemName, MERGED_KEYS, Part, is_merged_key, visible_key};
+pub use number::{Number, Sum, TotalBytes, WideFloat};
+pub use reading::{Deadline, NEVER, adds_data, element_value, newest_value, score, score_order, sort_key};
+pub use validation::check;
