@@ -94,6 +94,7 @@ pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 pub use tidewire_core::feed::{Cursor, KeyRange};
 pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, Version};
 pub use tidewire_core::limits::{Limits, MemoryBound, StreamRule};
+pub use tidewire_core::record::merged::Number;
 pub use tidewire_core::record::{Interest, InterestError, Kind};
 pub use tidewire_core::tree::{
     Append, Appended, Batch, BatchPart, Change, Changes, Claimed, Committed, Condition, Consumer,
@@ -102,6 +103,10 @@ pub use tidewire_core::tree::{
     ObservedWrite, Observer, Observing, Operation, Outcome, Page, PutOptions, ReadPosition, Row, SkippedItem,
     Source, Start, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions, StreamPosition,
     StreamProducer, StreamReader, StreamStart, Token, Tree, TreeSize, Value, Verified,
+};
+pub use tidewire_core::tree::{
+    Collection, ContributionCounts, Decided, Element, ElementRef, Expiry, Finished, KeyInfo, KeyWatch, Lane,
+    ListEnd, MergeAnswer, MergeOperation, OperationError, Pipeline, Submitted, Transaction, ValueType,
 };
 pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
 pub use tokio_util::sync::CancellationToken;

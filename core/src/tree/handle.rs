@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::consumers::Consumers;
 use super::lifecycle::reaping::{Graves, Reaper};
 use super::lifecycle::snapshot::Snapshots;
+use super::merged::MergeContext;
 use super::metrics::TreeGauges;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
@@ -51,7 +52,7 @@ pub struct Digest {
 /// The size of a tree in memory and on disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TreeSize {
-    /// The number of live keys.
+    /// The number of live keys. A merged value counts as one.
     pub entries: u64,
     /// The size of the keys and values in memory, in bytes, including tombstones.
     pub state_bytes: u64,
@@ -84,6 +85,7 @@ pub(super) struct TreeInner {
     pub(super) stable_at: Mutex<VersionVector>,
     pub(super) reaper: Reaper,
     pub(super) sink_reports: SinkReports,
+    pub(super) merging: Arc<MergeContext>,
     pub(super) streams: Arc<Streams>,
     pub(super) consumers: Arc<Consumers>,
     /// Named change readers. Set by the cluster after the tree opens.
@@ -176,6 +178,7 @@ impl Tree {
         let state = self.0.applied.read();
         let graves = state.graves(now);
         self.0.gauges.show_graves(graves);
+        self.0.gauges.show_contributions(state.contribution_counts());
         self.0.streams.set_bytes(state.stream_bytes());
         TreeSize { entries: state.live(now), state_bytes: state.bytes(), graves, log }
     }

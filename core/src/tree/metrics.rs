@@ -7,6 +7,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use super::consumers::ConsumerMetrics;
 use super::lifecycle::gc_metrics::GcMetrics;
 use super::lifecycle::reaping::Graves;
+use super::store::ContributionCounts;
 use super::streams::StreamMetrics;
 use crate::id::TreeName;
 use crate::metrics::{Labels, Metrics};
@@ -15,6 +16,9 @@ use crate::metrics::{Labels, Metrics};
 #[derive(Clone, Debug)]
 pub struct TreeMetrics {
     pub(super) conflicts: Family<Labels, Counter>,
+    pub(super) mixed_types: Family<Labels, Counter>,
+    contributions: Family<Labels, Gauge>,
+    removed_contributions: Family<Labels, Gauge>,
     retained: Family<Labels, Gauge>,
     physical: Family<Labels, Gauge>,
     trimmed: Family<Labels, Counter>,
@@ -39,6 +43,8 @@ pub(super) struct TreeGauges {
     pub(super) gc: GcMetrics,
     tombstones: Gauge,
     ranges: Gauge,
+    contributions: Gauge,
+    removed_contributions: Gauge,
     /// The counters for removed tombstones, expired entries and deleted ranges, in that order.
     reaped: [Counter; 3],
 }
@@ -58,6 +64,8 @@ impl TreeGauges {
             gc: metrics.gc.clone(),
             tombstones: metrics.tombstones.get_or_create(&labels).clone(),
             ranges: metrics.ranges.get_or_create(&labels).clone(),
+            contributions: metrics.contributions.get_or_create(&labels).clone(),
+            removed_contributions: metrics.removed_contributions.get_or_create(&labels).clone(),
             reaped: ["tombstone", "expired", "range"].map(reaped),
         }
     }
@@ -65,6 +73,11 @@ impl TreeGauges {
     pub(super) fn show_graves(&self, graves: Graves) {
         self.tombstones.set(i64::try_from(graves.tombstones).unwrap_or(i64::MAX));
         self.ranges.set(i64::try_from(graves.ranges).unwrap_or(i64::MAX));
+    }
+
+    pub(super) fn show_contributions(&self, counts: ContributionCounts) {
+        self.contributions.set(i64::try_from(counts.live).unwrap_or(i64::MAX));
+        self.removed_contributions.set(i64::try_from(counts.removed).unwrap_or(i64::MAX));
     }
 
     pub(super) fn reaped(&self, gone: Graves) {
@@ -84,6 +97,12 @@ impl TreeMetrics {
             conflicts: metrics.counters(
                 "tidewire_conflicts",
                 "Writes that conflicted with a concurrent write to the same key; one of the two lost",
+            ),
+            mixed_types: metrics.counters("tidewire_mixed_types", "Keys to which concurrent writes gave values of several types"),
+            contributions: metrics.gauges("tidewire_contributions", "Live contributions to counters, collections and deadlines"),
+            removed_contributions: metrics.gauges(
+                "tidewire_removed_contributions",
+                "Removed contributions remembered so that older writes cannot restore them",
             ),
             retained: metrics.gauges("tidewire_wal_retained_bytes", "Size of the groups that the log retains"),
             physical: metrics.gauges("tidewire_wal_physical_bytes", "Size of the log's files"),
@@ -112,7 +131,8 @@ impl TreeMetrics {
     /// Removes the gauges of a deleted tree. Its counters remain.
     pub fn forget(&self, tree: &TreeName) {
         let sizes = [&self.retained, &self.physical, &self.tombstones, &self.ranges, &self.gc.interval];
-        for gauges in sizes.into_iter().chain(self.streams.gauges()).chain(self.consumers.gauges()) {
+        let sizes = sizes.into_iter().chain([&self.contributions, &self.removed_contributions]);
+        for gauges in sizes.chain(self.streams.gauges()).chain(self.consumers.gauges()) {
             gauges.remove(&vec![("tree", tree.to_string())]);
         }
     }

@@ -9,6 +9,7 @@ mod consumers;
 mod decoders;
 mod handle;
 mod lifecycle;
+mod merged;
 mod metrics;
 mod read;
 mod replication;
@@ -40,6 +41,10 @@ pub use lifecycle::backup::settle_restored;
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
+pub use merged::{
+    Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
+    MergeOperation, OperationError, Pipeline, Submitted, Transaction,
+};
 pub use metrics::TreeMetrics;
 pub use read::changes::{Changes, Event};
 pub use read::conflicts::{Conflict, ConflictEvent, Conflicts};
@@ -59,7 +64,7 @@ pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
     Replica, SumTerms, Verified,
 };
-pub use store::{Row, Value};
+pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,
     StreamPosition, StreamProducer, StreamReader, StreamStart,
@@ -71,4 +76,5 @@ pub use write::conditions::Condition;
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};
 
+pub use crate::record::merged::Number;
 pub use crate::record::{MergeMode, ReadyGroup};

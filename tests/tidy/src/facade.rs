@@ -9,7 +9,8 @@ use super::order::CORE_SOURCES;
 use super::source::Source;
 
 /// Types of the standard library, and what a program gets from the crate that it uses them with.
-const KNOWN: &str = "Arc AsRef AsyncFn BTreeMap BTreeSet Box BoxFuture ClientConfig DeserializeOwned Duration ExactSizeIterator ExitCode \
+const KNOWN: &str = "Any Arc AsRef AsyncFn BTreeMap BTreeSet Bound Box BoxFuture ClientConfig Cow DeserializeOwned \
+    DoubleEndedIterator Duration ExactSizeIterator ExitCode \
     Fn FnMut FnOnce Future Into IntoIterator IoSlice Item Iterator Option Output Path PathBuf Range Result Self Send \
     SocketAddr Stream String Sync Vec";
 const FACADE: &str = "tidewire/src/lib.rs";

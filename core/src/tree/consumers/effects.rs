@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use crate::tree::merged::MergeOperation;
 use crate::tree::write::batch::Batch;
 
 /// The result of processing an item.
@@ -49,6 +50,16 @@ impl Effects {
     /// Deletes a key.
     pub fn delete(&self, key: impl Into<Bytes>) {
         self.0.lock().delete(key);
+    }
+
+    /// Adds to a counter, exactly once for the item.
+    pub fn increment(&self, key: impl Into<Bytes>, by: i64) {
+        self.0.lock().increment(key, by);
+    }
+
+    /// Applies an operation to a counter, a collection or a deadline.
+    pub fn merge(&self, key: impl Into<Bytes>, operation: MergeOperation) {
+        self.0.lock().merge(key, operation);
     }
 
     /// Appends an item to a stream of the same tree.

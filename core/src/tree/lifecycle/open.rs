@@ -23,6 +23,7 @@ use crate::record::{Interest, MergeMode};
 use crate::tasks::Tasks;
 use crate::tree::consumers::Consumers;
 use crate::tree::handle::{Tree, TreeInner};
+use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::sink_host::SinkReports;
@@ -140,6 +141,22 @@ impl TreeConfig {
             consistency: self.consistency,
         }
     }
+
+    /// Returns the settings of the writer whose groups `groups` applies.
+    fn writer(&self, groups: StateApplier) -> WriterConfig {
+        WriterConfig {
+            tree: self.name.clone(),
+            origin: groups.own.0,
+            incarnation: groups.own.1,
+            partitions: self.partitions,
+            limits: self.limits.clone(),
+            clock: self.clock.clone(),
+            storage: groups.storage.clone(),
+            runner: self.runner.clone(),
+            groups: Arc::new(groups),
+            metrics: self.wal_metrics.clone(),
+        }
+    }
 }
 
 impl Tree {
@@ -188,7 +205,12 @@ impl Tree {
         let log = Log::new(storage.clone(), config.limits.recent_bytes);
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
+        let (seeds, now) = (recovered.seeds, config.clock.last());
+        let merging = Arc::new(MergeContext::new(identity.clone(), &config.limits, seeds.clone(), now));
         let groups = StateApplier {
+            merging: merging.clone(),
+            overlay: Mutex::default(),
+            mixed_types: config.tree_metrics.mixed_types.get_or_create(&labels).clone(),
             streams: streams.clone(),
             consumers: consumers.clone(),
             tree: config.name.clone(),
@@ -201,21 +223,7 @@ impl Tree {
             passed_over,
             forgotten: AtomicU64::new(0),
         };
-        let writer = Writer::new(
-            WriterConfig {
-                tree: config.name.clone(),
-                origin: own,
-                incarnation,
-                partitions: config.partitions,
-                limits: config.limits.clone(),
-                clock: config.clock.clone(),
-                storage: storage.clone(),
-                runner: config.runner,
-                groups: Arc::new(groups),
-                metrics: config.wal_metrics,
-            },
-            recovered.start,
-        );
+        let writer = Writer::new(config.writer(groups), recovered.start);
         let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
         gauges.dropped.inc_by(unheld.keys);
         let inner = TreeInner {
@@ -231,7 +239,8 @@ impl Tree {
             known,
             applied,
             snapshots: recovered.snapshots,
-            seeds: recovered.seeds,
+            seeds,
+            merging,
             runs: RunFile::default(),
             members: Mutex::default(),
             stable_at: Mutex::default(),

@@ -3,7 +3,7 @@
 use super::position::ReadPosition;
 use crate::error::Error;
 use crate::tree::handle::Tree;
-use crate::tree::store::{Row, Value};
+use crate::tree::store::{Row, Value, ValueType};
 
 /// A page of live keys, all read at the same point in time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Tree {
     /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients.
     ///
     /// # Errors
-    /// This call does not fail while the entries are in this process's memory. Callers must still handle errors.
+    /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value.
     ///
     /// # Examples
     /// ```
@@ -40,7 +40,7 @@ impl Tree {
     /// # }
     /// ```
     pub async fn fetch(&self, key: impl AsRef<[u8]>) -> Result<Option<Value>, Error> {
-        Ok(self.get(key))
+        Ok(self.fetch_typed(key).await?.map(|(value, _)| value))
     }
 
     /// Reads the same page as [`page`](Self::page), without blocking the async runtime. Reading a page can be slow,
@@ -83,7 +83,24 @@ impl Tree {
         self.0.tasks.blocking(move || tree.page(&prefix, after.as_deref(), (limit, bytes))).await
     }
 
+    /// Like [`fetch_page`](Self::fetch_page), but also returns the type of each row.
+    ///
+    /// # Errors
+    /// Fails like [`fetch_page`](Self::fetch_page).
+    pub async fn fetch_typed_page(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        limits: (usize, usize),
+    ) -> Result<(Page, Vec<ValueType>), Error> {
+        let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
+        self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits)).await
+    }
+
     /// Returns the value of a key, or `None` if the key does not exist or has expired.
+    ///
+    /// A counter is returned as decimal text, and a collection as a summary such as `{"type":"set","count":3}`. Scans
+    /// show them in the same way. Use [`fetch_typed`](Self::fetch_typed) to distinguish them from plain values.
     ///
     /// # Examples
     /// ```
@@ -99,7 +116,7 @@ impl Tree {
     /// # }
     /// ```
     pub fn get(&self, key: impl AsRef<[u8]>) -> Option<Value> {
-        self.0.applied.read().get(key.as_ref(), || self.0.clock.shown_millis())
+        self.0.applied.read().visible(key.as_ref(), || self.0.clock.shown_millis()).map(|(value, _)| value)
     }
 
     /// Returns up to `limit` live rows whose keys start with `prefix`, in key order. If `after` is set, the scan starts
@@ -121,7 +138,7 @@ impl Tree {
     pub fn scan(&self, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
-        self.0.applied.read().scan(prefix, after, (limit, usize::MAX), now).0
+        self.0.applied.read().scan_visible(prefix, after, (limit, usize::MAX), now).0
     }
 
     /// Returns a page of live rows whose keys start with `prefix`, in key order. If `after` is set, the page starts
@@ -133,17 +150,26 @@ impl Tree {
     /// All rows are read at the same point in time, so a page never shows part of an atomic batch's effect. Writes wait
     /// while the page is copied, so request a few MiB at most. See [`fetch_page`](Self::fetch_page) for an example.
     pub fn page(&self, prefix: &[u8], after: Option<&[u8]>, (limit, bytes): (usize, usize)) -> Page {
+        self.typed_page(prefix, after, (limit, bytes)).0
+    }
+
+    fn typed_page(
+        &self,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+        (limit, bytes): (usize, usize),
+    ) -> (Page, Vec<ValueType>) {
         let (limit, bytes) = (limit.max(1), bytes.max(1));
         let now = self.0.clock.shown_millis();
         self.0.applied.settle();
-        let (mut rows, mut more, position) = {
-            let state = self.0.applied.read();
-            // One row beyond the limit tells whether there are more.
-            let (rows, more) = state.scan(prefix, after, (limit.saturating_add(1), bytes), now);
-            (rows, more, self.position_at(state.next_lsn()))
-        };
+        let state = self.0.applied.read();
+        // One row beyond the limit tells whether there are more.
+        let (mut rows, mut more) = state.scan_visible(prefix, after, (limit.saturating_add(1), bytes), now);
         more |= rows.len() > limit;
         rows.truncate(limit);
-        Page { rows, more, position }
+        let info = |row: &Row| state.has_merged_values().then(|| state.parts(&row.key).info(now)).flatten();
+        let types =
+            rows.iter().map(|row| info(row).map_or(ValueType::Plain, |info| info.value_type)).collect();
+        (Page { rows, more, position: self.position_at(state.next_lsn()) }, types)
     }
 }

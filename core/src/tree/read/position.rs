@@ -58,6 +58,16 @@ impl ReadPosition {
         self.rows.is_some()
     }
 
+    /// Creates a position in the log, for a reader that knows the seeds up to `seed`.
+    pub(in crate::tree) fn in_log(cursor: Cursor, seed: SeedNumber) -> Self {
+        Self { cursor, seed, rows: None }
+    }
+
+    /// Returns the LSN of this position, if only records of the log lie between it and `later`.
+    pub(in crate::tree) fn lsn_before(&self, later: &Self) -> Option<Lsn> {
+        (self.rows.is_none() && self.seed == later.seed && later.reaches(self)).then_some(self.cursor.lsn)
+    }
+
     /// Advances the position past a delivered change.
     pub(super) fn pass(&mut self, change: &Change) {
         match &mut self.rows {

@@ -69,6 +69,7 @@ impl Tree {
             );
         }
         own.park(letters).await?;
+        self.0.merging.note_parking(self.0.clock.last());
         self.0.applied.write().set_parked(own.parked());
         Ok(())
     }

@@ -144,6 +144,7 @@ impl Tree {
         }
         if won.iter().any(|(_, won)| !won.is_empty()) {
             self.0.consumers.wake_all();
+            self.0.merging.watchers.wake_all();
         }
         self.0.applied.moved.modify(|(_, count)| *count += 1);
     }

@@ -43,7 +43,7 @@ impl KeyTag {
 
     /// Expands the tag to 64 bits. Tables choose buckets by the low bits and distinguish keys by the high bits. The
     /// high half is mixed in because the low bits of the product depend on bits that the tags of a shard share.
-    fn hash(self) -> u64 {
+    pub(crate) fn hash(self) -> u64 {
         let spread = u64::from(self.0).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         spread ^ (spread >> 32)
     }

@@ -4,13 +4,17 @@
 //! only has to provide the exports of this module.
 
 mod cells;
+mod counted_tree;
 mod deadlines;
 mod early_arrivals;
+mod element_order;
 mod entries;
 mod entry;
 mod key_index;
 mod key_order;
+mod key_parts;
 mod key_table;
+mod merged_index;
 mod packed_rows;
 mod range_tombstones;
 mod reap_guard;
@@ -21,9 +25,14 @@ mod superseded;
 #[cfg(test)]
 mod state_tests;
 
+pub(crate) use element_order::ElementOrder;
 pub(crate) use entry::{Entry, NewEntry};
 pub use entry::{Row, Value};
+pub use key_parts::{KeyInfo, ValueType};
+pub(crate) use key_parts::{KeyParts, PlainValue};
 pub(crate) use key_table::{KeyTable, KeyTablePart, KeyTag};
+pub use merged_index::ContributionCounts;
+pub(crate) use merged_index::MergedKey;
 pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
 pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;

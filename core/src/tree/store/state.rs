@@ -7,8 +7,10 @@ mod bookkeeping;
 pub(super) mod digest;
 mod group_apply;
 pub(super) mod image;
+mod merging;
 mod reaping;
 mod totals;
+mod visible;
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -25,6 +27,7 @@ use super::entries::Entries;
 use super::entry::{Entry, NewEntry, Row, Value};
 use super::key_index::KeyIndex;
 use super::key_table::{KeyTable, KeyTag};
+use super::merged_index::MergedIndex;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::range_tombstones::RangeTombstones;
 use super::superseded::Superseded;
@@ -58,6 +61,9 @@ pub(crate) struct State {
     entries: Entries,
     index: Mutex<KeyIndex>,
     totals: EntryTotals,
+    /// `None` until the state holds a hidden entry of a merged value.
+    merged: Option<Box<MergedIndex>>,
+    join_buffer: Vec<u8>,
     ranges: RangeTombstones,
     superseded: Superseded,
     early_arrivals: EarlyArrivals,
@@ -87,6 +93,8 @@ impl State {
             entries: Entries::default(),
             index: Mutex::default(),
             totals: EntryTotals::default(),
+            merged: None,
+            join_buffer: Vec::new(),
             ranges: RangeTombstones::default(),
             superseded: Superseded::default(),
             early_arrivals: EarlyArrivals::default(),
@@ -119,6 +127,7 @@ impl State {
     }
 
     fn replace(&mut self, slot: u32, fresh: &NewEntry<'_>) {
+        let before = self.facts_before_change(slot);
         let Self { entries, totals, digesting, .. } = self;
         let (entry, mut digesting) = (entries.get(slot as usize), digesting.get_mut().as_mut());
         totals.remove(entry);
@@ -131,6 +140,7 @@ impl State {
             digesting.comes(slot, entry);
         }
         totals.add(entry);
+        self.follow_change(slot, before);
     }
 
     fn insert(&mut self, tag: KeyTag, fresh: &NewEntry<'_>) {
@@ -143,6 +153,7 @@ impl State {
         }
         self.table.insert(tag, slot);
         self.index.get_mut().push(slot);
+        self.follow_insert(slot, fresh.key);
     }
 
     /// Stores an entry, replacing any existing entry for its key.
@@ -200,6 +211,7 @@ impl State {
         self.table = table;
         let slots = u32::try_from(self.entries.len()).expect("fewer than 2^32 keys fit the memory of a tree");
         *self.index.get_mut() = KeyIndex::sorted(slots);
+        self.index_merged_rows();
     }
 
     /// How many entries there are, tombstones included.
@@ -207,7 +219,7 @@ impl State {
         self.entries.len() - self.leavings.len()
     }
 
-    fn slot(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
+    pub(crate) fn slot(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
         self.table.find(tag, |slot| self.entries.key(slot as usize) == key)
     }
 
@@ -264,7 +276,7 @@ impl State {
         }
     }
 
-    /// The value of a key; `now` is asked only if it can expire.
+    /// The value in the entry of a key, regardless of merged values; `now` is asked only if it can expire.
     pub(crate) fn get(&self, key: &[u8], now: impl FnOnce() -> u64) -> Option<Value> {
         let entry = self.find(key)?;
         let deadline_ms = entry.deadline_ms();
@@ -351,9 +363,10 @@ impl State {
         (rows, more)
     }
 
-    /// How many keys are live when the clock says `now`.
+    /// How many keys are live when the clock says `now`. A merged value counts as one key.
     pub(crate) fn live(&self, now: u64) -> u64 {
-        self.totals.live() - self.totals.expired(now)
+        let plain = self.totals.live_plain() - self.totals.expired(now);
+        self.merged.as_ref().map_or(plain, |index| index.corrected(plain, now))
     }
 
     /// Bytes of keys and values that streams keep.
@@ -363,7 +376,7 @@ impl State {
 
     /// Returns an estimate of the memory that the live entries occupy, in bytes.
     pub(crate) fn live_bytes(&self) -> u64 {
-        self.totals.live_bytes()
+        self.totals.live_bytes() + self.merged.as_ref().map_or(0, |index| index.bytes)
     }
 
     /// Returns the total size of keys and values, including deleted and expired entries.

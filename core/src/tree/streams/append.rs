@@ -130,7 +130,10 @@ pub(super) enum Prepared {
 impl Tree {
     /// Checks that every peer supports streams, if the tree has no stream or consumer keys yet.
     pub(in crate::tree) fn check_first_stream(&self) -> Result<(), Error> {
-        let is_first = !self.scan(&STREAMS, None, 1).iter().any(|row| is_stream_data(&row.key));
+        // The keys of consumers sort before those of merged values, and the keys of streams after them.
+        let starts_with_data =
+            |prefix: &[u8]| self.scan(prefix, None, 1).iter().any(|row| is_stream_data(&row.key));
+        let is_first = !starts_with_data(&STREAMS) && !starts_with_data(&super::keys::of_prefix(""));
         if is_first { self.0.streams.check_peers() } else { Ok(()) }
     }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::append::Append;
 use super::handle::Stream;
 use super::keys::{self};
-use crate::contract::stream_keys::{STREAMS, is_stream_key};
+use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::tree::handle::Tree;
 
@@ -54,7 +54,7 @@ impl Tree {
             return (path.clone(), *bytes);
         }
         let (mut largest, mut now) = ((String::new(), 0), (String::new(), 0));
-        let mut after = STREAMS.to_vec();
+        let mut after = keys::of_prefix("");
         while let Some(last) = self.count_some(&after, &mut |path, bytes| {
             if now.0 != path {
                 now = (path.to_owned(), 0);

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::{ExportedRecord, StoredRow};
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 use crate::error::Error;
+use crate::record::merged::{AFTER_MERGED_KEYS, is_merged_key};
 use crate::tree::consumers::current_rows;
 use crate::tree::handle::Tree;
 use crate::tree::read::position::ReadPosition;
@@ -71,11 +72,14 @@ impl Tree {
         let (state, now) = (self.0.applied.read(), self.0.clock.shown_millis());
         let (mut rows, mut next) = (Vec::new(), Some(STREAMS.to_vec()));
         // Each walk stops at the first item of an epoch, and the next one starts after that epoch's last item.
+        // Merged values are skipped in the same way.
         while let Some(from) = next.take() {
             state.walk(
                 |key| key < &from[..],
                 |entry| {
-                    next = end_of_items(entry.key());
+                    let is_merged = is_merged_key(entry.key());
+                    next =
+                        if is_merged { Some(AFTER_MERGED_KEYS.to_vec()) } else { end_of_items(entry.key()) };
                     if next.is_some() || !is_stream_key(entry.key()) {
                         return false;
                     }

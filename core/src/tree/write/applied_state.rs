@@ -6,6 +6,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -41,6 +42,8 @@ pub(crate) struct PublishedProgress {
 pub(crate) struct AppliedState {
     state: RwLock<State>,
     shown: Mutex<Arc<PublishedProgress>>,
+    /// Whether the tree has the feature `merge`. It is set before the first merged value is visible.
+    pub(crate) has_merge: AtomicBool,
     pub(crate) log: Log,
     pub(super) write_times: WriteTimes,
     /// The end of the applied log, and the number of times that the frontier moved. Wakes feeds and waiting reads.
@@ -60,6 +63,7 @@ pub(crate) struct AppliedState {
 pub(crate) struct StateWriteGuard<'a> {
     state: RwLockWriteGuard<'a, State>,
     shown: &'a Mutex<Arc<PublishedProgress>>,
+    has_merge: &'a AtomicBool,
     /// Held by [`AppliedState::decide`]: readers of the progress block until this is dropped.
     unseen: Option<MutexGuard<'a, Arc<PublishedProgress>>>,
 }
@@ -80,6 +84,9 @@ impl DerefMut for StateWriteGuard<'_> {
 
 impl Drop for StateWriteGuard<'_> {
     fn drop(&mut self) {
+        if self.state.has_merged_values() {
+            self.has_merge.store(true, Ordering::Release);
+        }
         let now = Arc::new(self.state.shown());
         *self.unseen.take().unwrap_or_else(|| self.shown.lock()) = now;
     }
@@ -103,6 +110,7 @@ impl AppliedState {
         Self {
             moved: Latest::new((end, 0)),
             shown: Mutex::new(Arc::new(state.shown())),
+            has_merge: AtomicBool::new(state.has_merged_values()),
             state: RwLock::new(state),
             log,
             write_times: WriteTimes::default(),
@@ -126,13 +134,23 @@ impl AppliedState {
 
     /// Locks the state for writing.
     pub(crate) fn write(&self) -> StateWriteGuard<'_> {
-        StateWriteGuard { state: self.state.write(), shown: &self.shown, unseen: None }
+        StateWriteGuard {
+            state: self.state.write(),
+            shown: &self.shown,
+            has_merge: &self.has_merge,
+            unseen: None,
+        }
     }
 
     /// Changes the state; concurrent readers of the progress block until the change is visible.
     pub(crate) fn decide(&self) -> StateWriteGuard<'_> {
         let state = self.state.write();
-        StateWriteGuard { state, shown: &self.shown, unseen: Some(self.shown.lock()) }
+        StateWriteGuard {
+            state,
+            shown: &self.shown,
+            has_merge: &self.has_merge,
+            unseen: Some(self.shown.lock()),
+        }
     }
 
     /// Makes the change that waits for a round, if there is one. It is complete when this returns, even if another

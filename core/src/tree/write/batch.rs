@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::checks::batch_too_large;
 use super::conditions::Condition;
+use super::key_changes::{BatchedMerge, KeyChanges};
 use super::operation::{Operation, PutOptions};
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::Version;
-use crate::record::Mutation;
 use crate::tree::handle::Tree;
+use crate::tree::merged::{MergeAnswer, MergeOperation};
 use crate::tree::streams::{Appended, Stream, StreamPosition, Verdict, Wanted};
 use crate::wal::Conditional;
 
@@ -41,6 +43,7 @@ use crate::wal::Conditional;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
     pub(in crate::tree) operations: Vec<(Operation, Option<u64>)>,
+    pub(in crate::tree) merges: Vec<BatchedMerge>,
     pub(in crate::tree) conditions: Vec<(Bytes, Condition)>,
     pub(in crate::tree) appends: Vec<(String, Bytes)>,
 }
@@ -77,6 +80,18 @@ impl Batch {
         self
     }
 
+    /// Adds to a counter.
+    pub fn increment(&mut self, key: impl Into<Bytes>, by: i64) -> &mut Self {
+        self.merge(key, MergeOperation::Increment(by))
+    }
+
+    /// Adds an operation on a counter, a collection or a deadline. It sees the operations that were added before it, and
+    /// may share its key with them. If it fails, the batch writes nothing.
+    pub fn merge(&mut self, key: impl Into<Bytes>, operation: MergeOperation) -> &mut Self {
+        self.merges.push(BatchedMerge { after: self.operations.len(), key: key.into(), operation });
+        self
+    }
+
     /// Appends an item to a stream. The stream is created if it does not exist.
     pub fn append(&mut self, path: impl Into<String>, item: impl Into<Bytes>) -> &mut Self {
         self.appends.push((path.into(), item.into()));
@@ -91,7 +106,7 @@ impl Batch {
 
     /// Returns whether the batch has no writes. Conditions are not counted.
     pub fn is_empty(&self) -> bool {
-        self.operations.is_empty() && self.appends.is_empty()
+        self.operations.is_empty() && self.merges.is_empty() && self.appends.is_empty()
     }
 }
 
@@ -103,6 +118,15 @@ pub struct Committed {
     pub version: Version,
     /// The positions of the appended items, in the order in which they were added to the batch.
     pub appended: Vec<StreamPosition>,
+    /// The answers to the merge operations, in the order in which they were added to the batch.
+    pub answers: Vec<MergeAnswer>,
+}
+
+/// The parts of a batch other than its appends.
+struct BatchParts {
+    /// A conditional write of internal keys.
+    with: Option<Conditional>,
+    keys: Option<Arc<KeyChanges>>,
 }
 
 /// The items for each stream, by its path.
@@ -119,10 +143,10 @@ impl Tree {
         if batch.is_empty() {
             return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
         }
-        if batch.conditions.is_empty() && batch.appends.is_empty() {
+        if batch.conditions.is_empty() && batch.merges.is_empty() && batch.appends.is_empty() {
             // The batch does not depend on stored data, so it need not wait for a round of conditional writes.
             let version = self.batch_until(batch.operations).await?;
-            return Ok(Committed { version, appended: Vec::new() });
+            return Ok(Committed { version, appended: Vec::new(), answers: Vec::new() });
         }
         self.commit_with(batch, None).await
     }
@@ -132,32 +156,29 @@ impl Tree {
     /// # Errors
     /// Returns the error for the first write that [`commit`](Self::commit) would reject.
     #[doc(hidden)]
-    pub fn check_batch(&self, batch: Batch) -> Result<(), Error> {
-        if !batch.operations.is_empty() {
-            self.check_write(&self.mutations(batch.operations.into_iter())?)?;
+    pub fn check_batch(&self, mut batch: Batch) -> Result<(), Error> {
+        let appends = std::mem::take(&mut batch.appends);
+        if !batch.is_empty() {
+            KeyChanges::of(self, Batch { conditions: Vec::new(), ..batch })?;
         }
-        batch.appends.into_iter().try_for_each(|(path, item)| self.stream(path).check_item(&item))
+        appends.into_iter().try_for_each(|(path, item)| self.stream(path).check_item(&item))
     }
 
     /// Commits a batch atomically with `with`, a conditional write of internal keys.
     pub(crate) async fn commit_with(
         &self,
-        batch: Batch,
+        mut batch: Batch,
         with: Option<Conditional>,
     ) -> Result<Committed, Error> {
-        let Batch { operations, conditions, appends } = batch;
-        let mut parts: Vec<Conditional> = with.into_iter().collect();
-        let mut total: usize = appends.iter().map(|(path, item)| path.len() + item.len()).sum();
-        if !operations.is_empty() || !conditions.is_empty() {
-            let only_asks = operations.is_empty();
-            let mutations = if only_asks { Vec::new() } else { self.mutations(operations.into_iter())? };
-            total += mutations.iter().map(Mutation::record_bytes).sum::<usize>();
-            parts.push(self.conditional(conditions, mutations)?);
-        }
+        let appends = std::mem::take(&mut batch.appends);
+        let has_keys = !batch.is_empty() || !batch.conditions.is_empty();
+        let keys = has_keys.then(|| KeyChanges::of(self, batch).map(Arc::new)).transpose()?;
+        let append_bytes: usize = appends.iter().map(|(path, item)| path.len() + item.len()).sum();
+        let total = append_bytes + keys.as_ref().map_or(0, |keys| keys.write_bytes);
+        let parts = BatchParts { with, keys };
         let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
         if total > limit {
-            let said = format!("a batch of {total} bytes is over the limit of {limit} bytes; split it");
-            return Err(Error::new(ErrorKind::TooLarge, said));
+            return Err(batch_too_large(total, limit));
         }
         let (mut items, mut places) = (BTreeMap::<String, Vec<Bytes>>::new(), Vec::new());
         for (path, item) in appends {
@@ -171,25 +192,21 @@ impl Tree {
             let wanted = stream.wanted(items.clone())?;
             streams.push((stream, wanted));
         }
-        let (version, last) = match self.attempt_all(&parts, &streams, false).await? {
+        let committed = match self.attempt_all(&parts, &streams, false).await? {
             Some(done) => done,
             None => self.begin_and_commit(parts, streams).await?,
         };
-        let last: BTreeMap<&String, StreamPosition> = items.keys().zip(last).collect();
+        let last: BTreeMap<&String, StreamPosition> = items.keys().zip(committed.appended).collect();
         let position = |(path, at): (String, usize)| {
             let (last, behind) = (last[&path], items[&path].len() - 1 - at);
             StreamPosition { number: last.number - behind as u64, ..last }
         };
-        Ok(Committed { version, appended: places.into_iter().map(position).collect() })
+        Ok(Committed { appended: places.into_iter().map(position).collect(), ..committed })
     }
 
     /// Commits a batch that starts stream epochs. Runs to completion even if the caller is dropped, because the next
     /// epoch of a stream must not start before this one is visible.
-    async fn begin_and_commit(
-        &self,
-        parts: Vec<Conditional>,
-        streams: Appends,
-    ) -> Result<(Version, Vec<StreamPosition>), Error> {
+    async fn begin_and_commit(&self, parts: BatchParts, streams: Appends) -> Result<Committed, Error> {
         let tree = self.clone();
         let begins = async move {
             let mut held = Vec::new();
@@ -203,13 +220,14 @@ impl Tree {
         self.0.tasks.finish(name, begins).await?.ok_or_else(Error::shutting_down)
     }
 
-    /// Writes the whole batch. Returns `None` if a stream needs a new epoch and `may_begin` is false.
+    /// Writes the whole batch, and returns the last position of each stream. Returns `None` if a stream needs a new
+    /// epoch and `may_begin` is false.
     async fn attempt_all(
         &self,
-        parts: &[Conditional],
+        parts: &BatchParts,
         streams: &Appends,
         may_begin: bool,
-    ) -> Result<Option<(Version, Vec<StreamPosition>)>, Error> {
+    ) -> Result<Option<Committed>, Error> {
         loop {
             let mut decisions = Vec::with_capacity(streams.len());
             for (stream, wanted) in streams {
@@ -219,8 +237,7 @@ impl Tree {
                 decisions.push(decision);
             }
             let appends = decisions.iter().map(|decision| decision.conditional());
-            let all = Conditional::all(parts.iter().cloned().chain(appends).collect());
-            let written = self.0.writer.append_if(&all).await;
+            let written = self.write_parts(parts, appends.collect()).await;
             let refused =
                 written.as_ref().err().map(|error| error.detail() == Some(ErrorDetail::ConditionFailed));
             if refused == Some(false) {
@@ -236,10 +253,36 @@ impl Tree {
                 }
             }
             if !has_moved {
-                let version = |hlc| Version { hlc, origin: self.0.identity.origin() };
-                return written.map(|hlc| Some((version(hlc), last)));
+                return written
+                    .map(|(version, answers)| Some(Committed { version, appended: last, answers }));
             }
         }
+    }
+
+    /// Decides all parts of a batch as one write.
+    async fn write_parts(
+        &self,
+        parts: &BatchParts,
+        appends: Vec<Conditional>,
+    ) -> Result<(Version, Vec<MergeAnswer>), Error> {
+        let with = parts.with.clone();
+        let Some(keys) = parts.keys.clone() else {
+            let all = Conditional::all(with.into_iter().chain(appends).collect());
+            let hlc = self.0.writer.append_if(&all).await?;
+            return Ok((Version { hlc, origin: self.0.identity.origin() }, Vec::new()));
+        };
+        let (mut read, mut bytes) = (keys.keys_read(), keys.write_bytes + keys.condition_bytes);
+        for part in with.iter().chain(&appends) {
+            read.known.extend_from_slice(&part.keys);
+            bytes += part.held;
+        }
+        let written = self.transact_with(bytes, &read, move |transaction| {
+            with.iter().try_for_each(|part| transaction.include(part))?;
+            let answers = keys.decide(transaction)?;
+            appends.iter().try_for_each(|part| transaction.include(part))?;
+            Ok((transaction.version(), answers))
+        });
+        Ok(written.await?.value)
     }
 }
 

@@ -6,15 +6,15 @@ use crate::contract::TreeIdentity;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_KEY_BYTES;
-use crate::record::{Kind, Mutation, RecordView};
+use crate::record::merged::{adds_data, is_merged_key};
+use crate::record::{Interest, Kind, Mutation, RecordView};
 use crate::tree::handle::Tree;
 
 impl Tree {
     /// Validates a caller's write before it enters the log.
     pub(crate) fn check_write(&self, mutations: &[Mutation]) -> Result<(), Error> {
         if mutations.iter().any(|mutation| is_stream_key(&mutation.key)) {
-            let said = "this key prefix is reserved for streams; use the stream API, or choose another key";
-            return Err(Error::new(ErrorKind::Refused, said));
+            return Err(reserved_key());
         }
         self.check_mutations(mutations)
     }
@@ -33,15 +33,12 @@ impl Tree {
             let bytes = mutation.record_bytes();
             total += bytes;
             if bytes > self.0.limits.max_record_bytes {
-                let limit = self.0.limits.max_record_bytes;
-                let said = format!("a record of {bytes} bytes is over max_record_bytes = {limit}");
-                return Err(Error::new(ErrorKind::TooLarge, said));
+                return Err(record_too_large(bytes, self.0.limits.max_record_bytes));
             }
         }
         let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
         if total > limit {
-            let said = format!("a batch of {total} bytes is over the limit of {limit} bytes; split it");
-            return Err(Error::new(ErrorKind::TooLarge, said));
+            return Err(batch_too_large(total, limit));
         }
         self.0.seeds.check_writable()?;
         if sets {
@@ -58,29 +55,22 @@ impl Tree {
     /// Returns whether a record of another site has to wait while memory is full.
     ///
     /// Updates of the internal keys of streams and consumers do not. They replace a small value, and every deletion or
-    /// trim of a stream starts with one.
+    /// trim of a stream starts with one. Neither do removals and deadlines of merged values.
     pub(crate) fn needs_memory(&self, record: &RecordView<'_>) -> bool {
+        if is_merged_key(record.key) {
+            return adds_data(record.value);
+        }
         let is_live = || self.0.applied.read().find(record.key).is_some_and(|entry| entry.is_live());
         record.kind == Kind::Set && !(is_stream_key(record.key) && is_live())
     }
 
     /// Rejects writes to keys outside this site's interest. A peer that is seeded from this site would never get them.
     pub(crate) fn check_interest(&self, mutation: &Mutation) -> Result<(), Error> {
-        let TreeIdentity { tree, cluster, .. } = &self.0.identity;
         let interest = self.0.interest.read();
         if interest.allows(mutation) {
             return Ok(());
         }
-        let what = if mutation.end_key.is_some() {
-            "ranges that are outside these keys or span several prefixes"
-        } else {
-            "other keys"
-        };
-        let said = format!(
-            "{cluster} holds only {interest} of tree {tree}: write {what} on a site that holds them, \
-             or widen interest"
-        );
-        Err(Error::new(ErrorKind::Invalid, said))
+        Err(outside_interest(&self.0.identity, &interest, mutation.end_key.is_some()))
     }
 
     /// Checks the length of a key.
@@ -98,4 +88,33 @@ impl Tree {
         }
         Ok(())
     }
+}
+
+pub(in crate::tree) fn reserved_key() -> Error {
+    let message = "this key prefix is reserved for streams; use the stream API, or choose another key";
+    Error::new(ErrorKind::Refused, message)
+}
+
+pub(in crate::tree) fn record_too_large(bytes: usize, limit: usize) -> Error {
+    Error::new(ErrorKind::TooLarge, format!("a record of {bytes} bytes is over max_record_bytes = {limit}"))
+}
+
+pub(in crate::tree) fn batch_too_large(bytes: usize, limit: usize) -> Error {
+    let message = format!("a batch of {bytes} bytes is over the limit of {limit} bytes; split it");
+    Error::new(ErrorKind::TooLarge, message)
+}
+
+pub(in crate::tree) fn outside_interest(
+    identity: &TreeIdentity,
+    interest: &Interest,
+    is_range: bool,
+) -> Error {
+    let TreeIdentity { tree, cluster, .. } = identity;
+    let what =
+        if is_range { "ranges that are outside these keys or span several prefixes" } else { "other keys" };
+    let message = format!(
+        "{cluster} holds only {interest} of tree {tree}: write {what} on a site that holds them, \
+         or widen interest"
+    );
+    Error::new(ErrorKind::Invalid, message)
 }

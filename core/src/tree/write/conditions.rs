@@ -3,17 +3,16 @@
 //! A condition is checked only on the site that receives the write. Two sites can both accept conflicting writes at the
 //! same time, in which case the higher version wins.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 
+use super::batch::Batch;
 use super::operation::Operation;
 use crate::error::{Error, ErrorKind};
 use crate::id::Version;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::handle::Tree;
-use crate::wal::{Conditional, Found};
+use crate::tree::{ReadPosition, Transaction, ValueType};
 
 /// A requirement on a key that must hold for a write to be applied. An expired value counts as absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,10 +22,13 @@ pub enum Condition {
     Absent,
     /// The key has a value.
     Present,
-    /// The key's value has this version.
+    /// The key has a plain value with this version.
     Version(Version),
     /// The key has this value.
     Value(Bytes),
+    /// No write, seed or replayed dead letter has changed the key since this position, which a [`Page`](crate::tree::Page)
+    /// or a [`Transaction`] of this site gave. Works for keys of any type. Expiry is not a change.
+    Unchanged(ReadPosition),
 }
 
 impl Condition {
@@ -34,16 +36,24 @@ impl Condition {
         if let Self::Value(value) = self { value.len() } else { 0 }
     }
 
-    /// Returns the reason why the condition fails for `found`, or `None` if it holds.
-    fn broken_by(&self, found: Option<&Found>) -> Option<&'static str> {
-        match (self, found) {
+    /// Returns the reason why the condition fails for a key, or `None` if it holds.
+    fn broken_in(&self, transaction: &Transaction<'_>, key: &[u8]) -> Option<&'static str> {
+        match (self, transaction.shown(key)) {
+            (Self::Unchanged(since), _) => {
+                (!transaction.is_unchanged(key, since)).then_some("the key may have changed")
+            }
             (Self::Absent, None) | (Self::Present, Some(_)) => None,
-            (Self::Version(wanted), Some(found)) if found.version == Some(*wanted) => None,
-            (Self::Value(wanted), Some(found)) if found.value == *wanted => None,
             (Self::Absent, Some(_)) => Some("the key has a value"),
             (_, None) => Some("the key has no value"),
-            (Self::Version(_), Some(_)) => Some("the key has a different version"),
-            (Self::Value(_), Some(_)) => Some("the key has a different value"),
+            (Self::Version(_), Some((info, _))) if info.value_type != ValueType::Plain => {
+                Some("the key has a merged value, which no version identifies")
+            }
+            (Self::Version(wanted), Some((info, _))) => {
+                (info.version != *wanted).then_some("the key has a different version")
+            }
+            (Self::Value(wanted), Some((_, value))) => {
+                (value[..] != wanted[..]).then_some("the key has a different value")
+            }
         }
     }
 }
@@ -79,27 +89,23 @@ impl Tree {
         conditions: Vec<(Bytes, Condition)>,
         operations: Vec<(Operation, Option<u64>)>,
     ) -> Result<Version, Error> {
-        let mutations = self.mutations(operations.into_iter())?;
-        let write = self.conditional(conditions, mutations)?;
-        let hlc = self.0.writer.append_if(&write).await?;
-        Ok(Version { hlc, origin: self.0.identity.origin() })
+        if operations.is_empty() {
+            return Err(Error::new(ErrorKind::Invalid, "a batch needs at least one operation"));
+        }
+        let batch = Batch { operations, conditions, ..Batch::default() };
+        Ok(self.commit_with(batch, None).await?.version)
     }
 
-    /// Builds a write that is applied only if all conditions hold.
-    pub(super) fn conditional(
-        &self,
-        conditions: Vec<(Bytes, Condition)>,
-        mutations: Vec<Mutation>,
-    ) -> Result<Conditional, Error> {
+    /// Validates the conditions of a batch, and returns their size in bytes.
+    pub(super) fn check_conditions(&self, conditions: &[(Bytes, Condition)]) -> Result<usize, Error> {
         if conditions.len() > MAX_BATCH_OPERATIONS {
             let said = format!("a batch can have at most {MAX_BATCH_OPERATIONS} conditions");
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
-        for (key, _) in &conditions {
+        for (key, _) in conditions {
             Self::check_key(key)?;
             self.check_interest(&Mutation::delete(key.clone()))?;
         }
-        self.check_write(&mutations)?;
         let asked: usize = conditions.iter().map(|(key, condition)| key.len() + condition.bytes()).sum();
         let limit = self.0.limits.pending_bytes.max(self.0.limits.max_record_bytes);
         if asked > limit {
@@ -109,22 +115,21 @@ impl Tree {
             );
             return Err(Error::new(ErrorKind::TooLarge, said));
         }
-        let is_one = conditions.len() == 1;
-        let bytes = mutations.iter().map(Mutation::record_bytes).sum();
-        Ok(Conditional {
-            keys: conditions.iter().map(|(key, _)| key.clone()).collect(),
-            bytes,
-            held: bytes + asked,
-            records: mutations.len(),
-            decide: Arc::new(move |look| {
-                for (at, (key, condition)) in conditions.iter().enumerate() {
-                    if let Some(why) = condition.broken_by(look(key).as_ref()) {
-                        let place = if is_one { String::new() } else { format!("condition {at} (from 0): ") };
-                        return Err(Error::condition_failed(format!("{place}{why}; nothing was written")));
-                    }
-                }
-                Ok(mutations.clone())
-            }),
-        })
+        Ok(asked)
     }
+}
+
+/// Fails with the first condition that does not hold.
+pub(super) fn require_all(
+    transaction: &Transaction<'_>,
+    conditions: &[(Bytes, Condition)],
+) -> Result<(), Error> {
+    for (at, (key, condition)) in conditions.iter().enumerate() {
+        if let Some(why) = condition.broken_in(transaction, key) {
+            let place =
+                if conditions.len() == 1 { String::new() } else { format!("condition {at} (from 0): ") };
+            return Err(Error::condition_failed(format!("{place}{why}; nothing was written")));
+        }
+    }
+    Ok(())
 }

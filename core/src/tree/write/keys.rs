@@ -8,6 +8,7 @@ use crate::id::Version;
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::handle::Tree;
+use crate::tree::merged::KeysRead;
 
 impl Tree {
     /// Sets a key. Returns the version once the write is durable and visible.
@@ -47,7 +48,7 @@ impl Tree {
         self.write(vec![set.mutation(|| self.0.clock.wall_millis())?]).await
     }
 
-    /// Deletes a key. Succeeds even if the key does not exist.
+    /// Deletes a key of any type. Succeeds even if the key does not exist.
     ///
     /// # Errors
     /// Fails like [`put`](Self::put).
@@ -113,7 +114,22 @@ impl Tree {
 
     pub(crate) async fn write(&self, mutations: Vec<Mutation>) -> Result<Version, Error> {
         self.check_write(&mutations)?;
-        let hlc = self.0.writer.append(&mutations).await?;
-        Ok(Version { hlc, origin: self.0.identity.origin() })
+        if !self.has_merge_feature()
+            && let Some(hlc) = self.0.writer.append_unless(&mutations, &self.0.applied.has_merge).await?
+        {
+            return Ok(Version { hlc, origin: self.0.identity.origin() });
+        }
+        Box::pin(self.write_in_round(mutations)).await
+    }
+
+    /// Writes mutations together with the removal of the contributions that they replace. This takes a round, because
+    /// a write in flight may give a key its first contribution.
+    async fn write_in_round(&self, mutations: Vec<Mutation>) -> Result<Version, Error> {
+        let (bytes, keys) = (mutations.iter().map(Mutation::record_bytes).sum(), KeysRead::default());
+        let written = self.transact_with(bytes, &keys, move |transaction| {
+            mutations.iter().try_for_each(|mutation| transaction.write_mutation(mutation))?;
+            Ok(transaction.version())
+        });
+        Ok(written.await?.value)
     }
 }

@@ -2,8 +2,9 @@
 
 pub(super) mod applied_state;
 pub(super) mod batch;
-mod checks;
+pub(super) mod checks;
 pub(super) mod conditions;
+pub(super) mod key_changes;
 mod keys;
 pub(super) mod known_origins;
 pub(super) mod observer;

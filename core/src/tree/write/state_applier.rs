@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use prometheus_client::metrics::counter::Counter;
 
 use super::applied_state::AppliedState;
@@ -13,9 +14,10 @@ use crate::clock::HybridClock;
 use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
 use crate::record::Group;
 use crate::tree::consumers::Consumers;
-use crate::tree::store::Value;
+use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
+use crate::tree::store::{State, Value};
 use crate::tree::streams::{Streams, path_of_state};
-use crate::wal::{DurableGroups, Found, Lookup, WalStorage};
+use crate::wal::{Decider, DurableGroups, Found, Lookup, WalStorage};
 
 /// Applies every durable group to the state in log order, after the sync and before the writes are acknowledged.
 pub(crate) struct StateApplier {
@@ -23,6 +25,10 @@ pub(crate) struct StateApplier {
     pub(crate) applied: Arc<AppliedState>,
     pub(crate) streams: Arc<Streams>,
     pub(crate) consumers: Arc<Consumers>,
+    pub(in crate::tree) merging: Arc<MergeContext>,
+    /// Empty between rounds, which reuse its memory.
+    pub(in crate::tree) overlay: Mutex<Overlay>,
+    pub(crate) mixed_types: Counter,
     pub(crate) clock: Arc<HybridClock>,
     pub(crate) storage: Arc<dyn WalStorage>,
     pub(crate) known: Arc<KnownOrigins>,
@@ -53,6 +59,8 @@ impl DurableGroups for StateApplier {
         }
         self.streams.show(group, kept);
         self.consumers.show(group);
+        self.merging.watchers.show(group);
+        self.mixed_types.inc_by(outcome.mixed);
         self.passed_over.inc_by(outcome.unheld);
         if outcome.conflicts > 0 {
             self.conflicts.inc_by(outcome.conflicts);
@@ -63,10 +71,19 @@ impl DurableGroups for StateApplier {
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
         self.applied.run_before_round();
         let (state, now) = (self.applied.read(), self.clock.shown_millis());
-        read(&|key| {
-            let Value { value, version, .. } = state.get(key, || now)?;
-            Some(Found { value, version: Some(version) })
-        });
+        read(&|key| found(&state, key, now));
+    }
+
+    fn show_with_decider(&self, read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {
+        self.applied.run_before_round();
+        let (state, now, mut overlay) = (self.applied.read(), self.clock.shown_millis(), self.overlay.lock());
+        let has_merge = self.applied.has_merge.load(Ordering::Acquire);
+        read(
+            &|key| found(&state, key, now),
+            &mut RoundDecider::new(&state, &mut overlay, &self.merging, has_merge),
+        );
+        drop(state);
+        overlay.clear();
     }
 
     fn is_summary(&self, key: &[u8]) -> bool {
@@ -74,8 +91,15 @@ impl DurableGroups for StateApplier {
     }
 
     fn is_followed(&self) -> bool {
-        self.applied.moved.is_awaited() || !self.applied.observers.is_empty()
+        self.applied.moved.is_awaited()
+            || !self.applied.observers.is_empty()
+            || self.merging.watchers.is_used()
     }
+}
+
+fn found(state: &State, key: &[u8], now: u64) -> Option<Found> {
+    let Value { value, version, .. } = state.get(key, || now)?;
+    Some(Found { value, version: Some(version) })
 }
 
 impl StateApplier {

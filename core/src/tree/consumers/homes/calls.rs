@@ -9,6 +9,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, OriginTag, Version};
 use crate::tree::consumers::claims::{Claimed, Delivery, Lease};
 use crate::tree::consumers::effects::Outcome;
+use crate::tree::merged::MergeOperation;
 use crate::tree::streams::{StreamItem, StreamPosition};
 use crate::tree::write::batch::Batch;
 use crate::tree::write::conditions::Condition;
@@ -107,6 +108,10 @@ enum EffectKind {
     RequirePresent = 5,
     RequireVersion = 6,
     RequireValue = 7,
+    /// The value is an encoded merge operation.
+    Merge = 8,
+    /// The value is a position as text.
+    RequireUnchanged = 9,
 }
 
 /// The home's response to a [`Call`].
@@ -209,6 +214,11 @@ impl Call {
                 EffectKind::RequirePresent => batch.require(key, Condition::Present),
                 EffectKind::RequireVersion => batch.require(key, Condition::Version(version(hlc, origin))),
                 EffectKind::RequireValue => batch.require(key, Condition::Value(value)),
+                EffectKind::Merge => batch.merge(key, MergeOperation::decode(value).ok_or_else(malformed)?),
+                EffectKind::RequireUnchanged => {
+                    let position = std::str::from_utf8(&value).map_err(|_| malformed())?.parse()?;
+                    batch.require(key, Condition::Unchanged(position))
+                }
                 EffectKind::Unknown => return Err(malformed()),
             };
         }
@@ -238,8 +248,18 @@ fn encode_batch(batch: Batch) -> Vec<Effect> {
             ..effect(EffectKind::RequireVersion, key, Bytes::new())
         },
         Condition::Value(value) => effect(EffectKind::RequireValue, key, value),
+        Condition::Unchanged(position) => {
+            effect(EffectKind::RequireUnchanged, key, position.to_string().into())
+        }
     });
-    operations.chain(appends).chain(conditions).collect()
+    let mut writes: Vec<Effect> = operations.collect();
+    for (merges_before, merge) in batch.merges.into_iter().enumerate() {
+        writes.insert(
+            merge.after + merges_before,
+            effect(EffectKind::Merge, merge.key, merge.operation.encode()),
+        );
+    }
+    writes.into_iter().chain(appends).chain(conditions).collect()
 }
 
 impl Item {
@@ -341,6 +361,8 @@ mod tests {
     fn every_part_of_a_batch_reaches_the_home() {
         let mut batch = Batch::new();
         batch.put_for("session", "open", Duration::from_secs(9)).delete("old").append("mail/eu", "item");
+        batch.increment("old", -3).merge("tags", MergeOperation::Add(vec!["red".into()]));
+        batch.require("e", Condition::Unchanged("c2-1-2-3".parse().expect("a position")));
         batch
             .operation_until(Operation::SetWith("dated".into(), "1".into(), PutOptions::default()), Some(77));
         batch.require("a", Condition::Absent).require("b", Condition::Present);

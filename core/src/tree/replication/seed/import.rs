@@ -25,6 +25,7 @@ use crate::clock::HybridClock;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, PartitionId};
+use crate::record::merged::is_merged_key;
 use crate::tree::lifecycle::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
@@ -326,6 +327,7 @@ impl Tree {
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
         self.finish_joining(theirs, rules.partitions);
         self.0.consumers.wake_all();
+        self.0.merging.watchers.wake_all();
         Ok(changed)
     }
 
@@ -384,6 +386,10 @@ impl Tree {
 impl State {
     /// Merges one key of the seed into the state according to `rules`. Returns whether the key changed.
     fn take_pair(&mut self, rules: &MergeRules, pair: &JoinedKey) -> bool {
+        if is_merged_key(&pair.key) {
+            let row = pair.row.as_ref().and_then(|row| Some((row.value.as_ref()?, row.lsn)));
+            return row.is_some_and(|(value, lsn)| self.join_entry(&pair.key, value, lsn));
+        }
         let here =
             self.find(&pair.key).map(|entry| KeyStatus { version: entry.version, live: entry.is_live() });
         let fresh = match (rules.resolve(&pair.key, here, pair.row.as_ref().map(stand)), &pair.row) {
@@ -399,6 +405,9 @@ impl State {
 }
 
 fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
+    if is_merged_key(&pair.key) {
+        return pair.write_contributions(writer);
+    }
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
     let grave;
     let (value, deadline_ms, version, lsn) =

@@ -23,6 +23,7 @@ use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::Mutation;
+use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotFile;
 use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
@@ -196,7 +197,7 @@ fn lost<'a>(
 /// Returns a write with the same effect as the lost local write that the seed brings back for a key, if there is one.
 fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
-    let was_live = here.is_some_and(|here| here.value.is_some());
+    let was_live = here.is_some_and(|here| here.value.is_some()) && !is_merged_key(&pair.key);
     let deletion = || was_live.then(|| Mutation::delete(pair.key.clone()));
     match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
         MergeChoice::Row => {

@@ -7,6 +7,7 @@
 use xxhash_rust::xxh3::Xxh3;
 
 use super::State;
+use crate::record::merged::{contributions, is_merged_key};
 use crate::tree::replication::verify::{Collected, RangeSum, SumTerms};
 use crate::tree::store::entry::Entry;
 
@@ -56,12 +57,32 @@ fn digest_of(entry: Entry<'_>, now: u64) -> Option<u128> {
     let mut hasher = Xxh3::new();
     hasher.update(&(entry.key().len() as u64).to_le_bytes());
     hasher.update(entry.key());
+    if is_merged_key(entry.key()) {
+        return digest_of_contributions(hasher, value);
+    }
     hasher.update(&entry.version.hlc.get().to_le_bytes());
     hasher.update(&entry.version.origin.get().to_le_bytes());
     // No deadline counts as zero: an entry with that deadline has expired.
     hasher.update(&entry.deadline_ms().unwrap_or_default().to_le_bytes());
     hasher.update(value);
     Some(hasher.digest128())
+}
+
+/// Finishes the digest of a hidden entry. Sites reap at different times, so only live contributions count.
+fn digest_of_contributions(mut hasher: Xxh3, value: &[u8]) -> Option<u128> {
+    let mut has_live = false;
+    for live in contributions(value).live() {
+        has_live = true;
+        hasher.update(&[live.kind.0]);
+        for number in [live.site.get(), live.instance.unwrap_or_default().get(), live.hlc.get()] {
+            hasher.update(&number.to_le_bytes());
+        }
+        for bytes in [live.value, live.removed_total()] {
+            hasher.update(&(bytes.len() as u64).to_le_bytes());
+            hasher.update(bytes);
+        }
+    }
+    has_live.then(|| hasher.digest128())
 }
 
 impl State {

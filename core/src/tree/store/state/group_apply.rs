@@ -1,9 +1,11 @@
-//! Applies groups to a [`State`]: last writer wins, record by record, in the order of the log.
+//! Applies groups to a [`State`]: record by record, in the order of the log. The last writer wins, except that the
+//! records of merged values are joined.
 
 use super::State;
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::{Hlc, Lsn, OriginTag, Version};
 use crate::limits::MAX_PARTITIONS;
+use crate::record::merged::is_merged_key;
 use crate::record::{FormatError, FramedBlock, Group, Kind, RecordView};
 use crate::tree::store::entry::NewEntry;
 use crate::tree::store::key_table::KeyTag;
@@ -21,6 +23,8 @@ pub(crate) struct GroupOutcome {
     pub(in crate::tree) lost: bool,
     /// Records of keys that are not held.
     pub(in crate::tree) unheld: u64,
+    /// Keys that got values of several types.
+    pub(in crate::tree) mixed: u64,
 }
 
 /// A record that is being applied to the state.
@@ -54,6 +58,7 @@ impl State {
             }
             self.progress.frontier.raise(origin, framed.frame.closed);
         }
+        outcome.mixed = self.take_mixed();
         self.next_lsn = group.next_lsn();
         self.unheld.records += outcome.unheld;
         if group.next_lsn() <= self.superseded.settled() {
@@ -167,6 +172,10 @@ impl State {
             outcome.unheld += 1;
             return false;
         }
+        if is_merged_key(record.key) {
+            // Deleted ranges do not apply here, and concurrent contributions do not conflict.
+            return record.kind == Kind::Set && self.join_sought(record.key, record.value, (tag, found), lsn);
+        }
         let value = match record.kind {
             Kind::Set => Some(record.value),
             Kind::Delete => None,
@@ -219,7 +228,7 @@ impl State {
         let won = self.ranges.insert(record.key, to, cut);
         for slot in self.slots_within(record.key, to) {
             let entry = self.entries.get(slot as usize);
-            if !entry.is_live() {
+            if !entry.is_live() || is_merged_key(entry.key()) {
                 continue;
             }
             outcome.conflicts +=

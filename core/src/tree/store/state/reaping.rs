@@ -98,12 +98,19 @@ impl State {
             }
             match (entry.is_live(), entry.deadline_ms()) {
                 (false, _) => graves.tombstones += 1,
-                (true, Some(deadline)) if deadline <= expired_by => graves.expired += 1,
+                (true, Some(deadline)) if deadline <= expired_by && !self.is_extended(entry.key()) => {
+                    graves.expired += 1;
+                }
                 _ => continue,
             }
             self.take_out(slot);
         }
         ((end < self.entries.len()).then_some(end), graves)
+    }
+
+    /// Returns whether a live deadline names the plain value of a key.
+    fn is_extended(&self, key: &[u8]) -> bool {
+        self.merged.is_some() && self.parts(key).is_extended
     }
 
     /// Removes the keys outside the interest from up to `most` slots, starting at `from`. This is safe during a walk,
@@ -125,6 +132,7 @@ impl State {
     fn take_out(&mut self, slot: usize) {
         let entry = self.entries.get(slot);
         let known = u32::try_from(slot).expect("slots are counted in 32 bits");
+        let before = self.facts_before_change(known);
         self.totals.remove(entry);
         if let Some(digesting) = self.digesting.get_mut() {
             digesting.leaves(known, entry);
@@ -133,6 +141,7 @@ impl State {
         self.leavings.forgotten = self.leavings.forgotten.max(entry.lsn.next());
         self.entries.leave(slot);
         self.leavings.gone.push(known);
+        self.follow_change(known, before);
     }
 
     /// Reaps the eligible deleted ranges among up to `most` after the key `after`. Returns the key after which to

@@ -1,6 +1,7 @@
 //! [`EntryTotals`]: counts and bytes over the entries of a state.
 
-use crate::contract::stream_keys::is_stream_data;
+use crate::contract::stream_keys::{is_stream_data, is_stream_key};
+use crate::record::merged::is_merged_key;
 use crate::tree::store::deadlines::Deadlines;
 use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
 
@@ -14,6 +15,12 @@ pub(super) struct EntryTotals {
     /// The size of the live entries of streams, in bytes.
     streams: u64,
     deadlines: Deadlines,
+    /// The number of hidden entries of merged values, and of those among them that are live.
+    merged: u64,
+    live_merged: u64,
+    /// The number of other live entries in the reserved range, and their deadlines.
+    reserved: u64,
+    reserved_deadlines: Deadlines,
 }
 
 impl EntryTotals {
@@ -21,9 +28,21 @@ impl EntryTotals {
         self.bytes += entry.bytes() as u64;
         self.live += u64::from(entry.is_live());
         self.live_bytes += if_live(entry);
-        self.streams += of_streams(entry);
         if let Some(deadline) = entry.deadline_ms() {
             self.deadlines.add(deadline);
+        }
+        if !is_stream_key(entry.key()) {
+            return;
+        }
+        if is_merged_key(entry.key()) {
+            self.merged += 1;
+            self.live_merged += u64::from(entry.is_live());
+        } else {
+            self.streams += of_streams(entry);
+            self.reserved += u64::from(entry.is_live());
+            if let Some(deadline) = entry.deadline_ms() {
+                self.reserved_deadlines.add(deadline);
+            }
         }
     }
 
@@ -31,10 +50,37 @@ impl EntryTotals {
         self.bytes -= entry.bytes() as u64;
         self.live -= u64::from(entry.is_live());
         self.live_bytes -= if_live(entry);
-        self.streams -= of_streams(entry);
         if let Some(deadline) = entry.deadline_ms() {
             self.deadlines.remove(deadline);
         }
+        if !is_stream_key(entry.key()) {
+            return;
+        }
+        if is_merged_key(entry.key()) {
+            self.merged -= 1;
+            self.live_merged -= u64::from(entry.is_live());
+        } else {
+            self.streams -= of_streams(entry);
+            self.reserved -= u64::from(entry.is_live());
+            if let Some(deadline) = entry.deadline_ms() {
+                self.reserved_deadlines.remove(deadline);
+            }
+        }
+    }
+
+    /// Returns the number of hidden entries of merged values.
+    pub(super) fn merged_entries(&self) -> u64 {
+        self.merged
+    }
+
+    /// Returns the number of other entries that hold a value, expired or not.
+    pub(super) fn live_plain(&self) -> u64 {
+        self.live - self.live_merged
+    }
+
+    /// Returns how many of those are in the reserved range and have not expired at `now`.
+    pub(super) fn live_reserved(&self, now: u64) -> u64 {
+        self.reserved - self.reserved_deadlines.passed(now)
     }
 
     /// Entries that hold a value, expired or not.

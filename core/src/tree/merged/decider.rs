@@ -1,0 +1,154 @@
+//! [`RoundDecider`]: runs the steps of pipelines within one round of the log.
+
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use super::feature::MergeContext;
+use super::overlay::{Overlay, WriteSize};
+use super::pipeline::{Pause, Run};
+use super::transaction::{DecisionState, Transaction};
+use crate::error::{Error, ErrorKind};
+use crate::id::{Hlc, Version};
+use crate::record::merged::is_merged_key;
+use crate::record::{Mutation, RecordView};
+use crate::tree::store::State;
+use crate::wal::{Decider, JobProgress, OpenRound};
+
+/// A round starts no more steps once its overlay is this many times as large as a batch.
+const OVERLAY_FACTOR: usize = 4;
+
+/// Decides transactions on a state that stays locked for the whole round.
+pub(in crate::tree) struct RoundDecider<'a> {
+    state: &'a State,
+    overlay: &'a mut Overlay,
+    context: &'a MergeContext,
+    has_merge: bool,
+    instance_floor: Hlc,
+    /// The reason why this site must not write at the moment.
+    refusal: Option<Error>,
+}
+
+impl<'a> RoundDecider<'a> {
+    /// Starts a round with an empty overlay.
+    pub(in crate::tree) fn new(
+        state: &'a State,
+        overlay: &'a mut Overlay,
+        context: &'a MergeContext,
+        has_merge: bool,
+    ) -> Self {
+        let (instance_floor, refusal) = (context.instance_floor(state), context.seeds.check_writable().err());
+        Self { state, overlay, context, has_merge, instance_floor, refusal }
+    }
+
+    /// Decides the next step of a run, and returns its outcome.
+    fn step(
+        &mut self,
+        run: &mut Run,
+        round: &mut OpenRound<'_>,
+    ) -> Result<Result<Option<Version>, Error>, Pause> {
+        if self.overlay.bytes() > self.context.max_batch_bytes.saturating_mul(OVERLAY_FACTOR) {
+            return Err(Pause::Full);
+        }
+        let hlc = round.tick().map_err(Pause::NoClock)?;
+        let start = self.overlay.begin();
+        let outcome = match self.transact(run, round, hlc) {
+            Ok(mutations) => self.commit(round, hlc, mutations),
+            Err(error) => Ok(Err(error)),
+        };
+        if !matches!(outcome, Ok(Ok(Some(_)))) {
+            self.overlay.roll_back(self.state, start);
+        }
+        outcome
+    }
+
+    /// Runs a step against the overlay. Returns the mutations that it has added beside its writes to the overlay.
+    fn transact(&mut self, run: &mut Run, round: &OpenRound<'_>, hlc: Hlc) -> Result<Vec<Mutation>, Error> {
+        let look = |key: &[u8]| round.look(key);
+        let decision = DecisionState {
+            look: &look,
+            shown_ms: round.shown_millis(),
+            instance_floor: self.instance_floor,
+            overlay_bytes: self.overlay.bytes(),
+            mutations: Vec::new(),
+            oversized: None,
+            large_removal: None,
+        };
+        let mut transaction = Transaction::new(self.state, self.overlay, self.context, hlc);
+        transaction.decision = Some(decision);
+        let decided =
+            catch_unwind(AssertUnwindSafe(|| run.pipeline.decide(run.outcomes.len(), &mut transaction)));
+        let decision = transaction.decision.expect("a transaction keeps its decision");
+        if let Some(error) = decision.oversized {
+            let Some(key) = decision.large_removal else { return Err(error) };
+            return Err(error
+                .reworded(format!("cannot remove the elements of {} at once: {error}", key.escape_ascii())));
+        }
+        let decided = decided.unwrap_or_else(|_| {
+            tracing::error!(tree = %self.context.identity.tree, "a transaction panicked and was rolled back");
+            Err(Error::new(ErrorKind::Unavailable, "the transaction panicked: nothing was written"))
+        });
+        decided.map(|()| decision.mutations)
+    }
+
+    /// Adds the records of a step to the round.
+    fn commit(
+        &mut self,
+        round: &mut OpenRound<'_>,
+        hlc: Hlc,
+        mutations: Vec<Mutation>,
+    ) -> Result<Result<Option<Version>, Error>, Pause> {
+        let WriteSize { bytes, records } = self.overlay.size();
+        if records + mutations.len() == 0 {
+            return Ok(Ok(None));
+        }
+        if let Some(refusal) = &self.refusal {
+            return Ok(Err(refusal.clone()));
+        }
+        if !self.has_merge && self.overlay.records().any(|record| is_merged_key(record.key)) {
+            return Err(Pause::NeedsMerge);
+        }
+        if !round.fits(
+            bytes + mutations.iter().map(Mutation::record_bytes).sum::<usize>(),
+            records + mutations.len(),
+        ) {
+            return Err(Pause::Full);
+        }
+        round.write(hlc, &mut self.overlay.records(), mutations);
+        Ok(Ok(Some(Version { hlc, origin: self.context.origin })))
+    }
+}
+
+impl Decider for RoundDecider<'_> {
+    fn absorb(&mut self, record: &RecordView<'_>) {
+        self.overlay.absorb(self.state, record, Version { hlc: record.hlc, origin: self.context.origin });
+    }
+
+    fn decide(&mut self, work: &mut (dyn Any + Send), round: &mut OpenRound<'_>) -> JobProgress {
+        let run: &mut Run = work.downcast_mut().expect("the jobs of a tree are runs");
+        if run.turn.as_ref().is_some_and(|turn| !turn.is_due()) {
+            run.pause = Some(Pause::NotDue);
+            return JobProgress::Returned;
+        }
+        self.overlay.was_read.set(false);
+        let first = run.outcomes.len();
+        while run.outcomes.len() < run.pipeline.steps() && run.pause.is_none() {
+            match self.step(run, round) {
+                Ok(outcome) => {
+                    if outcome.is_err() {
+                        round.note_refusal();
+                    }
+                    run.outcomes.push(outcome);
+                }
+                Err(Pause::Full) if run.outcomes.len() == first => return JobProgress::Deferred,
+                Err(pause) => run.pause = Some(pause),
+            }
+        }
+        if run.pause.is_none() {
+            run.turn = None;
+        }
+        if self.overlay.was_read.get() {
+            round.note_unapplied_read();
+        }
+        JobProgress::Returned
+    }
+}

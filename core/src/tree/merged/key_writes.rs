@@ -1,0 +1,360 @@
+//! The writes of a [`Transaction`] to whole keys, and the checks and cleanup that all writes share.
+
+use bytes::Bytes;
+
+use super::edit::{Edit, Removes};
+use super::error::OperationError;
+use super::overlay::{OpenKey, WriteSize};
+use super::transaction::Transaction;
+use crate::contract::stream_keys::is_stream_key;
+use crate::error::{Error, ErrorKind};
+use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
+use crate::record::merged::{Contribution, ContributionKind, Deadline, HiddenKey, NEVER, Part};
+use crate::record::{Kind, Mutation};
+use crate::tree::Tree;
+use crate::tree::store::{KeyParts, ValueType};
+use crate::tree::write::checks::{batch_too_large, outside_interest, record_too_large, reserved_key};
+use crate::wal::Conditional;
+
+/// The records of a transaction: those of a batch, and the plain and own entries of the two keys of a rename.
+const MAX_RECORDS: usize = MAX_BATCH_OPERATIONS + 4;
+/// The memory that a transaction may use, including values that it overwrites itself, as a multiple of a batch.
+const MEMORY_FACTOR: usize = 32;
+
+/// The deadline of a value that is put.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// The value does not expire.
+    Never,
+    /// The value gets the deadline that the key has now, if it has one.
+    Keep,
+    /// The value expires at this time, in milliseconds since 1970.
+    At(u64),
+}
+
+impl Transaction<'_> {
+    /// Runs several operations as one: if `operations` fails, none of its writes remain.
+    ///
+    /// # Errors
+    /// Returns the error of `operations`.
+    pub fn atomically<T, E>(&mut self, operations: impl FnOnce(&mut Self) -> Result<T, E>) -> Result<T, E> {
+        let savepoint = self.overlay.savepoint();
+        operations(self).inspect_err(|_| self.overlay.roll_back(self.state, savepoint))
+    }
+
+    /// Replaces a value of any type with a plain value. A deadline that has passed deletes the key instead.
+    ///
+    /// # Errors
+    /// Fails if the key or the value is outside the limits, or if memory is full.
+    pub fn put(&mut self, key: &[u8], value: &[u8], expiry: Expiry) -> Result<(), OperationError> {
+        let deadline_ms = match expiry {
+            Expiry::Never => None,
+            Expiry::Keep => self.info(key).and_then(|info| info.deadline_ms),
+            Expiry::At(deadline) if deadline <= self.now_ms => return self.delete(key).map(drop),
+            Expiry::At(deadline) => Some(deadline),
+        };
+        let open = self.open(key)?;
+        self.check_memory(key.len() + value.len())?;
+        self.atomically(|this| this.replace(key, open, Some(value), deadline_ms))
+    }
+
+    /// Deletes a key of any type, and returns whether it existed. Writes nothing if this site has nothing of the key.
+    ///
+    /// # Errors
+    /// Fails if the key is invalid, or has more elements than a batch can remove.
+    pub fn delete(&mut self, key: &[u8]) -> Result<bool, OperationError> {
+        let open = self.open(key)?;
+        let parts = self.parts(open.place);
+        let existed = parts.until() > self.now_ms;
+        if parts.plain.is_some() || parts.has_own || parts.has_elements() {
+            self.atomically(|this| this.replace(key, open, None, None))?;
+        }
+        Ok(existed)
+    }
+
+    /// Sets the deadline of a key, or removes it if `deadline_ms` is `None`. Returns whether the key exists. A deadline
+    /// that has passed deletes the key.
+    ///
+    /// Of concurrent deadlines the longest counts. Extending a deadline never undoes a delete on another site.
+    ///
+    /// # Errors
+    /// Fails like [`delete`](Self::delete).
+    pub fn expire(&mut self, key: &[u8], deadline_ms: Option<u64>) -> Result<bool, OperationError> {
+        let open = self.open(key)?;
+        let Some(info) = self.parts(open.place).info(self.now_ms) else { return Ok(false) };
+        let at_ms = deadline_ms.unwrap_or(NEVER);
+        if at_ms <= self.now_ms {
+            return self.delete(key);
+        }
+        if at_ms == info.deadline_ms.unwrap_or(NEVER) {
+            return Ok(true);
+        }
+        self.atomically(|this| {
+            this.prepare(key, open, info.value_type)?;
+            this.change_deadline(open, at_ms).map(|()| true)
+        })
+    }
+
+    fn change_deadline(&mut self, open: OpenKey, at_ms: u64) -> Result<(), OperationError> {
+        let parts = self.parts(open.place);
+        let Some(plain) = parts.plain_at(self.now_ms) else {
+            return self.write_deadline(open, Deadline { at_ms, extends: None }, Removes::Deadlines);
+        };
+        if at_ms >= parts.plain_until && plain.version != self.version {
+            // Writing the value again would undo a concurrent delete.
+            let extension = Deadline { at_ms, extends: Some(plain.version) };
+            return self.write_deadline(open, extension, Removes::Deadlines);
+        }
+        let (value, has_totals) = (plain.value.to_vec(), parts.has_totals);
+        self.write_plain(open, Some(&value), (at_ms != NEVER).then_some(at_ms))?;
+        if has_totals {
+            self.write_deadline(open, Deadline { at_ms, extends: Some(self.version) }, Removes::Deadlines)
+        } else {
+            self.remove_own(open, Removes::Deadlines)
+        }
+    }
+
+    /// Moves a value with its deadline to another key, and replaces the value there. Returns whether `from` exists.
+    ///
+    /// A counter arrives as a plain value. Concurrent writes on other sites stay under the old key.
+    ///
+    /// # Errors
+    /// Fails like [`put`](Self::put). Each element takes two of a batch's operations.
+    pub fn rename(&mut self, from: &[u8], to: &[u8]) -> Result<bool, OperationError> {
+        let Some(info) = self.info(from) else { return Ok(false) };
+        if from == to {
+            return Ok(true);
+        }
+        self.atomically(|this| {
+            if info.value_type.is_collection() {
+                this.delete(to)?;
+                this.copy_elements(from, to, info.value_type)?;
+                this.expire(to, info.deadline_ms)?;
+            } else {
+                let value = this.get(from)?.unwrap_or_default().into_owned();
+                this.put(to, &value, info.deadline_ms.map_or(Expiry::Never, Expiry::At))?;
+            }
+            this.delete(from)
+        })
+    }
+
+    /// Writes a put, delete or range delete that was already checked, and removes the contributions that it replaces.
+    pub(in crate::tree) fn write_mutation(&mut self, mutation: &Mutation) -> Result<(), OperationError> {
+        let Mutation { kind, key, end_key, value, deadline_ms } = mutation;
+        let Some(end) = end_key else {
+            let open = self.overlay.open(self.state, key);
+            return self.replace(key, open, (*kind == Kind::Set).then_some(&value[..]), *deadline_ms);
+        };
+        self.state.walk_merged_keys(HiddenKey::first_of(key), |found| {
+            let is_inside = found < &end[..];
+            let parts = self.state.parts(found);
+            if is_inside && (parts.has_own || parts.has_elements()) {
+                self.overlay.open(self.state, found);
+            }
+            is_inside
+        });
+        for found in self.overlay.open_keys_within(key, end) {
+            let open = self.overlay.open(self.state, &found);
+            self.remove_contributions(&found, open)?;
+        }
+        self.overlay.delete_plain_range(self.state, key, end, self.version);
+        self.decision.iter_mut().for_each(|decision| decision.mutations.push(mutation.clone()));
+        Ok(())
+    }
+
+    /// Makes a conditional write of streams or consumers a part of this transaction.
+    pub(in crate::tree) fn include(&mut self, write: &Conditional) -> Result<(), Error> {
+        let decision = self.decision.as_mut().ok_or_else(read_only)?;
+        decision.mutations.extend((write.decide)(decision.look)?);
+        Ok(())
+    }
+
+    /// Checks that a key may be written.
+    pub(super) fn open(&mut self, key: &[u8]) -> Result<OpenKey, Error> {
+        if self.decision.is_none() {
+            return Err(read_only());
+        }
+        Tree::check_key(key)?;
+        if is_stream_key(key) {
+            return Err(reserved_key());
+        }
+        if !self.state.interest().contains(key) {
+            return Err(outside_interest(&self.context.identity, self.state.interest(), false));
+        }
+        Ok(self.overlay.open(self.state, key))
+    }
+
+    pub(super) fn check_memory(&self, bytes: usize) -> Result<(), Error> {
+        // An entry takes about this much in addition to its key and value.
+        const OVERHEAD: u64 = 64;
+        self.context
+            .memory
+            .refuses(bytes as u64 + OVERHEAD)
+            .map_or(Ok(()), |full| Err(Error::memory_full(full)))
+    }
+
+    /// Checks the type of a key before it is written, and removes the parts of it that are not visible: those that have
+    /// expired, and those of other types that concurrent writes have left.
+    pub(super) fn prepare(
+        &mut self,
+        key: &[u8],
+        open: OpenKey,
+        wanted: ValueType,
+    ) -> Result<(), OperationError> {
+        let parts = self.parts(open.place);
+        let (has_plain, shows_plain) = (parts.plain.is_some(), parts.plain_at(self.now_ms).is_some());
+        let Some(info) = self.typed_info(open.place, &parts, wanted)? else {
+            return if has_plain {
+                self.replace(key, open, None, None)
+            } else {
+                self.remove_contributions(key, open)
+            };
+        };
+        if parts.merged_until <= self.now_ms {
+            return self.remove_contributions(key, open);
+        }
+        if !parts.is_mixed() {
+            return Ok(());
+        }
+        if !info.value_type.is_collection() {
+            // The plain value is not a number, so it is not the start of the counter.
+            return if shows_plain { self.write_plain(open, None, None) } else { Ok(()) };
+        }
+        let hidden = parts.collections().skip(1);
+        self.remove_own(open, Removes::Totals)?;
+        if has_plain {
+            self.write_plain(open, None, None)?;
+        }
+        for (part, count) in hidden {
+            // The write itself must still fit. Later writes remove the rest of a large collection.
+            for rank in (0..count).rev() {
+                let WriteSize { bytes, records } = self.overlay.size();
+                if records >= MAX_RECORDS / 2 || bytes >= self.context.max_batch_bytes / 2 {
+                    return Ok(());
+                }
+                self.remove_at(open, part, rank)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the contributions of a key, and sets or deletes its plain value.
+    fn replace(
+        &mut self,
+        key: &[u8],
+        open: OpenKey,
+        value: Option<&[u8]>,
+        deadline_ms: Option<u64>,
+    ) -> Result<(), OperationError> {
+        self.remove_contributions(key, open)?;
+        self.write_plain(open, value, deadline_ms)
+    }
+
+    /// Removes every live contribution of a key that this site sees.
+    fn remove_contributions(&mut self, key: &[u8], open: OpenKey) -> Result<(), OperationError> {
+        if open.place.merged_key(self.state).is_none() && !self.overlay.is_changed(open.place) {
+            return Ok(());
+        }
+        for (part, count) in self.parts(open.place).collections() {
+            let removed = if count > MAX_BATCH_OPERATIONS {
+                Err(self.give_up(too_many_records()))
+            } else {
+                (0..count).rev().try_for_each(|rank| self.remove_at(open, part, rank))
+            };
+            if let (Err(_), Some(decision)) = (&removed, &mut self.decision) {
+                decision.large_removal = Some(Bytes::copy_from_slice(key));
+            }
+            removed?;
+        }
+        self.remove_own(open, Removes::All)
+    }
+
+    pub(super) fn remove_at(&mut self, open: OpenKey, part: Part, rank: usize) -> Result<(), OperationError> {
+        let Some(entry) = self.overlay.entry_at(self.state, open, part, rank) else { return Ok(()) };
+        self.edit(entry, Removes::All, None)
+    }
+
+    /// Removes contributions from the key's own entry.
+    pub(super) fn remove_own(&mut self, open: OpenKey, removes: Removes) -> Result<(), OperationError> {
+        let KeyParts { has_own: true, .. } = self.parts(open.place) else { return Ok(()) };
+        let own = self.overlay.hidden_entry(self.state, open, Part::Own, &[]);
+        self.edit(own, removes, None)
+    }
+
+    pub(super) fn write_deadline(
+        &mut self,
+        open: OpenKey,
+        deadline: Deadline,
+        removes: Removes,
+    ) -> Result<(), OperationError> {
+        let (own, mut buffer) = (self.overlay.hidden_entry(self.state, open, Part::Own, &[]), [0; 24]);
+        let written =
+            Contribution::new(ContributionKind::DEADLINE, self.version, deadline.encode(&mut buffer));
+        self.edit(own, removes, Some(written))
+    }
+
+    fn write_plain(
+        &mut self,
+        open: OpenKey,
+        value: Option<&[u8]>,
+        deadline_ms: Option<u64>,
+    ) -> Result<(), OperationError> {
+        let record_bytes = self.overlay.write_plain(self.state, open, self.version, (value, deadline_ms));
+        self.check_size(record_bytes)
+    }
+
+    pub(super) fn edit(
+        &mut self,
+        entry: usize,
+        removes: Removes,
+        writes: Option<Contribution<'_>>,
+    ) -> Result<(), OperationError> {
+        let edit = Edit { version: self.version, removes, writes };
+        let (key_bytes, record_bytes) = self.overlay.edit(self.state, entry, edit);
+        if key_bytes > MAX_KEY_BYTES {
+            let message = format!(
+                "the key and the element's name take {key_bytes} bytes when encoded, but the limit is \
+                 {MAX_KEY_BYTES} bytes"
+            );
+            return Err(Error::new(ErrorKind::TooLarge, message).into());
+        }
+        self.check_size(record_bytes)
+    }
+
+    /// Checks the record that was just written, and the transaction with it. The caller rolls a failed write back.
+    fn check_size(&mut self, record_bytes: usize) -> Result<(), OperationError> {
+        let (WriteSize { bytes, records }, limit) = (self.overlay.size(), self.context.max_batch_bytes);
+        let memory =
+            self.overlay.bytes() - self.decision.as_ref().map_or(0, |decision| decision.overlay_bytes);
+        if record_bytes > self.context.max_record_bytes {
+            Err(record_too_large(record_bytes, self.context.max_record_bytes).into())
+        } else if bytes > limit {
+            Err(self.give_up(batch_too_large(bytes, limit)))
+        } else if records > MAX_RECORDS {
+            Err(self.give_up(too_many_records()))
+        } else if memory > limit.saturating_mul(MEMORY_FACTOR) {
+            let message =
+                format!("a transaction needs {memory} bytes of memory, which is over the limit; split it");
+            Err(self.give_up(Error::new(ErrorKind::TooLarge, message)))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Marks the transaction as oversized, so that it writes nothing.
+    fn give_up(&mut self, error: Error) -> OperationError {
+        if let Some(decision) = &mut self.decision {
+            decision.oversized.get_or_insert_with(|| error.clone());
+        }
+        OperationError::TooLarge(error)
+    }
+}
+
+fn too_many_records() -> Error {
+    let message = format!("one write can change at most {MAX_BATCH_OPERATIONS} keys and elements; split it");
+    Error::new(ErrorKind::TooLarge, message)
+}
+
+fn read_only() -> Error {
+    Error::new(ErrorKind::Refused, "cannot write through a read-only view; use a transaction")
+}

@@ -1,0 +1,34 @@
+//! Merged values: counters, sets, maps, sorted sets and lists, and deadlines that can be extended.
+//!
+//! Every operation is written once, against [`Transaction`]. A round of the log runs transactions one after the other
+//! (`decider`). Each sees the applied state through an `overlay` with the results of those before it, and its writes
+//! become records with one HLC. The store joins these records when their group is durable.
+
+mod collection;
+mod decider;
+mod edit;
+mod element_writes;
+mod error;
+mod feature;
+mod increments;
+mod key_watch;
+mod key_writes;
+mod methods;
+mod operation;
+mod order_delta;
+mod overlay;
+mod pipeline;
+mod transaction;
+
+pub use collection::{Collection, Element, ElementRef};
+pub(super) use decider::RoundDecider;
+pub use element_writes::ListEnd;
+pub use error::OperationError;
+pub(super) use feature::MergeContext;
+pub use key_watch::KeyWatch;
+pub use key_writes::Expiry;
+pub use operation::{MergeAnswer, MergeOperation};
+pub(super) use overlay::Overlay;
+pub(super) use pipeline::KeysRead;
+pub use pipeline::{Decided, Finished, Lane, Pipeline, Submitted};
+pub use transaction::Transaction;

@@ -1,0 +1,248 @@
+//! The elements of collections in an [`Overlay`]: access by name and by rank, and keeping their order current.
+
+use super::{EntryDraft, KeyPlace, OpenKey, Overlay, Span, stored_value};
+use crate::record::merged::{HiddenKey, Part, contributions, sort_key};
+use crate::tree::merged::order_delta::{AddedElement, OrderDelta, RankedElement};
+use crate::tree::store::{ElementOrder, KeyTag, State};
+
+/// The elements of sets and maps that have no slot yet sort after all others, from this number on.
+const FIRST_NEW_SLOT: u64 = 1 << 32;
+
+/// A live element.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::tree::merged) struct FoundElement<'x> {
+    pub(in crate::tree::merged) hidden_key: &'x [u8],
+    pub(in crate::tree::merged) contributions: &'x [u8],
+    /// The slot of its entry, or the number that stands in for it.
+    pub(in crate::tree::merged) slot: u64,
+}
+
+fn stored_order(state: &State, place: KeyPlace, part: Part) -> Option<&ElementOrder> {
+    place.merged_key(state)?.order(part)
+}
+
+fn stored_element(state: &State, slot: u32) -> FoundElement<'_> {
+    let hidden_key = state.entry(slot).key();
+    FoundElement { hidden_key, contributions: stored_value(state, Some(slot)), slot: slot.into() }
+}
+
+fn is_live(element: &FoundElement<'_>) -> bool {
+    contributions(element.contributions).live().next().is_some()
+}
+
+/// Returns the number of added elements before the place of a sort key and a hidden key.
+fn added_before(delta: &OrderDelta, entries: &[EntryDraft], key_bytes: &[u8], place: (u64, &[u8])) -> usize {
+    delta.added.partition_point(|added| {
+        added.sort_key < place.0
+            || (added.sort_key == place.0 && entries[added.draft].key.of(key_bytes) < place.1)
+    })
+}
+
+impl Overlay {
+    fn find_element(&self, tag: KeyTag, hidden_key: &[u8]) -> Option<usize> {
+        let is_it = |found: &(KeyTag, usize)| {
+            found.0 == tag && self.entries[found.1].key.of(&self.key_bytes) == hidden_key
+        };
+        self.element_table.find(tag.hash(), is_it).map(|(_, entry)| *entry)
+    }
+
+    fn drafted_element<'x>(&'x self, state: &'x State, entry: usize) -> FoundElement<'x> {
+        let draft = &self.entries[entry];
+        FoundElement {
+            hidden_key: draft.key.of(&self.key_bytes),
+            contributions: self.contributions(state, entry),
+            slot: draft.slot.map_or(FIRST_NEW_SLOT + entry as u64, u64::from),
+        }
+    }
+
+    /// Returns the element in a slot, with the changes that the round has made to it.
+    fn current_element<'x>(&'x self, state: &'x State, place: KeyPlace, slot: u32) -> FoundElement<'x> {
+        let stored = stored_element(state, slot);
+        let find = || self.find_element(KeyTag::of(stored.hidden_key), stored.hidden_key);
+        self.is_changed(place).then(find).flatten().map_or(stored, |entry| self.drafted_element(state, entry))
+    }
+
+    /// Returns the live element with this name.
+    pub(in crate::tree::merged) fn element<'x>(
+        &'x self,
+        state: &'x State,
+        key: &[u8],
+        part: Part,
+        name: &[u8],
+    ) -> Option<FoundElement<'x>> {
+        let mut hidden_key = self.hidden_key.borrow_mut();
+        hidden_key.clear();
+        HiddenKey::encode(&mut hidden_key, key, part, name);
+        let tag = KeyTag::of(&hidden_key);
+        let found = match self.find_element(tag, &hidden_key) {
+            Some(entry) => self.drafted_element(state, entry),
+            None => stored_element(state, state.slot(tag, &hidden_key)?),
+        };
+        Some(found).filter(is_live)
+    }
+
+    fn source_of(&self, place: KeyPlace, part: Part, rank: usize) -> RankedElement {
+        self.delta(place, part).map_or(RankedElement::Stored(rank), |delta| delta.at(rank))
+    }
+
+    /// Returns the element with this rank.
+    pub(in crate::tree::merged) fn element_at<'x>(
+        &'x self,
+        state: &'x State,
+        place: KeyPlace,
+        part: Part,
+        rank: usize,
+    ) -> Option<FoundElement<'x>> {
+        Some(match self.source_of(place, part, rank) {
+            RankedElement::Draft(entry) => self.drafted_element(state, entry),
+            RankedElement::Stored(rank) => {
+                self.current_element(state, place, stored_order(state, place, part)?.slot_at(rank)?)
+            }
+        })
+    }
+
+    /// Returns the number of elements before the place of a sort key and a hidden key.
+    pub(in crate::tree::merged) fn rank(
+        &self,
+        state: &State,
+        place: KeyPlace,
+        part: Part,
+        of: (u64, &[u8]),
+    ) -> usize {
+        let stored = stored_order(state, place, part).map_or(0, |order| state.rank_in(order, of.0, of.1));
+        self.delta(place, part).map_or(stored, |delta| {
+            delta.visible_among(stored) + added_before(delta, &self.entries, &self.key_bytes, of)
+        })
+    }
+
+    /// Visits about `count` elements from the slot `cursor` on. Returns the next cursor, or 0 at the end.
+    pub(in crate::tree::merged) fn scan_elements<'x>(
+        &'x self,
+        state: &'x State,
+        (place, part): (KeyPlace, Part),
+        (cursor, count): (u64, usize),
+        visit: &mut dyn FnMut(FoundElement<'x>),
+    ) -> u64 {
+        let mut slots =
+            stored_order(state, place, part).into_iter().flat_map(|order| order.slots_from(cursor));
+        let stored = slots.by_ref().take(count.max(1)).map(|slot| self.current_element(state, place, slot));
+        stored.filter(is_live).for_each(&mut *visit);
+        if let Some(next) = slots.next() {
+            return next.into();
+        }
+        let added = self.delta(place, part).into_iter().flat_map(|delta| &delta.added);
+        let new = added.filter(|added| self.entries[added.draft].stored_sort_key.is_none());
+        new.for_each(|added| visit(self.drafted_element(state, added.draft)));
+        0
+    }
+
+    /// Returns the draft of a hidden entry, which is created if necessary.
+    pub(in crate::tree::merged) fn hidden_entry(
+        &mut self,
+        state: &State,
+        open: OpenKey,
+        part: Part,
+        name: &[u8],
+    ) -> usize {
+        if let Some(own) = self.keys[open.draft].own.filter(|_| part == Part::Own) {
+            return own;
+        }
+        let mut hidden_key = self.hidden_key.take();
+        hidden_key.clear();
+        HiddenKey::encode(&mut hidden_key, self.keys[open.draft].key.of(&self.key_bytes), part, name);
+        let entry = if part == Part::Own {
+            let slot = open.place.merged_key(state).and_then(|merged| merged.own);
+            let key = Span::append(&mut self.key_bytes, &hidden_key);
+            let entry = self.push_entry(open.draft, key, Some(part), slot);
+            self.keys[open.draft].own = Some(entry);
+            entry
+        } else {
+            self.element_entry(state, open, part, (&hidden_key, name.len()))
+        };
+        self.hidden_key.replace(hidden_key);
+        entry
+    }
+
+    /// Returns the draft of the element with this rank, which is created if necessary.
+    pub(in crate::tree::merged) fn entry_at(
+        &mut self,
+        state: &State,
+        open: OpenKey,
+        part: Part,
+        rank: usize,
+    ) -> Option<usize> {
+        let rank = match self.source_of(open.place, part, rank) {
+            RankedElement::Draft(entry) => return Some(entry),
+            RankedElement::Stored(rank) => rank,
+        };
+        let hidden_key = state.entry(stored_order(state, open.place, part)?.slot_at(rank)?).key();
+        Some(self.element_entry(state, open, part, (hidden_key, HiddenKey::parse(hidden_key)?.name.len())))
+    }
+
+    fn element_entry(
+        &mut self,
+        state: &State,
+        open: OpenKey,
+        part: Part,
+        (hidden_key, name_bytes): (&[u8], usize),
+    ) -> usize {
+        let tag = KeyTag::of(hidden_key);
+        if let Some(entry) = self.find_element(tag, hidden_key) {
+            return entry;
+        }
+        let key = Span::append(&mut self.key_bytes, hidden_key);
+        let entry = self.push_entry(open.draft, key, Some(part), state.slot(tag, hidden_key));
+        self.element_table.insert_unique(tag.hash(), (tag, entry), |(tag, _)| tag.hash());
+        self.entries[entry].name_bytes = name_bytes;
+        let stored = self.current_sort_key(state, entry, part);
+        let draft = &mut self.entries[entry];
+        (draft.stored_sort_key, draft.sort_key) = (stored, stored);
+        entry
+    }
+
+    /// Returns whether the element with this draft is live.
+    pub(in crate::tree::merged) fn is_present(&self, entry: usize) -> bool {
+        self.entries[entry].sort_key.is_some()
+    }
+
+    fn current_sort_key(&self, state: &State, entry: usize, part: Part) -> Option<u64> {
+        let found = Some(self.drafted_element(state, entry)).filter(is_live)?;
+        let name = &found.hidden_key[found.hidden_key.len() - self.entries[entry].name_bytes..];
+        Some(sort_key(part, name, found.contributions, found.slot))
+    }
+
+    /// Moves an element to its place after its contributions have changed.
+    pub(super) fn reorder(&mut self, state: &State, entry: usize, part: Part) {
+        let after = self.current_sort_key(state, entry, part);
+        let before = std::mem::replace(&mut self.entries[entry].sort_key, after);
+        if before == after {
+            return;
+        }
+        let Self { keys, entries, key_bytes, .. } = self;
+        let draft = &entries[entry];
+        let (owner, hidden_key) = (&mut keys[draft.owner], draft.key.of(key_bytes));
+        let order = stored_order(state, owner.place, part);
+        let stored_rank = |sort_key| order.map_or(0, |order| state.rank_in(order, sort_key, hidden_key));
+        let at = owner.deltas.iter().position(|delta| delta.part == part).unwrap_or_else(|| {
+            owner.deltas.push(OrderDelta::new(part));
+            owner.deltas.len() - 1
+        });
+        let delta = &mut owner.deltas[at];
+        for (sort_key, arrives) in [(before, false), (after, true)] {
+            let Some(sort_key) = sort_key else { continue };
+            if Some(sort_key) == draft.stored_sort_key {
+                delta.toggle(stored_rank(sort_key));
+                continue;
+            }
+            let at = added_before(delta, entries, key_bytes, (sort_key, hidden_key));
+            if arrives {
+                delta.added.insert(
+                    at,
+                    AddedElement { sort_key, draft: entry, stored_before: stored_rank(sort_key) },
+                );
+            } else {
+                delta.added.remove(at);
+            }
+        }
+    }
+}

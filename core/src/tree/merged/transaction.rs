@@ -1,0 +1,228 @@
+//! [`Transaction`]: a consistent view of a tree, through which a decision also writes. This file reads whole keys.
+
+use std::borrow::Cow;
+use std::cell::Cell;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::error::{OperationError, unknown_kind};
+use super::feature::MergeContext;
+use super::overlay::{KeyPlace, Overlay};
+use crate::contract::stream_keys::is_stream_key;
+use crate::error::Error;
+use crate::feed::Cursor;
+use crate::id::{Hlc, Version};
+use crate::record::Mutation;
+use crate::tree::ReadPosition;
+use crate::tree::store::{KeyInfo, KeyParts, KeyTag, State, ValueType};
+use crate::wal::Lookup;
+
+/// Cursors from this number on refer to the index of merged values, and lower ones to slots.
+const FIRST_MERGED_CURSOR: u64 = 1 << 32;
+/// The number of slots without a key that one step of a scan may pass over.
+const SKIPPED_SLOTS: usize = 4_096;
+
+/// A consistent view of a tree on this site. Within a decision it can also write, and then sees its own writes.
+///
+/// Get one from [`Tree::view`](crate::tree::Tree::view), [`Tree::transact`](crate::tree::Tree::transact) or a
+/// [`Pipeline`](crate::tree::Pipeline). All writes of a transaction share one version and are applied atomically on
+/// every site. An operation that fails changes nothing, and the transaction can continue. If the writes together exceed
+/// the limits of a batch, the transaction writes nothing.
+pub struct Transaction<'a> {
+    pub(super) state: &'a State,
+    pub(super) overlay: &'a mut Overlay,
+    pub(super) context: &'a MergeContext,
+    pub(super) version: Version,
+    pub(super) now_ms: u64,
+    /// `None` in a read-only view.
+    pub(super) decision: Option<DecisionState<'a>>,
+    draws: Cell<u64>,
+}
+
+/// The parts of a transaction that only a decision has.
+pub(super) struct DecisionState<'a> {
+    /// Looks up the keys of the conditional writes that are part of the decision.
+    pub(super) look: Lookup<'a>,
+    /// The time by which `get` judges expiry.
+    pub(super) shown_ms: u64,
+    /// The instances of totals up to this HLC must not be continued.
+    pub(super) instance_floor: Hlc,
+    /// The size of the overlay before the decision.
+    pub(super) overlay_bytes: usize,
+    /// Records that are not made from the overlay: deleted ranges, and those of streams and consumers.
+    pub(super) mutations: Vec<Mutation>,
+    /// Set once the transaction has exceeded a limit.
+    pub(super) oversized: Option<Error>,
+    /// The key whose elements were being removed when that happened.
+    pub(super) large_removal: Option<Bytes>,
+}
+
+impl std::fmt::Debug for Transaction<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Transaction").field("version", &self.version).finish_non_exhaustive()
+    }
+}
+
+impl<'a> Transaction<'a> {
+    /// Creates a read-only view, which judges expiry by the time of `hlc`.
+    pub(super) fn new(
+        state: &'a State,
+        overlay: &'a mut Overlay,
+        context: &'a MergeContext,
+        hlc: Hlc,
+    ) -> Self {
+        let version = Version { hlc, origin: context.origin };
+        Self { state, overlay, context, version, now_ms: hlc.millis(), decision: None, draws: Cell::new(0) }
+    }
+}
+
+impl Transaction<'_> {
+    /// Returns the time by which this transaction judges expiry, in milliseconds since 1970. Compute deadlines from it.
+    ///
+    /// This is the time of the site's hybrid logical clock, which may be a little ahead of its wall clock.
+    pub fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    /// Returns the version that the writes of this transaction get. In a read-only view, it only tells the time.
+    pub fn version(&self) -> Version {
+        self.version
+    }
+
+    /// Returns a random number below `bound`, or 0 if `bound` is 0. A decision derives it from its version.
+    pub fn random_below(&self, bound: usize) -> usize {
+        let draw = match self.decision {
+            Some(_) => self.draws.replace(self.draws.get() + 1),
+            None => self.context.draws.fetch_add(1, Ordering::Relaxed),
+        };
+        let random = xxh3_64_with_seed(&draw.to_le_bytes(), self.version.hlc.get());
+        ((u128::from(random) * bound as u128) >> 64) as usize
+    }
+
+    pub(super) fn locate(&self, key: &[u8]) -> KeyPlace {
+        if is_stream_key(key) { KeyPlace::default() } else { self.overlay.locate(self.state, key) }
+    }
+
+    pub(super) fn parts(&self, place: KeyPlace) -> KeyParts<'_> {
+        self.overlay.parts(self.state, place)
+    }
+
+    /// Describes a key that has to be read as `wanted`. Plain values and counters are read as each other.
+    pub(super) fn typed_info(
+        &self,
+        place: KeyPlace,
+        parts: &KeyParts<'_>,
+        wanted: ValueType,
+    ) -> Result<Option<KeyInfo>, OperationError> {
+        match parts.info(self.now_ms) {
+            Some(_) if place.merged_key(self.state).is_some_and(|merged| merged.unknown > 0) => {
+                Err(unknown_kind().into())
+            }
+            Some(info) if info.value_type.part() != wanted.part() => {
+                Err(OperationError::WrongType(info.value_type))
+            }
+            info => Ok(info),
+        }
+    }
+
+    /// Returns the type, size and deadline of a key, or `None` if it does not exist.
+    pub fn info(&self, key: &[u8]) -> Option<KeyInfo> {
+        self.parts(self.locate(key)).info(self.now_ms)
+    }
+
+    /// Returns a plain value without copying it, or a counter as decimal text.
+    ///
+    /// # Errors
+    /// Returns `WrongType` for a collection.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Cow<'_, [u8]>>, OperationError> {
+        let place = self.locate(key);
+        let parts = self.parts(place);
+        Ok(self.typed_info(place, &parts, ValueType::Plain)?.map(|info| parts.text(&info, self.now_ms)))
+    }
+
+    /// Returns a key as [`Tree::get`](crate::tree::Tree::get) shows it, for conditions.
+    pub(in crate::tree) fn shown(&self, key: &[u8]) -> Option<(KeyInfo, Cow<'_, [u8]>)> {
+        let now = self.decision.as_ref().map_or(self.now_ms, |decision| decision.shown_ms);
+        let parts = self.parts(self.locate(key));
+        parts.info(now).map(|info| (info, parts.text(&info, now)))
+    }
+
+    /// Returns the number of keys.
+    pub fn key_count(&self) -> u64 {
+        self.overlay.changed_keys().fold(self.state.visible_keys(self.now_ms), |count, (key, place)| {
+            let exists = |parts: KeyParts<'_>| u64::from(parts.until() > self.now_ms);
+            count + exists(self.parts(place)) - exists(self.state.parts(key))
+        })
+    }
+
+    /// Visits about `count` keys in no particular order, starting at `cursor`. Returns the cursor for the next call.
+    ///
+    /// A scan begins and ends with the cursor 0. It visits every key that exists throughout, and visits a key twice only
+    /// if the key was written in between. A call may visit no key. Cursors have 33 bits and are valid until the tree is
+    /// closed.
+    pub fn scan_keys(&self, cursor: u64, count: usize, visit: &mut dyn FnMut(&[u8], &KeyInfo)) -> u64 {
+        let (slots, end) =
+            (self.state.slot_limit().into(), FIRST_MERGED_CURSOR + self.state.merged_id_limit() as u64);
+        let (mut at, mut wanted, mut skips) = (cursor, count.max(1), SKIPPED_SLOTS.saturating_add(count));
+        loop {
+            if (slots..FIRST_MERGED_CURSOR).contains(&at) {
+                at = FIRST_MERGED_CURSOR;
+            }
+            if at >= end {
+                break;
+            }
+            if wanted == 0 || skips == 0 {
+                return at;
+            }
+            match self.key_at(at).and_then(|key| Some((key, self.info(key)?))) {
+                Some((key, info)) => {
+                    visit(key, &info);
+                    wanted -= 1;
+                }
+                None => skips -= 1,
+            }
+            at += 1;
+        }
+        for (key, place) in self.overlay.changed_keys() {
+            let has_plain = place.plain.is_some_and(|slot| self.state.entry(slot).is_live());
+            let is_new = !has_plain && place.merged_key(self.state).is_none();
+            if let Some(info) = self.parts(place).info(self.now_ms).filter(|_| is_new) {
+                visit(key, &info);
+            }
+        }
+        0
+    }
+
+    /// Returns the stored key that a scan finds at `cursor`.
+    fn key_at(&self, cursor: u64) -> Option<&[u8]> {
+        if let Some(id) = cursor.checked_sub(FIRST_MERGED_CURSOR) {
+            return Some(&self.state.merged_key(u32::try_from(id).ok()?)?.key);
+        }
+        let entry = self.state.entry(u32::try_from(cursor).ok()?);
+        let key = Some(entry.key()).filter(|key| entry.is_live() && !is_stream_key(key))?;
+        self.state.merged_id(KeyTag::of(key), key).is_none().then_some(key)
+    }
+
+    /// Returns the position after the last applied write, for [`is_unchanged`](Self::is_unchanged).
+    pub fn position(&self) -> ReadPosition {
+        let cursor = Cursor { incarnation: self.context.identity.incarnation, lsn: self.state.next_lsn() };
+        ReadPosition::in_log(cursor, self.context.seeds.joined())
+    }
+
+    /// Returns whether it is certain that no write, seed or replayed dead letter has changed a key since `position`.
+    /// Expiry is not a change.
+    pub fn is_unchanged(&self, key: &[u8], position: &ReadPosition) -> bool {
+        let Some(since) = position.lsn_before(&self.position()) else { return false };
+        let place = self.locate(key);
+        let plain = place.plain.map(|slot| self.state.entry(slot));
+        // Without a plain value, a later write may have been reaped without a trace.
+        let is_known = plain.is_some_and(|plain| plain.is_live()) || self.state.remembers(since);
+        is_known
+            && !self.context.seeds.is_joining()
+            && !self.overlay.is_changed(place)
+            && plain.is_none_or(|plain| plain.lsn < since)
+            && place.merged_key(self.state).is_none_or(|merged| merged.lsn < since)
+    }
+}

@@ -1,0 +1,218 @@
+//! [`KeyParts`]: combines the plain value, totals, elements and deadlines of a key into the value that readers see.
+
+use std::borrow::Cow;
+
+use super::entry::Entry;
+use crate::id::Version;
+use crate::record::merged::{Deadline, NEVER, Number, Part, Sum, contributions};
+
+/// The type of a key's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ValueType {
+    /// Bytes, of which the last write wins.
+    Plain,
+    /// A number to which the increments of all sites add up.
+    Counter,
+    /// Distinct members.
+    Set,
+    /// Fields with values.
+    Map,
+    /// Distinct members, ordered by their scores.
+    SortedSet,
+    /// Items in the order in which they were pushed.
+    List,
+}
+
+impl ValueType {
+    /// Returns the name of the type in JSON and in messages.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "plain",
+            Self::Counter => "counter",
+            Self::Set => "set",
+            Self::Map => "map",
+            Self::SortedSet => "sorted_set",
+            Self::List => "list",
+        }
+    }
+
+    /// Returns whether values of this type have elements.
+    pub const fn is_collection(self) -> bool {
+        !matches!(self, Self::Plain | Self::Counter)
+    }
+
+    /// Returns the part of the hidden keys that hold a value of this type.
+    pub(crate) const fn part(self) -> Part {
+        match self {
+            Self::Plain | Self::Counter => Part::Own,
+            Self::Set => Part::Set,
+            Self::Map => Part::Map,
+            Self::SortedSet => Part::SortedSet,
+            Self::List => Part::List,
+        }
+    }
+
+    /// Returns the type whose contents are stored in `part`.
+    pub(crate) const fn of(part: Part) -> Self {
+        match part {
+            Part::Own => Self::Counter,
+            Part::Set => Self::Set,
+            Part::Map => Self::Map,
+            Part::SortedSet => Self::SortedSet,
+            Part::List => Self::List,
+        }
+    }
+}
+
+/// A description of a key that exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyInfo {
+    /// The type of the value.
+    pub value_type: ValueType,
+    /// The number of elements of a collection, and otherwise zero.
+    pub count: usize,
+    /// The time when the key expires, in milliseconds since 1970, or `None` if it never expires.
+    pub deadline_ms: Option<u64>,
+    /// The version of a plain value. For a merged value, the newest write to it that this site remembers, which does
+    /// not identify the value.
+    pub version: Version,
+}
+
+/// The plain value of a key, expired or not.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PlainValue<'a> {
+    pub(crate) value: &'a [u8],
+    pub(crate) version: Version,
+    /// The deadline that was written with the value.
+    pub(crate) deadline_ms: Option<u64>,
+}
+
+impl<'a> PlainValue<'a> {
+    pub(crate) fn of(entry: Entry<'a>) -> Option<Self> {
+        Some(Self { value: entry.value()?, version: entry.version, deadline_ms: entry.deadline_ms() })
+    }
+}
+
+/// Everything that is stored for one key. Each time is a deadline, where 0 means absent and [`NEVER`] means none.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeyParts<'a> {
+    pub(crate) plain: Option<PlainValue<'a>>,
+    /// The contributions in the key's own entry.
+    pub(crate) own: &'a [u8],
+    /// The number of live elements of each of [`Part::COLLECTIONS`].
+    pub(crate) counts: [usize; 4],
+    /// The deadline of the plain value, including extensions.
+    pub(crate) plain_until: u64,
+    /// The deadline of the totals and elements: the longest one that counts.
+    pub(crate) merged_until: u64,
+    /// Whether the own entry has any live contribution.
+    pub(crate) has_own: bool,
+    pub(crate) has_totals: bool,
+    /// Whether a live deadline names the version of the plain value.
+    pub(crate) is_extended: bool,
+    /// Whether a live deadline names no version.
+    pub(crate) has_unnamed_deadline: bool,
+    newest_total: Version,
+    newest_write: Version,
+}
+
+impl<'a> KeyParts<'a> {
+    /// `newest_write` is the greatest version in the key's hidden entries.
+    pub(crate) fn new(
+        plain: Option<PlainValue<'a>>,
+        own: &'a [u8],
+        counts: [usize; 4],
+        newest_write: Version,
+    ) -> Self {
+        let mut parts = Self {
+            plain,
+            own,
+            counts,
+            plain_until: plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER)),
+            merged_until: NEVER,
+            has_own: false,
+            has_totals: false,
+            is_extended: false,
+            has_unnamed_deadline: false,
+            newest_total: Version::default(),
+            newest_write,
+        };
+        let mut longest = None;
+        for live in contributions(own).live() {
+            parts.has_own = true;
+            match Deadline::of(&live) {
+                Some(Deadline { at_ms, extends: None }) => {
+                    parts.has_unnamed_deadline = true;
+                    longest = longest.max(Some(at_ms));
+                }
+                Some(Deadline { at_ms, extends }) if extends == plain.map(|plain| plain.version) => {
+                    parts.is_extended = true;
+                    parts.plain_until = parts.plain_until.max(at_ms);
+                    longest = longest.max(Some(at_ms));
+                }
+                // The deadline extends a value that has been replaced or deleted.
+                Some(_) => {}
+                None => {
+                    parts.has_totals = true;
+                    parts.newest_total = parts.newest_total.max(live.version());
+                }
+            }
+        }
+        Self { merged_until: longest.unwrap_or(NEVER), ..parts }
+    }
+
+    /// Returns the collections that have live elements, with their sizes. The first one is visible.
+    pub(crate) fn collections(&self) -> impl Iterator<Item = (Part, usize)> + use<> {
+        Part::COLLECTIONS.into_iter().zip(self.counts).filter(|(_, count)| *count > 0)
+    }
+
+    pub(crate) fn has_elements(&self) -> bool {
+        self.counts != [0; 4]
+    }
+
+    /// Returns the time from which nothing of the key is visible.
+    pub(crate) fn until(&self) -> u64 {
+        let has_contents = self.has_totals || self.has_elements();
+        self.plain_until.max(if has_contents { self.merged_until } else { 0 })
+    }
+
+    /// Returns the plain value unless it has expired at `now`.
+    pub(crate) fn plain_at(&self, now: u64) -> Option<PlainValue<'a>> {
+        self.plain.filter(|_| self.plain_until > now)
+    }
+
+    /// Returns whether concurrent writes have left values of several types.
+    pub(crate) fn is_mixed(&self) -> bool {
+        let is_start = |plain: PlainValue<'_>| self.has_totals && Number::parse(plain.value).is_some();
+        let has_plain = self.plain.is_some_and(|plain| !is_start(plain));
+        self.collections().count() + usize::from(self.has_totals) + usize::from(has_plain) > 1
+    }
+
+    /// Describes the value that is visible at `now`.
+    pub(crate) fn info(&self, now: u64) -> Option<KeyInfo> {
+        let plain = self.plain_at(now).map(|plain| plain.version);
+        let shows_merged = self.merged_until > now;
+        let (value_type, count, until, version) = match self.collections().next() {
+            Some((part, count)) if shows_merged => {
+                (ValueType::of(part), count, self.merged_until, self.newest_write)
+            }
+            _ if shows_merged && self.has_totals => {
+                (ValueType::Counter, 0, self.until(), self.newest_total.max(plain.unwrap_or_default()))
+            }
+            _ => (ValueType::Plain, 0, self.plain_until, plain?),
+        };
+        Some(KeyInfo { value_type, count, deadline_ms: (until != NEVER).then_some(until), version })
+    }
+
+    /// Returns the visible value as bytes: a counter as decimal text, and a collection as a summary in JSON.
+    pub(crate) fn text(&self, info: &KeyInfo, now: u64) -> Cow<'a, [u8]> {
+        let plain = self.plain_at(now).map_or(&[][..], |plain| plain.value);
+        let text = match info.value_type {
+            ValueType::Plain => return Cow::Borrowed(plain),
+            ValueType::Counter => Sum::of(Number::parse(plain), contributions(self.own)).number().to_string(),
+            collection => format!(r#"{{"type":"{}","count":{}}}"#, collection.name(), info.count),
+        };
+        Cow::Owned(text.into_bytes())
+    }
+}

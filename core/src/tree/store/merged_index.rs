@@ -1,0 +1,255 @@
+//! [`MergedIndex`]: finds the hidden entries of each key that has any, and counts them.
+//!
+//! The index follows every change of an entry, and is rebuilt when a snapshot is loaded. A state gets one with its first
+//! hidden entry.
+
+use super::deadlines::Deadlines;
+use super::element_order::ElementOrder;
+use super::entries::Entries;
+use super::entry::Entry;
+use super::key_parts::{KeyParts, PlainValue};
+use super::key_table::{KeyTable, KeyTag};
+use crate::id::{Lsn, Version};
+use crate::record::merged::{HiddenKey, NEVER, Part, contributions, sort_key};
+
+/// The memory that a key takes in the index, in addition to its bytes.
+const KEY_OVERHEAD: u64 = 160;
+/// The average memory that a live element takes in the index.
+const ELEMENT_OVERHEAD: u64 = 16;
+
+/// The number of contributions in a tree.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ContributionCounts {
+    /// The contributions that count towards a value.
+    pub live: u64,
+    /// The contributions that are removed, and kept so that older writes cannot restore them.
+    pub removed: u64,
+}
+
+/// The properties of a hidden entry that the index depends on. The default describes an entry that does not exist.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct EntryFacts {
+    exists: bool,
+    counts: ContributionCounts,
+    has_unknown_kind: bool,
+    /// Set for a live element.
+    sort_key: Option<u64>,
+}
+
+impl EntryFacts {
+    pub(super) fn of(hidden: &HiddenKey<'_>, entry: Entry<'_>, slot: u32) -> Self {
+        let mut facts = Self { exists: !entry.is_gone(), ..Self::default() };
+        let value = entry.value().unwrap_or_default();
+        for contribution in contributions(value) {
+            let is_live = contribution.is_live();
+            facts.counts.live += u64::from(is_live);
+            facts.counts.removed += u64::from(!is_live);
+            facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
+        }
+        let is_element = facts.counts.live > 0 && hidden.part != Part::Own;
+        Self { sort_key: is_element.then(|| sort_key(hidden.part, hidden.name, value, slot.into())), ..facts }
+    }
+}
+
+/// A key that has hidden entries.
+///
+/// After its last hidden entry is reaped, it stays for as long as the key has a plain value. A scan by slot finds a key
+/// either here or among the entries, and could miss one that moves back.
+#[derive(Debug, Default)]
+pub(crate) struct MergedKey {
+    pub(crate) key: Box<[u8]>,
+    /// The slot of the key's own entry.
+    pub(crate) own: Option<u32>,
+    /// The highest log position of a change to a hidden entry.
+    pub(crate) lsn: Lsn,
+    /// The greatest version of a hidden entry.
+    pub(crate) version: Version,
+    /// The number of entries with a live contribution that this version cannot read.
+    pub(crate) unknown: u32,
+    entries: u32,
+    /// The collections that have live elements.
+    collections: Vec<ElementOrder>,
+    /// The deadlines with which the key is in `replaced` and `actual` of the index.
+    counted: (u64, u64),
+    is_mixed: bool,
+}
+
+impl MergedKey {
+    pub(crate) fn order(&self, part: Part) -> Option<&ElementOrder> {
+        self.collections.iter().find(|order| order.part == part)
+    }
+
+    /// Returns the number of live elements of each of [`Part::COLLECTIONS`].
+    pub(crate) fn counts(&self) -> [usize; 4] {
+        Part::COLLECTIONS.map(|part| self.order(part).map_or(0, ElementOrder::len))
+    }
+
+    pub(super) fn parts<'a>(&self, entries: &'a Entries, plain: Option<u32>) -> KeyParts<'a> {
+        let plain = plain.and_then(|slot| PlainValue::of(entries.get(slot as usize)));
+        let own = self.own.and_then(|slot| entries.get(slot as usize).value());
+        KeyParts::new(plain, own.unwrap_or_default(), self.counts(), self.version)
+    }
+
+    /// Follows a change of an element's sort key. Returns whether its collection appeared or disappeared.
+    fn reorder(
+        &mut self,
+        entries: &Entries,
+        (part, slot): (Part, u32),
+        before: Option<u64>,
+        after: Option<u64>,
+    ) -> bool {
+        let known = self.collections.iter().position(|order| order.part == part);
+        let at = known.unwrap_or_else(|| {
+            self.collections.reserve_exact(1);
+            self.collections.push(ElementOrder::new(part));
+            self.collections.len() - 1
+        });
+        self.collections[at].update(entries, slot, before, after);
+        let is_empty = self.collections[at].len() == 0;
+        if is_empty {
+            self.collections.swap_remove(at);
+        }
+        known.is_none() || is_empty
+    }
+}
+
+/// Counts the keys that have not expired. A deadline of 0 stands for a key that does not exist.
+#[derive(Debug, Default)]
+struct ExpiringCount {
+    count: u64,
+    deadlines: Deadlines,
+}
+
+impl ExpiringCount {
+    fn replace(&mut self, before: u64, after: u64) {
+        if before == after {
+            return;
+        }
+        self.count = self.count + u64::from(after > 0) - u64::from(before > 0);
+        if (1..NEVER).contains(&before) {
+            self.deadlines.remove(before);
+        }
+        if (1..NEVER).contains(&after) {
+            self.deadlines.add(after);
+        }
+    }
+
+    fn at(&self, now: u64) -> u64 {
+        self.count - self.deadlines.passed(now)
+    }
+}
+
+/// The keys that have hidden entries, each under a number that never changes.
+#[derive(Debug, Default)]
+pub(super) struct MergedIndex {
+    table: KeyTable,
+    keys: Vec<Option<Box<MergedKey>>>,
+    vacant: Vec<u32>,
+    /// The plain values of these keys, as the totals of the state count them.
+    replaced: ExpiringCount,
+    /// The same keys as readers see them.
+    actual: ExpiringCount,
+    /// The keys that have become mixed since [`take_mixed`](Self::take_mixed) was called.
+    newly_mixed: Vec<u32>,
+    pub(super) contributions: ContributionCounts,
+    /// An estimate of the memory that the index occupies.
+    pub(super) bytes: u64,
+}
+
+impl MergedIndex {
+    pub(super) fn find(&self, tag: KeyTag, key: &[u8]) -> Option<u32> {
+        self.table.find(tag, |id| self.get(id).is_some_and(|merged| *merged.key == *key))
+    }
+
+    pub(super) fn get(&self, id: u32) -> Option<&MergedKey> {
+        self.keys.get(id as usize)?.as_deref()
+    }
+
+    /// Returns a bound for the numbers of the keys.
+    pub(super) fn id_limit(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Corrects a count of the live plain values for the keys in the index.
+    pub(super) fn corrected(&self, plain_keys: u64, now: u64) -> u64 {
+        plain_keys + self.actual.at(now) - self.replaced.at(now)
+    }
+
+    /// Returns how many keys have become mixed since the last call, and still are. A batch that replaces one type with
+    /// another may mix them between two of its records.
+    pub(super) fn take_mixed(&mut self) -> u64 {
+        let mut ids = std::mem::take(&mut self.newly_mixed);
+        ids.sort_unstable();
+        ids.dedup();
+        ids.into_iter().filter(|id| self.get(*id).is_some_and(|merged| merged.is_mixed)).count() as u64
+    }
+
+    /// Follows a change of the entry in `slot`. For a hidden entry, `before` describes its previous contents.
+    pub(super) fn follow(&mut self, entries: &Entries, table: &KeyTable, slot: u32, before: EntryFacts) {
+        let entry = entries.get(slot as usize);
+        let Some(hidden) = HiddenKey::parse(entry.key()) else {
+            let tag = KeyTag::of(entry.key());
+            if let Some(id) = self.find(tag, entry.key()) {
+                self.refresh(entries, Some(slot), (tag, id));
+            }
+            return;
+        };
+        let (tag, after) = (KeyTag::of(&hidden.key), EntryFacts::of(&hidden, entry, slot));
+        let id = self.find(tag, &hidden.key).unwrap_or_else(|| self.insert(tag, &hidden.key));
+        let counts = &mut self.contributions;
+        counts.live = counts.live + after.counts.live - before.counts.live;
+        counts.removed = counts.removed + after.counts.removed - before.counts.removed;
+        let overhead = |facts: EntryFacts| facts.sort_key.map_or(0, |_| ELEMENT_OVERHEAD);
+        self.bytes = self.bytes + overhead(after) - overhead(before);
+
+        let merged = self.keys[id as usize].as_mut().expect("the key was just found or inserted");
+        merged.entries = merged.entries + u32::from(after.exists) - u32::from(before.exists);
+        merged.unknown =
+            merged.unknown + u32::from(after.has_unknown_kind) - u32::from(before.has_unknown_kind);
+        (merged.lsn, merged.version) = (merged.lsn.max(entry.lsn), merged.version.max(entry.version));
+        let mut changes_key = merged.entries == 0;
+        if hidden.part == Part::Own {
+            (merged.own, changes_key) = (after.exists.then_some(slot), true);
+        } else if before.sort_key != after.sort_key {
+            changes_key |= merged.reorder(entries, (hidden.part, slot), before.sort_key, after.sort_key);
+        }
+        if changes_key {
+            let plain = table.find(tag, |slot| entries.key(slot as usize) == &hidden.key[..]);
+            self.refresh(entries, plain, (tag, id));
+        }
+    }
+
+    fn insert(&mut self, tag: KeyTag, key: &[u8]) -> u32 {
+        let id = self.vacant.pop().unwrap_or_else(|| {
+            self.keys.push(None);
+            u32::try_from(self.keys.len() - 1).expect("there are no more keys than slots")
+        });
+        self.keys[id as usize] = Some(Box::new(MergedKey { key: key.into(), ..MergedKey::default() }));
+        self.table.insert(tag, id);
+        self.bytes += KEY_OVERHEAD + key.len() as u64;
+        id
+    }
+
+    /// Counts a key again after its type or deadline may have changed, and removes it if nothing of it is left.
+    fn refresh(&mut self, entries: &Entries, plain: Option<u32>, (tag, id): (KeyTag, u32)) {
+        let merged = self.keys[id as usize].as_mut().expect("only keys of the index are refreshed");
+        let parts = merged.parts(entries, plain);
+        let counted = (parts.plain.map_or(0, |plain| plain.deadline_ms.unwrap_or(NEVER)), parts.until());
+        // Equal deadlines would cancel each other out.
+        let counted = if counted.0 == counted.1 { (0, 0) } else { counted };
+        let before = std::mem::replace(&mut merged.counted, counted);
+        self.replaced.replace(before.0, counted.0);
+        self.actual.replace(before.1, counted.1);
+        let was_mixed = std::mem::replace(&mut merged.is_mixed, parts.is_mixed());
+        if merged.is_mixed && !was_mixed {
+            self.newly_mixed.push(id);
+        }
+        if merged.entries == 0 && parts.plain.is_none() {
+            self.bytes -= KEY_OVERHEAD + merged.key.len() as u64;
+            self.keys[id as usize] = None;
+            self.table.remove(tag, id);
+            self.vacant.push(id);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! [`KeyChanges`]: the conditions and operations of a batch, validated and ready for a round.
+
+use bytes::Bytes;
+
+use super::batch::Batch;
+use super::conditions::{Condition, require_all};
+use crate::error::{Error, ErrorKind};
+use crate::limits::MAX_BATCH_OPERATIONS;
+use crate::record::Mutation;
+use crate::tree::merged::KeysRead;
+use crate::tree::{MergeAnswer, MergeOperation, Transaction, Tree};
+
+/// A merge operation of a batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::tree) struct BatchedMerge {
+    /// The number of the batch's puts and deletes that come before it.
+    pub(in crate::tree) after: usize,
+    pub(in crate::tree) key: Bytes,
+    pub(in crate::tree) operation: MergeOperation,
+}
+
+/// The part of a batch that concerns keys, as opposed to streams.
+pub(super) struct KeyChanges {
+    conditions: Vec<(Bytes, Condition)>,
+    mutations: Vec<Mutation>,
+    merges: Vec<BatchedMerge>,
+    /// The approximate size of the writes, and of the conditions.
+    pub(super) write_bytes: usize,
+    pub(super) condition_bytes: usize,
+}
+
+impl KeyChanges {
+    /// Validates everything of a batch that does not depend on stored data. Ignores its appends.
+    pub(super) fn of(tree: &Tree, batch: Batch) -> Result<Self, Error> {
+        let Batch { operations, conditions, merges, .. } = batch;
+        let mutations =
+            if operations.is_empty() { Vec::new() } else { tree.mutations(operations.into_iter())? };
+        let condition_bytes = tree.check_conditions(&conditions)?;
+        tree.check_write(&mutations)?;
+        if mutations.len() + merges.len() > MAX_BATCH_OPERATIONS {
+            let message = format!("a batch can have at most {MAX_BATCH_OPERATIONS} operations");
+            return Err(Error::new(ErrorKind::TooLarge, message));
+        }
+        // A delete passes the same checks of its key, and needs no memory.
+        merges.iter().try_for_each(|merge| tree.check_write(&[Mutation::delete(merge.key.clone())]))?;
+        let merge_bytes: usize = merges.iter().map(|merge| merge.key.len() + merge.operation.bytes()).sum();
+        let write_bytes = mutations.iter().map(Mutation::record_bytes).sum::<usize>() + merge_bytes;
+        Ok(Self { conditions, mutations, merges, write_bytes, condition_bytes })
+    }
+
+    pub(super) fn keys_read(&self) -> KeysRead {
+        KeysRead {
+            known: self.conditions.iter().map(|(key, _)| key.clone()).collect(),
+            any: !self.merges.is_empty(),
+        }
+    }
+
+    /// Checks the conditions and applies the operations in order. Returns the answers of the merge operations.
+    pub(super) fn decide(&self, transaction: &mut Transaction<'_>) -> Result<Vec<MergeAnswer>, Error> {
+        require_all(transaction, &self.conditions)?;
+        let (mut answers, mut written) = (Vec::with_capacity(self.merges.len()), 0);
+        for BatchedMerge { after, key, operation } in &self.merges {
+            self.mutations[written..*after]
+                .iter()
+                .try_for_each(|mutation| transaction.write_mutation(mutation))?;
+            answers.push(transaction.merge(key, operation)?);
+            written = *after;
+        }
+        self.mutations[written..].iter().try_for_each(|mutation| transaction.write_mutation(mutation))?;
+        Ok(answers)
+    }
+}
