@@ -20,6 +20,9 @@ mod overlay;
 mod pipeline;
 mod transaction;
 
+#[cfg(test)]
+mod tests;
+
 pub use collection::{Collection, Element, ElementRef};
 pub(super) use decider::RoundDecider;
 pub use element_writes::ListEnd;
