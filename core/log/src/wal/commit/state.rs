@@ -277,10 +277,9 @@ impl WriterState {
         self.next_sequence = self.next_sequence.next();
         self.next_lsn = group.next_lsn();
         let (attempt, since) = (self.attempts, Instant::now());
-        let group_sent = group.clone();
         self.flights.push(InFlight {
             attempt,
-            group,
+            group: group.clone(),
             ticket,
             writers,
             opened,
@@ -290,7 +289,7 @@ impl WriterState {
             took: Duration::ZERO,
             applying: false,
         });
-        group_sent
+        group
     }
 
     /// Whether the pending group is worth waiting with: others write as well, and have not come yet.
