@@ -273,8 +273,11 @@ fn take_entries(
         key: entry.key,
         value: entry.value,
         deadline_ms: (entry.deadline_ms > 0).then_some(entry.deadline_ms),
+        contributions: entry.contributions,
     });
-    answer.rows.extend(entries.inspect(|row| *bytes += row.key.len() + size_of::<ListedKey>()));
+    answer.rows.extend(
+        entries.inspect(|row| *bytes += row.key.len() + row.contributions.len() + size_of::<ListedKey>()),
+    );
     if *bytes > MOST_BYTES {
         return Err(violation("the response has too many entries"));
     }

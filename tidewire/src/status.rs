@@ -195,6 +195,9 @@ pub struct TreeStatus {
     /// The key prefixes that this site stores. Empty (omitted in JSON) if it stores all keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interest: Vec<String>,
+    /// The features that the tree uses and older versions do not support. The only one is `merge`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub features: Vec<String>,
     /// The number of live entries.
     pub entries: u64,
     /// For each origin, the HLC timestamp up to which its writes are applied here.

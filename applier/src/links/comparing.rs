@@ -196,9 +196,9 @@ fn entries(listing: &Listing) -> Vec<Frame> {
             hlc: row.version.hlc.get(),
             value: row.value,
             deadline_ms: row.deadline_ms.unwrap_or_default(),
-            ..wire::EntryVersion::default()
+            contributions: row.contributions.clone(),
         });
-        take(&mut next, row.key.len());
+        take(&mut next, row.key.len() + row.contributions.len());
     }
     let wire::RangeEntries { deleted, entries, .. } = next;
     // The list of dropped writes may be as large as a frame of entries, so they do not share one.

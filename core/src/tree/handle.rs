@@ -12,6 +12,7 @@ use super::lifecycle::reaping::{Graves, Reaper};
 use super::lifecycle::snapshot::Snapshots;
 use super::merged::MergeContext;
 use super::metrics::TreeGauges;
+use super::replication::features::Features;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
 use super::replication::seed::SeedBook;
@@ -78,6 +79,7 @@ pub(super) struct TreeInner {
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) seeds: Arc<SeedBook>,
     pub(super) runs: RunFile,
+    pub(super) features: Features,
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reports: Arc<ReportBoard>,

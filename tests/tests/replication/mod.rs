@@ -10,6 +10,7 @@ mod interest;
 mod interest_changes;
 mod left_out;
 mod membership;
+mod merged;
 mod new_sites;
 mod no_loops;
 mod older_log;

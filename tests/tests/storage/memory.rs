@@ -120,3 +120,27 @@ fn a_seed_that_does_not_fit_waits_and_shows_in_health() {
         MEASURED.take();
     });
 }
+
+#[test]
+fn a_full_site_applies_the_removal_of_elements() {
+    virtual_time(async {
+        let mut world = World::new(7, 2);
+        world.start(0).await;
+        let full = start_limited(&mut world).await;
+        let peer = world.sites[0].tree().expect("it runs");
+        peer.set_fields("map", [("a", vec![7; VALUE_BYTES]), ("b", vec![7; 10])]).await.expect("written");
+        world.demand_convergence(60 * SECOND).await;
+        world.isolate(1);
+        while full.put(format!("own{}", full.size().entries), vec![7; VALUE_BYTES]).await.is_ok() {}
+        peer.remove("map", ["b"]).await.expect("removed");
+        // The field has to wait although its entry exists, because its value may be of any size.
+        peer.set_fields("map", [("a", vec![8; VALUE_BYTES])]).await.expect("written");
+        write_values(&peer, 0..100).await;
+        world.network.heal_all();
+        sleep(60 * SECOND).await;
+        let fields = full.elements("map", None, 10).await.expect("readable");
+        assert_eq!(fields.iter().map(|field| field.value[0]).collect::<Vec<_>>(), [7]);
+        assert_eq!(world.sites[1].counter("tidewire_reseeds_total"), 0);
+        MEASURED.take();
+    });
+}

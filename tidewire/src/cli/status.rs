@@ -58,6 +58,15 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         writeln!(out)?;
         write!(out, "{}", stable_table(&status.trees))?;
     }
+    let merging = status.trees.iter().filter(|tree| tree.features.iter().any(|feature| feature == "merge"));
+    let merging: Vec<&str> = merging.map(|tree| tree.name.as_str()).collect();
+    if !merging.is_empty() {
+        writeln!(
+            out,
+            "\nTrees with merged values, which older peers cannot receive: {}",
+            merging.join(", ")
+        )?;
+    }
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;

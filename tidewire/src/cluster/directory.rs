@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tidewire_core::disk::{DirLock, Disk, OpenMode, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
@@ -11,8 +12,10 @@ use tidewire_core::meta::{MetaChange, MetaStore};
 
 use super::peers::first_catch_up::CATCHING_UP;
 
-/// The layout that this program writes.
+/// The layout of a new directory, which every release can open.
 const VERSION: &str = "1";
+/// The layout once a tree has gained a feature. It differs only in that older releases refuse it.
+const VERSION_WITH_FEATURES: &str = "2";
 /// The file that marks a directory into which a backup has not been restored completely.
 pub(super) const RESTORING: &str = "RESTORING";
 
@@ -21,8 +24,36 @@ pub(super) struct DataDirectory {
     pub(super) root: PathBuf,
     /// Whether the directory had no `VERSION` file, so that its contents are not known to belong together.
     fresh: bool,
+    pub(super) layout: Arc<Layout>,
     /// Held as long as the directory is used.
     _lock: DirLock,
+}
+
+/// The layout version of an open data directory.
+pub(super) struct Layout {
+    root: PathBuf,
+    allows_features: Mutex<bool>,
+}
+
+impl Layout {
+    pub(super) fn allows_features(&self) -> bool {
+        *self.allows_features.lock()
+    }
+
+    /// Durably raises the version, so that older releases refuse the directory. Blocks.
+    pub(super) fn allow_features(&self, disk: &dyn Disk) -> Result<(), Error> {
+        let mut allows_features = self.allows_features.lock();
+        if !*allows_features {
+            write_version(disk, &self.root, VERSION_WITH_FEATURES)?;
+            *allows_features = true;
+        }
+        Ok(())
+    }
+}
+
+fn write_version(disk: &dyn Disk, root: &Path, version: &str) -> Result<(), Error> {
+    write_atomically(disk, &root.join("VERSION"), format!("{version}\n").as_bytes())
+        .map_err(|error| io("VERSION cannot be written", root, error))
 }
 
 fn io(what: &str, path: &Path, error: std::io::Error) -> Error {
@@ -64,12 +95,15 @@ impl DataDirectory {
         }
         let path = root.join("VERSION");
         let fresh = !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
+        let mut allows_features = false;
         if !fresh {
             let found = read_whole(disk.as_ref(), &path)
                 .map_err(|error| io("VERSION cannot be read", root, error))?;
             check_version(root, &String::from_utf8_lossy(&found))?;
+            allows_features = found.trim_ascii() == VERSION_WITH_FEATURES.as_bytes();
         }
-        Ok(Self { root: root.to_owned(), fresh, _lock: lock })
+        let layout = Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features) });
+        Ok(Self { root: root.to_owned(), fresh, layout, _lock: lock })
     }
 
     /// Stores the site's id in the metadata, or checks it against the stored one.
@@ -127,8 +161,7 @@ impl DataDirectory {
         if !self.fresh {
             return Ok(());
         }
-        write_atomically(disk.as_ref(), &self.root.join("VERSION"), format!("{VERSION}\n").as_bytes())
-            .map_err(|error| io("VERSION cannot be written", &self.root, error))
+        write_version(disk.as_ref(), &self.root, VERSION)
     }
 
     /// The directory of a tree.
@@ -152,14 +185,14 @@ impl DataDirectory {
 
 fn check_version(root: &Path, found: &str) -> Result<(), Error> {
     let found = found.trim();
-    if found == VERSION {
+    if [VERSION, VERSION_WITH_FEATURES].contains(&found) {
         return Ok(());
     }
     let root = root.display();
     // Tidewire writes only numbers here, so anything else is damage.
     let (kind, said) = if found.parse::<u32>().is_ok() {
         let said = format!(
-            "data_dir {root} has layout {found}, but this program supports layout {VERSION}; \
+            "data_dir {root} has layout {found}, but this program supports layouts {VERSION} and {VERSION_WITH_FEATURES}; \
              use the version of Tidewire that wrote it"
         );
         (ErrorKind::Refused, said)

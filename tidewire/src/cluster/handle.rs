@@ -412,6 +412,7 @@ impl Cluster {
         })
         .await?;
         tree.record_start().await?;
+        self.load_features(&tree).await?;
         self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
         self.0.trees.insert(settings.name.clone(), tree.clone());
         self.hold_writes(&tree);

@@ -180,6 +180,7 @@ impl Cluster {
             source: self.0.source_of(tree.identity().tree.as_str()),
             partitions: tree.identity().partitions,
             interest: tree.interest().prefixes().iter().map(|prefix| lossy(prefix)).collect(),
+            features: tree.features().into_iter().map(str::to_owned).collect(),
             entries: size.entries,
             frontier: frontier
                 .iter()

@@ -25,6 +25,7 @@ use crate::tree::consumers::Consumers;
 use crate::tree::handle::{Tree, TreeInner};
 use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
+use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
@@ -188,6 +189,7 @@ impl Tree {
         };
         let recovered = recovery.run().await?;
         let tree = Self::assemble(config, recovered);
+        tree.restore_instance_floors();
         tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
         Ok(tree)
     }
@@ -242,6 +244,7 @@ impl Tree {
             seeds,
             merging,
             runs: RunFile::default(),
+            features: Features::new(),
             members: Mutex::default(),
             stable_at: Mutex::default(),
             reaper: Reaper::default(),

@@ -36,7 +36,7 @@ impl<'a> RoundDecider<'a> {
         context: &'a MergeContext,
         has_merge: bool,
     ) -> Self {
-        let (instance_floor, refusal) = (context.instance_floor(state), context.seeds.check_writable().err());
+        let (instance_floor, refusal) = (context.instances.floor(), context.seeds.check_writable().err());
         Self { state, overlay, context, has_merge, instance_floor, refusal }
     }
 
@@ -101,7 +101,7 @@ impl<'a> RoundDecider<'a> {
         if records + mutations.len() == 0 {
             return Ok(Ok(None));
         }
-        if let Some(refusal) = &self.refusal {
+        if let Some(refusal) = self.refusal.as_ref().filter(|_| !self.overlay.is_repetition) {
             return Ok(Err(refusal.clone()));
         }
         if !self.has_merge && self.overlay.records().any(|record| is_merged_key(record.key)) {

@@ -18,6 +18,7 @@ mod operation;
 mod order_delta;
 mod overlay;
 mod pipeline;
+mod repetition;
 mod transaction;
 
 #[cfg(test)]

@@ -127,6 +127,8 @@ pub(in crate::tree) struct Overlay {
     edited: (Vec<u8>, Vec<u8>),
     /// Whether a read has depended on a write that is not applied.
     pub(super) was_read: Cell<bool>,
+    /// Whether the current transaction repeats a write of a restored copy.
+    pub(super) is_repetition: bool,
 }
 
 impl Overlay {

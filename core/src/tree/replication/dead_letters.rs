@@ -4,10 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use super::contribution_pairs::unknown_versions;
 use crate::contract::{Parking, Progress};
 use crate::dead_letters::{Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, Lsn, PartitionId};
+use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Kind, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::store::State;
@@ -23,10 +25,18 @@ impl State {
     /// tombstone has been removed.
     pub(super) fn too_late(&self, letter: &Letter) -> Option<String> {
         let reaped = self.progress().reaped;
-        // If the key is in the state, its version decides.
-        let mut stale = letter.parsed().filter(|record| {
-            record.kind == Kind::Set && record.hlc <= reaped && self.find(record.key).is_none()
-        });
+        // If the key or the contribution is in the state, its version decides.
+        let is_unknown = |record: &RecordView<'_>| {
+            let entry = self.find(record.key);
+            if !is_merged_key(record.key) {
+                return entry.is_none();
+            }
+            let stored = entry.and_then(|entry| entry.value()).unwrap_or_default();
+            unknown_versions(stored, record.value).next().is_some()
+        };
+        let mut stale = letter
+            .parsed()
+            .filter(|record| record.kind == Kind::Set && record.hlc <= reaped && is_unknown(record));
         stale.next().map(|_| {
             "the dead letter is stale: tombstones of its age have been removed, so it might restore a deleted key. \
              It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has it, or write \
@@ -68,8 +78,8 @@ impl Tree {
                 "a record cannot be applied and is stored as a dead letter"
             );
         }
+        self.end_instances_removed_by(&letters);
         own.park(letters).await?;
-        self.0.merging.note_parking(self.0.clock.last());
         self.0.applied.write().set_parked(own.parked());
         Ok(())
     }
@@ -130,6 +140,11 @@ pub(super) fn check_letter(letter: &Letter, max_record_bytes: usize, partitions:
         record.check().map_err(|error| error.to_string())?;
         if record.partition != PartitionId::of(record.key, partitions) {
             return Err("the record's partition does not match its key".to_owned());
+        }
+        if is_merged_key(record.key)
+            && contributions(record.value).live().any(|live| live.site != letter.origin)
+        {
+            return Err("the record writes a contribution of another site".to_owned());
         }
         if record.payload_bytes() > max_record_bytes {
             return Err(over_the_limit(record.payload_bytes(), max_record_bytes));

@@ -5,10 +5,12 @@
 //! contains the newer one. It must leave the list before a newer tombstone is removed, because nothing records the
 //! delete after that.
 
+use super::contribution_pairs::has_newer_value;
 use super::dead_letters::check_letter;
 use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter};
 use crate::error::Error;
 use crate::id::{Dot, Hlc, Version};
+use crate::record::merged::{HiddenKey, Part, contributions, is_merged_key};
 use crate::record::{Interest, Kind};
 use crate::tree::handle::Tree;
 use crate::tree::store::State;
@@ -20,9 +22,23 @@ impl State {
             || self.range_tombstones().covering(key).is_some_and(|cut| cut.version > version)
     }
 
+    /// Returns whether a hidden entry is known to contain this write or a newer one of the same contribution.
+    ///
+    /// The list of dropped writes does not name the contribution. That is unambiguous only in sets and lists, where a
+    /// site has one per element. Elsewhere, a later write may belong to another total.
+    fn has_contribution_since(&self, key: &[u8], version: Version) -> bool {
+        let has_one =
+            HiddenKey::parse(key).is_some_and(|hidden| matches!(hidden.part, Part::Set | Part::List));
+        let stored = self.find(key).and_then(|entry| entry.value()).unwrap_or_default();
+        contributions(stored).any(|known| {
+            known.site == version.origin && (known.hlc == version.hlc || has_one && known.hlc > version.hlc)
+        })
+    }
+
     /// Returns whether the state has nothing that supersedes a dropped write.
     fn lacks(&self, dropped: Dropped<'_>) -> bool {
         match dropped {
+            Dropped::Write(version, key) if is_merged_key(key) => !self.has_contribution_since(key, version),
             Dropped::Write(version, key) => !self.has_since(key, version),
             Dropped::Until(_) => true,
         }
@@ -70,7 +86,13 @@ impl Tree {
         for record in letter.parsed() {
             let version = Version { hlc: record.hlc, origin: letter.origin };
             let stale = record.hlc <= state.progress().reaped;
-            if record.kind == Kind::Set && !stale && !state.has_since(record.key, version) {
+            let is_lacking = if is_merged_key(record.key) {
+                let stored = state.find(record.key).and_then(|entry| entry.value()).unwrap_or_default();
+                has_newer_value(stored, record.value)
+            } else {
+                !state.has_since(record.key, version)
+            };
+            if record.kind == Kind::Set && !stale && is_lacking {
                 given_up.insert(version, record.key);
             }
         }

@@ -13,6 +13,7 @@ use crate::causal::VersionVector;
 use crate::dead_letters::{Fate, Letter, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
+use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{BlockBuilder, Frame, FramedBlock, Group, Kind, RecordView};
 use crate::tree::handle::Tree;
 use crate::tree::store::{GroupOutcome, State, Superseded};
@@ -59,8 +60,10 @@ impl Tree {
         }
         // A tombstone or an expired value may be reaped before a closed reader returns. Only starting over tells that
         // reader about it.
-        let may_be_reaped =
-            letter.parsed().any(|record| record.kind != Kind::Set || record.deadline_ms.is_some());
+        let may_be_reaped = letter.parsed().any(|record| {
+            let removes = || contributions(record.value).any(|contribution| !contribution.is_live());
+            record.kind != Kind::Set || record.deadline_ms.is_some() || is_merged_key(record.key) && removes()
+        });
         let (records, origin) = (letter.parsed().count() as u64, letter.origin);
         self.replay_checked(letters, vec![letter], may_be_reaped).await?;
         tracing::info!(
@@ -101,6 +104,9 @@ impl Tree {
         checked: Vec<Letter>,
         restarts_readers: bool,
     ) -> Result<(), Error> {
+        if checked.iter().flat_map(Letter::parsed).any(|record| is_merged_key(record.key)) {
+            self.adopt_merge_feature().await?;
+        }
         let seeds = self.0.seeds.clone();
         self.0.tasks.blocking(move || seeds.count_replay(restarts_readers)).await??;
         letters.settle_all(&checked, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;

@@ -1,7 +1,10 @@
 //! The tree's side of replication: writes from peers, dead letters, seeds, and comparisons with other sites.
 
+mod contribution_pairs;
 mod dead_letters;
 mod dropped_letters;
+pub(super) mod features;
+pub(super) mod instances;
 mod interest;
 mod letter_replay;
 #[cfg(any(test, feature = "test-util"))]
@@ -15,10 +18,13 @@ pub(super) mod stability;
 pub(super) mod stable;
 mod stream_letters;
 pub(super) mod verify;
+mod watermark_checks;
 
 #[cfg(test)]
 mod interest_tests;
 #[cfg(test)]
 mod letter_replay_tests;
+#[cfg(test)]
+mod merged_tests;
 #[cfg(test)]
 mod relay_tests;

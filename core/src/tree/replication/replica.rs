@@ -1,13 +1,12 @@
 //! Implements [`ApplyTarget`] and [`LogView`] for [`Tree`], the two interfaces that replication uses.
 
-use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 
-use crate::causal::{OriginMarks, VersionVector, Watermark};
+use crate::causal::{OriginMarks, VersionVector};
 use crate::contract::{
     Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeIdentity,
 };
@@ -16,7 +15,8 @@ use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_KNOWN_CLUSTERS;
-use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup, RecordView};
+use crate::record::merged::is_merged_key;
+use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
 use crate::tree::handle::Tree;
 use crate::tree::{SeedReader, SeedWish, Staging};
@@ -136,6 +136,9 @@ impl ApplyTarget for Tree {
         {
             return Err(full);
         }
+        if !self.has_merge_feature() && blocks_of(&groups).any(|(block, _)| has_merged_record(block)) {
+            self.adopt_merge_feature().await?;
+        }
         let handed = self.0.writer.hand_over(groups, behind).await?;
         let chain = handed.chain();
         let answer = Box::pin(async move { handed.applied().await.map(|()| Applied { records }) });
@@ -182,6 +185,14 @@ impl LogView for Tree {
 
     fn meet(&self, peer: &ClusterId, knows_streams: bool) {
         Self::meet(self, peer, knows_streams);
+    }
+
+    fn note_merge_support(&self, peer: &ClusterId, is_supported: bool) {
+        self.0.features.note_peer(peer, is_supported);
+    }
+
+    fn requires_merge_support(&self) -> bool {
+        self.has_merge_feature()
     }
 
     fn hear_clock(&self, peer: &ClusterId, millis: u64) {
@@ -323,114 +334,6 @@ impl Tree {
             gone.max(self.0.seeds.floor(origin, partition).next) > next
         })
     }
-
-    /// Returns the marks of an origin, or `None` if none of its writes has been applied.
-    fn marks_of(&self, origin: OriginTag) -> Option<OriginMarks> {
-        self.0.applied.shown().claimed.watermarks.origin(origin).cloned()
-    }
-
-    async fn compare_marks(
-        &self,
-        origin: OriginTag,
-        held: Option<&OriginMarks>,
-    ) -> Result<Option<Located>, Error> {
-        let first = self.differences(origin, held).await?.into_iter().next();
-        Ok(first.map(|(partition, held, here)| Located::WentBack { partition, held, here }))
-    }
-
-    /// Compares a receiver's marks for an origin with the local history. Returns each partition that conflicts, with
-    /// the receiver's mark and the local mark. A receiver may be ahead for any origin except this site.
-    ///
-    /// A mark below the local one is only compared while the log has its record. For trimmed records, see
-    /// [`trimmed_conflicts`](Self::trimmed_conflicts).
-    pub(super) async fn differences(
-        &self,
-        origin: OriginTag,
-        held: Option<&OriginMarks>,
-    ) -> Result<Vec<(PartitionId, Watermark, Watermark)>, Error> {
-        let own = origin == self.0.identity.origin();
-        let here = if own { Some(self.own_marks()) } else { self.marks_of(origin) };
-        let Some((held, here)) = held.zip(here) else { return Ok(Vec::new()) };
-        let (mut differences, mut unsure) = (Vec::new(), Vec::new());
-        for (partition, theirs) in held.iter() {
-            let ours = here.get(partition);
-            // Rows of a seed are not in the log, so below the floor only the marks can be compared.
-            let floor = self.0.seeds.floor(origin, partition);
-            // An HLC of zero means unknown: the record was filtered out or is unreadable.
-            let same =
-                |mark: Watermark| theirs.next == mark.next && theirs.hlc != mark.hlc && mark.hlc != Hlc::ZERO;
-            let other = (same(ours) || same(floor)) && theirs.hlc != Hlc::ZERO;
-            if own && theirs.next > ours.next || other {
-                differences.push((partition, theirs, ours));
-            } else if theirs.next < ours.next && theirs.next > floor.next && theirs.hlc != Hlc::ZERO {
-                unsure.push((partition, theirs));
-            }
-        }
-        for (partition, theirs, hlc) in self.last_hlcs_below(origin, &here, unsure).await? {
-            if hlc != theirs.hlc {
-                differences.push((partition, theirs, Watermark { next: theirs.next, hlc }));
-            }
-        }
-        differences.sort_unstable_by_key(|(partition, ..)| *partition);
-        Ok(differences)
-    }
-
-    /// Finds the HLC of an origin's last record below each wanted mark, if the log still contains it, in one pass.
-    async fn last_hlcs_below(
-        &self,
-        origin: OriginTag,
-        here: &OriginMarks,
-        mut wanted: Vec<(PartitionId, Watermark)>,
-    ) -> Result<Vec<(PartitionId, Watermark, Hlc)>, Error> {
-        // Treat everything below the wanted records as covered, so that the index leads to their segment.
-        let mut below = OriginMarks::new(here.incarnation(), self.0.identity.partitions);
-        for (partition, tail) in here.iter() {
-            let mark = wanted.iter().find(|(of, _)| *of == partition);
-            let last = mark.map_or(tail.next, |(_, mark)| Offset::new(mark.next.get().saturating_sub(1)));
-            below.advance(partition, last, Hlc::ZERO);
-        }
-        let mut at = self.0.storage.first_uncovered(origin, Some(&below));
-        let end = self.0.applied.shown().next_lsn;
-        let mut found: BTreeMap<PartitionId, (Watermark, Hlc)> = BTreeMap::new();
-        while at < end && !wanted.is_empty() {
-            let groups = self.0.applied.log.read(at, self.0.limits.read_bytes).await?;
-            let blocks = groups.iter().flat_map(|group| group.blocks()).map(|framed| &framed.block);
-            for block in blocks.filter(|block| block.origin() == origin) {
-                wanted.retain(|(partition, mark)| {
-                    let Some(run) = block.run(*partition) else {
-                        return true;
-                    };
-                    let seeded = run.end() <= self.0.seeds.floor(origin, *partition).next;
-                    if let Some(hlc) = last_hlc_in(block, &run, mark.next).filter(|_| !seeded) {
-                        found.insert(*partition, (*mark, hlc));
-                    }
-                    run.end() < mark.next
-                });
-            }
-            match groups.last() {
-                Some(last) => at = last.next_lsn(),
-                None => break,
-            }
-        }
-        Ok(found.into_iter().map(|(partition, (mark, hlc))| (partition, mark, hlc)).collect())
-    }
-}
-
-/// Returns the HLC of the last record of a run below an offset, or `None` if the run begins later or that record was
-/// filtered out.
-fn last_hlc_in(block: &Block, run: &PartitionRun, below: Offset) -> Option<Hlc> {
-    if block.is_filtered() {
-        if below == run.end() && run.last != Hlc::ZERO {
-            return Some(run.last);
-        }
-        let mut records = block.records().flatten();
-        let at = |record: &RecordView<'_>| record.partition == run.partition && record.kind != Kind::Mark;
-        let last = records.find(|record| at(record) && record.offset.is_some_and(|own| own.next() == below));
-        return last.map(|record| record.hlc);
-    }
-    let count = usize::try_from(below.min(run.end()).since(run.first)).unwrap_or(usize::MAX);
-    let records = block.records().flatten().filter(|record| record.partition == run.partition);
-    records.take(count).last().map(|record| record.hlc)
 }
 
 fn blocks_of(groups: &[ReadyGroup]) -> impl Iterator<Item = &(Block, u16)> {
@@ -439,4 +342,8 @@ fn blocks_of(groups: &[ReadyGroup]) -> impl Iterator<Item = &(Block, u16)> {
 
 fn has((block, _): &(Block, u16), kind: Kind) -> bool {
     block.records().flatten().any(|record| record.kind == kind)
+}
+
+fn has_merged_record(block: &Block) -> bool {
+    block.records().flatten().any(|record| is_merged_key(record.key))
 }

@@ -297,9 +297,14 @@ impl Streams {
     }
 
     /// Returns whether all peers have confirmed that this is the newest copy. Always false without peers.
-    pub(super) fn has_met_all(&self) -> bool {
+    pub(in crate::tree) fn has_met_all(&self) -> bool {
         let (met, receivers) = (self.met.lock(), self.receivers.lock());
         !receivers.is_empty() && receivers.iter().all(|peer| met.contains_key(peer))
+    }
+
+    /// Returns the peers that the tree is replicated to.
+    pub(in crate::tree) fn receivers(&self) -> BTreeSet<ClusterId> {
+        self.receivers.lock().clone()
     }
 
     /// Returns whether the site is new and may not have received the existing streams and consumers yet.
@@ -335,6 +340,7 @@ impl Tree {
     #[doc(hidden)]
     pub fn declare_receivers(&self, receivers: BTreeSet<ClusterId>) {
         *self.0.streams.receivers.lock() = receivers;
+        self.confirm_instances();
     }
 
     /// Keeps streams and consumers from being created while `is_incomplete` returns true. Only the first call counts.
@@ -346,5 +352,6 @@ impl Tree {
     /// Records that a peer has no writes of this site that are missing here, and whether the peer supports streams.
     pub(in crate::tree) fn meet(&self, peer: &ClusterId, knows_streams: bool) {
         self.0.streams.met.lock().insert(peer.clone(), knows_streams);
+        self.confirm_instances();
     }
 }

@@ -4,6 +4,7 @@ mod api;
 mod consumer_homes;
 #[cfg(feature = "server")]
 mod dead_letters;
+mod features;
 pub(super) mod gauges;
 pub(super) mod gc;
 mod home_checks;

@@ -13,6 +13,7 @@ use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
 use tidewire_core::tree::{LogView, Tree};
 
+use super::features::features_key;
 use super::registry::{StoredTree, note_key, store};
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
@@ -120,8 +121,8 @@ impl Cluster {
         self.0.logs.remove(name).await?;
         let meta = self.0.meta.store();
         // Leases stay: their numbers are never given out again.
-        let mut gone =
-            vec![MetaChange::delete(format!("dropped/{name}")), MetaChange::delete(note_key(name))];
+        let keys = [format!("dropped/{name}"), features_key(name), note_key(name)];
+        let mut gone = Vec::from(keys.map(MetaChange::delete));
         for room in [
             "cursor",
             "seeded",

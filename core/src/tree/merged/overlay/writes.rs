@@ -27,6 +27,7 @@ impl Overlay {
     /// Starts a transaction. Earlier writes can no longer be undone.
     pub(in crate::tree::merged) fn begin(&mut self) -> Savepoint {
         self.undo.clear();
+        self.is_repetition = false;
         self.size = WriteSize::default();
         self.savepoint()
     }
@@ -116,6 +117,22 @@ impl Overlay {
         }
         self.edited = (value, record);
         (key_bytes, record_bytes)
+    }
+
+    /// Joins a record into a hidden entry. It must be the transaction's only write of that entry.
+    pub(in crate::tree::merged) fn write_record(
+        &mut self,
+        state: &State,
+        entry: usize,
+        version: Version,
+        record: &[u8],
+    ) {
+        let (key, mut joined) = (self.entries[entry].key.of(&self.key_bytes), Vec::new());
+        let record_bytes = RecordView::unplaced(key, Some(record), None).record_bytes();
+        join(self.contributions(state, entry), record, &mut joined);
+        let [value, record] =
+            [&joined[..], record].map(|bytes| Some(Span::append(&mut self.value_bytes, bytes)));
+        self.write(state, entry, Written { version, value, deadline_ms: None, record, record_bytes });
     }
 
     /// Deletes the plain values in a range. The caller writes one record for the whole range.

@@ -86,7 +86,9 @@ async fn an_old_instance_continues_only_after_all_peers_were_heard() {
     for (value, is_heard, instances) in [(1, false, 1), (2, false, 2), (3, true, 2)] {
         let tree = site.open(disk.clone()).await.expect("opens");
         if is_heard {
-            tree.note_all_peers_heard();
+            let peer = crate::id::ClusterId::new("b").expect("a name");
+            tree.declare_receivers([peer.clone()].into());
+            tree.meet(&peer, true);
         }
         assert_eq!(tree.increment("k", 1).await.expect("counted").value, value);
         assert_eq!(tree.contribution_counts().live, instances);

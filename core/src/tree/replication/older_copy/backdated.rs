@@ -7,9 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::causal::OriginMarks;
 use crate::error::Error;
-use crate::id::{Hlc, Lsn, Offset, PartitionId, Version};
+use crate::id::{Hlc, Lsn, Offset, OriginTag, PartitionId, Version};
+use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Block, Interest};
 use crate::tree::Tree;
+use crate::tree::store::Entry;
 
 /// The number of entries that are checked each time the state is locked.
 const ENTRIES_PER_STEP: usize = 4_096;
@@ -78,8 +80,10 @@ impl Tree {
                 state.walk(
                     |key| after.as_deref().is_some_and(|after| key <= after),
                     |entry| {
-                        let (Version { origin, hlc }, key) = (entry.version, entry.key());
-                        if origin == own && hlc <= closed && entry.is_live() && interest.contains(key) {
+                        let key = entry.key();
+                        if let Some(hlc) =
+                            newest_value_up_to(entry, own, closed).filter(|_| interest.contains(key))
+                        {
                             let partition = PartitionId::of(key, partitions);
                             if behind.get(&partition).is_some_and(|newest| hlc > *newest) {
                                 found.insert(partition);
@@ -97,6 +101,16 @@ impl Tree {
         });
         scan.await
     }
+}
+
+/// Returns the timestamp of the newest value or live contribution in an entry that `origin` wrote up to `closed`.
+fn newest_value_up_to(entry: Entry<'_>, origin: OriginTag, closed: Hlc) -> Option<Hlc> {
+    let within =
+        |version: Version| (version.origin == origin && version.hlc <= closed).then_some(version.hlc);
+    if !is_merged_key(entry.key()) {
+        return within(entry.version).filter(|_| entry.is_live());
+    }
+    contributions(entry.value()?).live().filter_map(|live| within(live.version())).max()
 }
 
 /// Returns the timestamp of the first record of a local block that `held` does not cover.

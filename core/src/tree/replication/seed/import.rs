@@ -24,12 +24,12 @@ use super::survey::SeedSummary;
 use crate::clock::HybridClock;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
-use crate::id::{Hlc, PartitionId};
+use crate::id::{Hlc, Lsn, PartitionId};
 use crate::record::merged::is_merged_key;
 use crate::tree::lifecycle::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
-use crate::tree::store::{NewEntry, RangeImage, State};
+use crate::tree::store::{EntryImage, NewEntry, RangeImage, State};
 use crate::tree::{Imported, Tree};
 
 /// The number of merged chunks to write before syncing and yielding.
@@ -56,6 +56,10 @@ impl Tree {
         let rules = Arc::new(self.rules(&theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
+        if theirs.has_merged_values {
+            self.adopt_merge_feature().await?;
+        }
+        self.0.merging.instances.await_seed(self.0.clock.last());
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {
             0
@@ -326,6 +330,7 @@ impl Tree {
         }
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
         self.finish_joining(theirs, rules.partitions);
+        self.0.merging.instances.seed_merged();
         self.0.consumers.wake_all();
         self.0.merging.watchers.wake_all();
         Ok(changed)
@@ -387,8 +392,12 @@ impl State {
     /// Merges one key of the seed into the state according to `rules`. Returns whether the key changed.
     fn take_pair(&mut self, rules: &MergeRules, pair: &JoinedKey) -> bool {
         if is_merged_key(&pair.key) {
-            let row = pair.row.as_ref().and_then(|row| Some((row.value.as_ref()?, row.lsn)));
-            return row.is_some_and(|(value, lsn)| self.join_entry(&pair.key, value, lsn));
+            let here = self.find(&pair.key).and_then(|entry| entry.value()).unwrap_or_default();
+            let Some((value, version)) = rules.resolve_entry(&pair.key, here, pair.values().1) else {
+                return false;
+            };
+            self.overwrite(&NewEntry::new(&pair.key, Some(&value), None, version, Lsn::ZERO));
+            return true;
         }
         let here =
             self.find(&pair.key).map(|entry| KeyStatus { version: entry.version, live: entry.is_live() });
@@ -405,23 +414,25 @@ impl State {
 }
 
 fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
-    if is_merged_key(&pair.key) {
-        return pair.write_contributions(writer);
-    }
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
-    let grave;
-    let (value, deadline_ms, version, lsn) =
-        match (rules.resolve(&pair.key, here.map(stand), row.map(stand)), here, row) {
-            (MergeChoice::Here, Some(image), _) | (MergeChoice::Row, _, Some(image)) => {
-                (image.value.as_deref(), image.deadline_ms, image.version, image.lsn)
+    let made;
+    let image = if is_merged_key(&pair.key) {
+        made = rules.resolve_image(pair);
+        made.as_ref()
+    } else {
+        match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
+            MergeChoice::Nothing => None,
+            MergeChoice::Here => here,
+            MergeChoice::Row => row,
+            MergeChoice::Grave(version, lsn) => {
+                made =
+                    Some(EntryImage { key: pair.key.clone(), value: None, version, lsn, deadline_ms: None });
+                made.as_ref()
             }
-            (MergeChoice::Grave(version, lsn), ..) => {
-                grave = None;
-                (grave, None, version, lsn)
-            }
-            _ => return,
-        };
-    writer.chunk().push(&EntryView { key: &pair.key, value, version, lsn, deadline_ms });
+        }
+    };
+    let Some(&EntryImage { ref value, version, lsn, deadline_ms, .. }) = image else { return };
+    writer.chunk().push(&EntryView { key: &pair.key, value: value.as_deref(), version, lsn, deadline_ms });
     writer.settle();
 }
 

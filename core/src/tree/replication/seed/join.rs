@@ -8,8 +8,7 @@ use bytes::Bytes;
 use super::rules::KeyStatus;
 use crate::id::Lsn;
 use crate::record::Interest;
-use crate::record::merged::join;
-use crate::tree::lifecycle::snapshot::{EntryView, SnapshotFault, SnapshotFile, SnapshotWriter};
+use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::EntryImage;
 use crate::tree::write::applied_state::AppliedState;
 
@@ -24,26 +23,6 @@ pub(super) struct JoinedKey {
     pub(super) key: Bytes,
     pub(super) here: Option<EntryImage>,
     pub(super) row: Option<EntryImage>,
-}
-
-impl JoinedKey {
-    /// Adds a hidden entry of a merged value to a snapshot, with the contributions of both sides.
-    pub(super) fn write_contributions(&self, writer: &mut SnapshotWriter) {
-        let [here, row] =
-            [&self.here, &self.row].map(|side| side.as_ref().and_then(|side| side.value.as_deref()));
-        let mut joined = Vec::new();
-        let version = join(here.unwrap_or_default(), row.unwrap_or_default(), &mut joined);
-        let unchanged = self.here.as_ref().filter(|_| here == Some(&joined[..]));
-        let lsn = unchanged.map_or(Lsn::ZERO, |here| here.lsn);
-        writer.chunk().push(&EntryView {
-            key: &self.key,
-            value: Some(&joined),
-            version,
-            lsn,
-            deadline_ms: None,
-        });
-        writer.settle();
-    }
 }
 
 /// An iterator in key order. It may or may not see concurrent local changes.

@@ -9,10 +9,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::contributions::needed_bytes;
 use super::join::{Join, JoinedKey, stand};
 use super::rules::{MergeChoice, MergeRules};
 use crate::error::Error;
 use crate::limits::MemoryBound;
+use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::{SnapshotFault, SnapshotFile};
 use crate::tree::store::EntryImage;
@@ -68,14 +70,18 @@ impl MemoryChange {
     /// Returns the effect of merging some keys. Tombstones are free, as they are for deletes from the log.
     pub(super) fn of(rules: &MergeRules, pairs: &[JoinedKey]) -> Self {
         let mut change = Self::default();
-        for JoinedKey { key, here, row } in pairs {
-            let (here, row) = (here.as_ref(), row.as_ref());
-            let after = match rules.resolve(key, here.map(stand), row.map(stand)) {
-                MergeChoice::Here => here,
-                MergeChoice::Row => row,
-                MergeChoice::Nothing | MergeChoice::Grave(..) => None,
+        for pair in pairs {
+            let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
+            let [before, after] = if is_merged_key(&pair.key) {
+                [here, rules.resolve_image(pair).as_ref()].map(needed_bytes)
+            } else {
+                let after = match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
+                    MergeChoice::Here => here,
+                    MergeChoice::Row => row,
+                    MergeChoice::Nothing | MergeChoice::Grave(..) => None,
+                };
+                [here, after].map(|entry| entry.map_or(0, EntryImage::live_bytes))
             };
-            let [before, after] = [here, after].map(|entry| entry.map_or(0, EntryImage::live_bytes));
             change.added += after.saturating_sub(before);
             change.freed += before.saturating_sub(after);
         }

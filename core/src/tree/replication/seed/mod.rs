@@ -9,6 +9,7 @@
 //! [`SeedBook`] stores the floors.
 
 mod book;
+mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod dropped;
@@ -19,6 +20,7 @@ mod join;
 mod lacking;
 mod late;
 mod memory;
+mod merged_rescue;
 mod record;
 mod rescue;
 mod rules;

@@ -8,7 +8,7 @@
 //!
 //! A repeated write has a new version, so it must not win against anything that was newer than the original.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -17,20 +17,46 @@ use futures::future::try_join_all;
 
 use super::import::LOOK;
 use super::join::{Join, JoinedKey, stand};
+use super::merged_rescue::{extension_of, repeating_record, to_repeat};
 use super::rules::{MergeChoice, MergeRules};
 use crate::causal::Watermark;
+use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorDetail};
-use crate::id::{Hlc, PartitionId};
+use crate::id::{Hlc, PartitionId, Version};
 use crate::limits::MAX_KEY_BYTES;
 use crate::record::Mutation;
-use crate::record::merged::is_merged_key;
+use crate::record::merged::{HiddenKey, Part, is_merged_key};
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotFile;
+use crate::tree::merged::Transaction;
 use crate::tree::store::{EntryImage, RangeImage, RangeTombstones};
 use crate::wal::Conditional;
 
 /// The number of writes that are repeated concurrently.
 const AT_ONCE: usize = 32;
+
+/// A write that is repeated unless a client has replaced it in the meantime.
+enum Repeat {
+    Plain(EntryImage),
+    /// A hidden key, and its contributions to repeat.
+    Contributions(Bytes, Vec<u8>),
+    /// The key of a recovered value, and its extended deadline.
+    Extension(Bytes, u64),
+}
+
+impl Repeat {
+    fn decide(&self, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        let now = transaction.version();
+        match self {
+            Self::Plain(entry) => transaction.repeat_plain(&entry.key, entry.version)?,
+            Self::Contributions(key, repeated) => {
+                transaction.repeat_contributions(key, &|current| repeating_record(repeated, current, now));
+            }
+            Self::Extension(key, at_ms) => transaction.repeat_extension(key, *at_ms)?,
+        }
+        Ok(())
+    }
+}
 
 impl Tree {
     /// Repeats the local writes up to `line` that the sender lacks, in the partitions that went back. Skips keys for
@@ -54,15 +80,30 @@ impl Tree {
             tokio::time::sleep(LOOK).await;
         }
         let mut join = Join::new(file, &self.interest());
+        // The old versions of the recovered values that expire. Their extensions follow later in the seed.
+        let mut expiring = BTreeMap::new();
         loop {
             let (mut keys, mut mutations, mut last) = (Vec::new(), Vec::new(), false);
             while keys.len() + mutations.len() < AT_ONCE && !last {
                 match join.next(&self.0.applied).map_err(|fault| self.unusable(&fault))? {
+                    Some(pair) if is_merged_key(&pair.key) => {
+                        let repeated = to_repeat(&pair, rules, line, repeats_recovered);
+                        keys.extend(
+                            repeated.map(|repeated| Repeat::Contributions(pair.key.clone(), repeated)),
+                        );
+                        keys.extend(recovered_extension(&pair, &mut expiring));
+                    }
                     Some(pair) => {
                         mutations.extend(ranges.pass(&pair));
                         match lost(&pair, rules, theirs, line) {
-                            Some(entry) => keys.push(entry.clone()),
-                            None if repeats_recovered => mutations.extend(recovered(&pair, rules)),
+                            Some(entry) => keys.push(Repeat::Plain(entry.clone())),
+                            None if repeats_recovered => {
+                                let write = recovered(&pair, rules);
+                                let expires = write.as_ref().is_some_and(|write| write.deadline_ms.is_some());
+                                expiring
+                                    .extend(pair.row.filter(|_| expires).map(|row| (row.key, row.version)));
+                                mutations.extend(write);
+                            }
                             None => {}
                         }
                     }
@@ -76,10 +117,23 @@ impl Tree {
             let appended =
                 mutations.iter().map(|mutation| self.0.writer.append(std::slice::from_ref(mutation)));
             rewritten += try_join_all(appended).await?.len() as u64;
-            let written = try_join_all(keys.into_iter().map(|entry| self.write_again(entry))).await?;
+            let written = try_join_all(keys.into_iter().map(|write| self.repeat(write))).await?;
             rewritten += written.into_iter().map(u64::from).sum::<u64>();
             if last {
                 return Ok(rewritten);
+            }
+        }
+    }
+
+    /// Makes one write again. Returns whether there was anything left to write.
+    async fn repeat(&self, write: Repeat) -> Result<bool, Error> {
+        match write {
+            Repeat::Plain(entry) if !self.has_merge_feature() || is_stream_key(&entry.key) => {
+                self.write_again(entry).await
+            }
+            write => {
+                let decided = self.transact(move |transaction| write.decide(transaction)).await?;
+                Ok(decided.version.is_some())
             }
         }
     }
@@ -197,7 +251,7 @@ fn lost<'a>(
 /// Returns a write with the same effect as the lost local write that the seed brings back for a key, if there is one.
 fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
     let (here, row) = (pair.here.as_ref(), pair.row.as_ref());
-    let was_live = here.is_some_and(|here| here.value.is_some()) && !is_merged_key(&pair.key);
+    let was_live = here.is_some_and(|here| here.value.is_some());
     let deletion = || was_live.then(|| Mutation::delete(pair.key.clone()));
     match rules.resolve(&pair.key, here.map(stand), row.map(stand)) {
         MergeChoice::Row => {
@@ -209,4 +263,11 @@ fn recovered(pair: &JoinedKey, rules: &MergeRules) -> Option<Mutation> {
         MergeChoice::Grave(..) => deletion(),
         MergeChoice::Here | MergeChoice::Nothing => None,
     }
+}
+
+/// Returns the write that extends a recovered value again, if `pair` is the own entry of one of the `expiring` keys.
+fn recovered_extension(pair: &JoinedKey, expiring: &mut BTreeMap<Bytes, Version>) -> Option<Repeat> {
+    let hidden = HiddenKey::parse(&pair.key).filter(|hidden| hidden.part == Part::Own)?;
+    let (key, version) = expiring.remove_entry(&hidden.key[..])?;
+    Some(Repeat::Extension(key, extension_of(pair.values().1, version)?))
 }

@@ -100,7 +100,7 @@ impl MergeRules {
     }
 
     /// Whether a side covers a version of a key.
-    fn covers(&self, side: &Progress, key: &[u8], version: Version) -> bool {
+    pub(super) fn covers(&self, side: &Progress, key: &[u8], version: Version) -> bool {
         if version.origin != self.own {
             return side.frontier.get(version.origin) >= version.hlc;
         }

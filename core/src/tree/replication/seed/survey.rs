@@ -11,10 +11,12 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
 use crate::record::FormatError;
+use crate::record::merged::{self, is_merged_key};
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotName,
 };
+use crate::tree::replication::contribution_pairs::unknown_versions;
 use crate::tree::store::{RangeImage, RangeTombstones};
 
 /// The maximum number of origins in a seed, far more than a tree may know. Entries store their origin in 16 bits.
@@ -29,6 +31,7 @@ pub(super) struct SeedSummary {
     /// The highest HLC of anything in it.
     pub(super) newest: Hlc,
     pub(super) rows: u64,
+    pub(super) has_merged_values: bool,
     /// The first stale row, and how many there are.
     late: Option<(Version, u64)>,
 }
@@ -53,10 +56,16 @@ impl Tree {
             let mut theirs = SeedSummary::of(&file.header, own, known);
             let may_lack_deletes = !has_reaped_deletes(&mine, &theirs.progress);
             let late = |row: &EntryView<'_>| {
-                may_lack_deletes
-                    && row.value.is_some()
-                    && comes_too_late(&mine, own, row.version)
-                    && applied.read().find(row.key).is_none()
+                let value = row.value.filter(|_| may_lack_deletes)?;
+                let is_stale = |version: &Version| comes_too_late(&mine, own, *version);
+                if !is_merged_key(row.key) {
+                    return Some(row.version)
+                        .filter(is_stale)
+                        .filter(|_| applied.read().find(row.key).is_none());
+                }
+                let state = applied.read();
+                let here = state.find(row.key).and_then(|entry| entry.value()).unwrap_or_default();
+                unknown_versions(here, value).find(is_stale)
             };
             theirs.read_through(&file, own, late)?;
             Ok::<_, SnapshotFault>((Arc::new(file), theirs))
@@ -139,16 +148,34 @@ impl SeedSummary {
             cuts,
             newest: header.clock,
             rows: 0,
+            has_merged_values: false,
             late: None,
         }
     }
 
-    /// Checks every row, and notes the newest record of every origin and the stale rows.
+    /// Checks a row of a merged value, and notes the writes that it contains.
+    fn read_contributions(&mut self, row: &EntryView<'_>) -> Result<(), FormatError> {
+        let Some(value) = row.value.filter(|_| row.deadline_ms.is_none()) else {
+            return Err(FormatError::Field("a row of a merged value is a tombstone or has a deadline"));
+        };
+        merged::check(row.key, value, row.version.hlc)?;
+        self.has_merged_values = true;
+        for contribution in merged::contributions(value) {
+            let removal = contribution.removal.map(|removal| removal.by);
+            for version in removal.into_iter().chain([contribution.version()]) {
+                self.observed.raise(version.origin, version.hlc);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks every row, and notes the newest record of every origin and the stale rows. `stale_write` returns a write
+    /// in a row that is stale.
     fn read_through(
         &mut self,
         file: &SnapshotFile,
         own: OriginTag,
-        is_late: impl Fn(&EntryView<'_>) -> bool,
+        stale_write: impl Fn(&EntryView<'_>) -> Option<Version>,
     ) -> Result<(), SnapshotFault> {
         let mut last: Option<Vec<u8>> = None;
         for index in 0..file.chunks() {
@@ -160,6 +187,9 @@ impl SeedSummary {
                     }
                     last = Some(entry.key.to_vec());
                     self.observed.raise(entry.version.origin, entry.version.hlc);
+                    if is_merged_key(entry.key) {
+                        self.read_contributions(&entry)?;
+                    }
                     if self.observed.len() > MOST_ORIGINS {
                         return Err(
                             FormatError::Field("the seed has more origins than a tree can have").into()
@@ -167,8 +197,8 @@ impl SeedSummary {
                     }
                     self.newest = self.newest.max(entry.version.hlc);
                     self.rows += 1;
-                    if is_late(&entry) {
-                        self.late.get_or_insert((entry.version, 0)).1 += 1;
+                    if let Some(version) = stale_write(&entry) {
+                        self.late.get_or_insert((version, 0)).1 += 1;
                     }
                 }
                 Ok(())

@@ -7,10 +7,12 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::Xxh3;
 
+use super::contributions::hashed;
 use super::sums::SumTerms;
 use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::id::{Hlc, Version};
+use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::store::{Entry, ReapGuard};
 
@@ -47,6 +49,8 @@ pub struct ListedKey {
     pub value: Option<u64>,
     /// The expiry time in milliseconds since the Unix epoch, if there is one.
     pub deadline_ms: Option<u64>,
+    /// For an entry of a merged value, its encoded contributions with hashes in place of their values. Otherwise empty.
+    pub contributions: Bytes,
 }
 
 impl ListedKey {
@@ -63,7 +67,16 @@ impl ListedKey {
             version: entry.version,
             value: entry.value().map(hash),
             deadline_ms,
+            contributions: entry
+                .value()
+                .filter(|_| is_merged_key(entry.key()))
+                .map(hashed)
+                .unwrap_or_default(),
         }
+    }
+
+    fn bytes(&self) -> usize {
+        self.key.len() + self.contributions.len() + ROW_BYTES
     }
 }
 
@@ -117,13 +130,14 @@ impl Collected {
         if !self.wanted[range as usize] || !self.terms.interest.contains(entry.key()) {
             return;
         }
-        self.bytes += entry.key().len() + ROW_BYTES;
-        self.rows.entry(range).or_default().push(ListedKey::of(entry));
+        let row = ListedKey::of(entry);
+        self.bytes += row.bytes();
+        self.rows.entry(range).or_default().push(row);
         while self.bytes > LIST_BYTES && self.rows.len() > 1 {
             let Some((last, rows)) = self.rows.pop_last() else { return };
             // Drop this range and all later ones, including those that have no entries yet.
             self.wanted[last as usize..].fill(false);
-            self.bytes -= rows.iter().map(|row| row.key.len() + ROW_BYTES).sum::<usize>();
+            self.bytes -= rows.iter().map(ListedKey::bytes).sum::<usize>();
         }
     }
 }

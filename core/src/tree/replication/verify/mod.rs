@@ -8,6 +8,7 @@
 //! The sites therefore need no common point in time, and a broken link causes no false differences. `pace` limits the
 //! cost of comparisons.
 
+mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod damage;
 mod difference;

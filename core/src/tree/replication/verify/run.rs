@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::Instant;
 
+use super::contributions::{self, Mismatch, reported_key};
 use super::difference::{Difference, Shown, Side, Verdict, judge};
 use super::listing::{ListedKey, Listing, Reach};
 use super::ranges::{KeyRanges, RangeSum};
@@ -16,6 +17,7 @@ use crate::causal::VersionVector;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Lsn, Version};
+use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::store::{RangeDeletion, RangeTombstones};
 use crate::tree::streams::{Append, Appended};
@@ -79,7 +81,7 @@ pub trait Replica: Send + Sync {
 /// A key in which two sites differ, or that could not be compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyDifference {
-    /// The key.
+    /// The key. For an element of a collection, it is followed by the byte `0x1F` and the name of the element.
     pub key: Bytes,
     /// How the key differs, or `None` if the newer write is still being replicated.
     pub difference: Option<Difference>,
@@ -150,7 +152,10 @@ impl Tree {
     #[doc(hidden)]
     pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
         let at_ms = self.0.clock.shown_millis();
-        let ranges = KeyRanges::for_keys(self.0.applied.read().live(at_ms));
+        let ranges = {
+            let state = self.0.applied.read();
+            KeyRanges::for_keys(state.live(at_ms) + state.contribution_counts().live)
+        };
         let asked = SumTerms { ranges, at_ms, interest: self.interest() };
         let theirs = other.range_sums(&asked).await?;
         let Some(common) = asked.interest.common(&theirs.interest) else {
@@ -250,13 +255,27 @@ impl<'l> Shows<'l> {
         }
     }
 
-    fn side(&self, key: &[u8], shown: Option<Shown>, newest: Option<Version>) -> Side<'_> {
+    /// Compares a key with the other site's. Returns `None` if there is nothing to compare.
+    fn mismatch(&self, other: &Self, key: &[u8], times: (u64, u64)) -> Option<Mismatch> {
+        if is_merged_key(key) {
+            let [here, there] = [self, other]
+                .map(|site| site.rows.get(key).map(|row| &row.contributions[..]).unwrap_or_default());
+            let sides = |missing| [self.side(key, None, missing), other.side(key, None, missing)];
+            return contributions::compare(here, there, sides);
+        }
+        let shown = [self.shown(key, times), other.shown(key, times)];
+        let missing = shown.iter().flatten().map(|shown| shown.version).max()?;
+        let verdict = judge(&self.side(key, shown[0], missing), &other.side(key, shown[1], missing));
+        Some(Mismatch { verdict, missing, shown })
+    }
+
+    fn side(&self, key: &[u8], shown: Option<Shown>, newest: Version) -> Side<'_> {
         Side {
             shown,
             frontier: &self.reach.frontier,
             claimed: &self.reach.claimed,
             reaped: self.reach.reaped,
-            dropped: newest.is_some_and(|newest| self.dropped.contains(newest, key)),
+            dropped: self.dropped.contains(newest, key),
         }
     }
 }
@@ -300,13 +319,14 @@ impl Run {
                 self.waiting.extend(before.map(|before| (key, before)));
                 continue;
             }
-            let (our, their) = (ours.shown(&key, times), theirs.shown(&key, times));
-            let version = |shown: Option<Shown>| shown.map(|shown| shown.version);
-            let newest = version(our).max(version(their));
-            let verdict = judge(&ours.side(&key, our, newest), &theirs.side(&key, their, newest));
+            let Some(Mismatch { verdict, missing, shown: [our, their] }) =
+                ours.mismatch(&theirs, &key, times)
+            else {
+                continue;
+            };
             let seen = |shown: Option<Shown>| shown.map(|shown| (shown.version, shown.value.is_some()));
             let found = |difference| KeyDifference {
-                key: key.clone(),
+                key: reported_key(&key),
                 difference,
                 here: seen(our),
                 there: seen(their),
@@ -315,10 +335,16 @@ impl Run {
                 Verdict::Equal => {}
                 Verdict::Found(difference) => self.result.differences.push(found(Some(difference))),
                 Verdict::OnItsWay => {
-                    let first = before.map(|(first, _)| first).or(newest);
+                    let first = before.map_or(missing, |(first, _)| first);
                     // Both sites have that write or a later one.
-                    let arrived = version(our).min(version(their)) >= first;
-                    if let Some(first) = first.filter(|_| !arrived) {
+                    let arrived = if is_merged_key(&key) {
+                        let has_first =
+                            |listing: &&Listing| listing.reach.frontier.get(first.origin) >= first.hlc;
+                        missing != first && [here, there].iter().all(has_first)
+                    } else {
+                        [our, their].iter().all(|shown| shown.is_some_and(|shown| shown.version >= first))
+                    };
+                    if !arrived {
                         let found = found(None);
                         self.waiting.insert(key, (first, found));
                         waits.insert(range);
@@ -338,6 +364,7 @@ impl Run {
         self.result.left_out = (unknown * self.result.keys).div_ceil(ranges.count() as u64).max(unknown);
         self.result.differences.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         self.result.on_their_way = self.waiting.into_values().map(|(_, found)| found).collect();
+        self.result.on_their_way.sort_by(|one, other| one.key.cmp(&other.key));
         self.result
     }
 }

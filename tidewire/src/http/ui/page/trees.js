@@ -69,6 +69,7 @@ function details(status, history, tree, redraw) {
     el('dl', null,
       fact('Partitions', tree.partitions),
       tree.interest?.length ? fact('Stores only keys starting with', tree.interest.join(', ')) : null,
+      tree.features?.length ? fact('Features that peers must support', tree.features.join(', ')) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
     stability(status, tree),
