@@ -127,7 +127,7 @@ pub(in crate::tree) struct Overlay {
     edited: (Vec<u8>, Vec<u8>),
     /// Whether a read has depended on a write that is not applied.
     pub(super) was_read: Cell<bool>,
-    /// Whether the current transaction repeats a write of a restored copy.
+    /// Whether the current transaction only repeats an earlier write.
     pub(super) is_repetition: bool,
 }
 

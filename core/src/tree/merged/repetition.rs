@@ -1,7 +1,7 @@
-//! The writes with which a restored copy repeats its earlier ones under a new version.
+//! Repeats earlier writes under a new version, for peers that lack them: mainly those of a restored copy.
 //!
 //! They write exactly one entry, without the removals that a client's write implies. They are accepted while clients'
-//! writes are refused and while memory is full, because the seed that needs them cannot complete otherwise.
+//! writes are refused and while memory is full, because the sites cannot converge without them.
 
 use super::edit::Removes;
 use super::error::OperationError;

@@ -139,9 +139,17 @@ impl ApplyTarget for Tree {
         if !self.has_merge_feature() && blocks_of(&groups).any(|(block, _)| has_merged_record(block)) {
             self.adopt_merge_feature().await?;
         }
+        let late = self.late_removals(&groups).map(|removals| (self.clone(), removals));
         let handed = self.0.writer.hand_over(groups, behind).await?;
         let chain = handed.chain();
-        let answer = Box::pin(async move { handed.applied().await.map(|()| Applied { records }) });
+        let answer = Box::pin(async move {
+            handed.applied().await?;
+            if let Some((tree, removals)) = late {
+                // Boxed, so that the future of every other group stays small.
+                Box::pin(tree.repeat_late_removals(removals)).await;
+            }
+            Ok::<_, Error>(Applied { records })
+        });
         Ok(Applying { answer, chain })
     }
 

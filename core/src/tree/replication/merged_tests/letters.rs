@@ -1,4 +1,6 @@
-//! Dead letters of merged values can be replayed, dropped or become stale without changing what is counted.
+//! Records of merged values that arrive late or become dead letters do not change what is counted.
+
+use std::time::Duration;
 
 use super::{Node, assert_same, exchange, three_nodes};
 use crate::dead_letters::{Fate, Letter, Stretch};
@@ -115,4 +117,21 @@ async fn a_seed_does_not_remove_a_contribution_that_its_sender_has_parked_or_dro
     assert_eq!((b.text("n"), c.text("n")), ("1".into(), "6".into()));
     seed(&b.tree, &a.tree).await.expect("seeded");
     assert_same(&[&b, &c]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sealed_site_that_continued_a_reaped_total_repeats_the_removal_when_it_returns() {
+    let [a, b, c] = three_nodes().await;
+    b.increment("n", 5).await;
+    exchange(&[&a, &b, &c]).await;
+    let sealed = [&b, &c].map(|node| node.tree.identity().cluster.clone()).into();
+    a.tree.declare_members(Members { sealed, ..Members::default() });
+    a.tree.delete("n").await.expect("deleted");
+    assert_eq!(a.reap().await, 0);
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    b.increment("n", 2).await;
+    a.tree.declare_members(Members::default());
+    exchange(&[&a, &b, &c]).await;
+    assert_eq!([&a, &b, &c].map(|node| node.text("n")), ["2"; 3]);
+    assert_same(&[&a, &b, &c]);
 }

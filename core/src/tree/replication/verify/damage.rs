@@ -1,6 +1,7 @@
 //! Test helpers that damage the in-memory state of a running tree without affecting its log or its peers.
 
 use crate::id::{Hlc, Version};
+use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
 use crate::tree::store::{Entry, NewEntry};
 
@@ -9,7 +10,9 @@ impl Tree {
     pub fn flip_value(&self, key: &[u8]) -> bool {
         self.damage(key, |entry| {
             let mut value = entry.value().filter(|value| !value.is_empty())?.to_vec();
-            value[0] ^= 1;
+            // The contributions of a merged value begin with a header.
+            let at = if is_merged_key(key) { value.len() - 1 } else { 0 };
+            value[at] ^= 1;
             Some((value, entry.version))
         })
     }
