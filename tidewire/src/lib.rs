@@ -109,4 +109,5 @@ pub use tidewire_core::tree::{
     ListEnd, MergeAnswer, MergeOperation, OperationError, Pipeline, Submitted, Transaction, ValueType,
 };
 pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
+pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
 pub use tokio_util::sync::CancellationToken;

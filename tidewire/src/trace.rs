@@ -27,7 +27,8 @@ pub struct KeyTrace {
     pub sinks: Vec<DeliveryTrace>,
     /// The tree's named readers on this site.
     pub readers: Vec<DeliveryTrace>,
-    /// Newer writes of the key that have arrived here but are not applied, oldest first.
+    /// Newer writes of the key that have arrived here but are not applied, oldest first. For a merged value, older
+    /// writes are included, because they count too.
     pub waiting: Vec<WaitingWrite>,
     /// Whether `waiting` is complete. It has at most the newest 100 writes, and only dead letters if the site is too
     /// busy to search its queues.
@@ -69,7 +70,10 @@ pub struct TracedWrite {
     pub dot: Option<String>,
     /// Whether the write came with a seed or a replayed dead letter, and so has no record in this site's log.
     pub seeded: bool,
-    /// The size of the value in bytes, for a `set`.
+    /// The type of a merged value, such as `counter` or `set`. The write is then the newest one to any part of it.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub value_type: Option<String>,
+    /// The size of the value in bytes, for a `set` of anything but a collection.
     pub value_bytes: Option<u64>,
     /// When the value expires. Like everywhere in the API, this time is a string.
     pub deadline_ms: Option<String>,

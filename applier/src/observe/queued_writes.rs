@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidewire_core::id::{Hlc, OriginTag, Version};
 use tidewire_core::record::{Kind, RecordView};
-use tidewire_core::tree::ReadyGroup;
+use tidewire_core::tree::{ReadyGroup, visible_kind};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -58,7 +58,7 @@ impl Applier {
                 .flat_map(|(block, skip)| block.records().flatten().skip(usize::from(*skip)));
             writes.extend(records.filter(affects).map(|record| QueuedWrite {
                 version: Version { hlc: record.hlc, origin: group.origin },
-                kind: record.kind,
+                kind: visible_kind(&record),
                 waited: since.elapsed(),
                 waits_for,
             }));

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
+use serde_json::value::RawValue;
 use tidewire_core::error::SinkError;
 use tidewire_core::id::TreeName;
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{BatchPart, Change, ChangeView};
+use tidewire_core::tree::{BatchPart, Change, ChangeView, ValueType};
 
 use super::contract::Format;
 use super::message::Message;
@@ -60,12 +61,22 @@ struct ChangeJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     end_key_base64: Option<String>,
     op: &'static str,
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    value_type: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    element: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    element_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     deadline_ms: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    collection_deadline_ms: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    by: Option<&'a RawValue>,
     version: &'a str,
     hlc_ms: u64,
     origin: &'a str,
@@ -108,7 +119,10 @@ pub fn write_change_at(
         Kind::Mark => return,
     };
     let origin = view.origin_name(change.version.origin);
-    let (key, key_base64) = text_or_base64(&change.key);
+    let merged = change.merged.as_deref();
+    let (key, key_base64) = text_or_base64(merged.map_or(&change.key, |merged| &merged.key));
+    let (element, element_base64) =
+        merged.and_then(|merged| merged.element.as_deref()).map_or((None, None), text_or_base64);
     let (end_key, end_key_base64) = change.end_key.as_deref().map_or((None, None), text_or_base64);
     let (value, value_base64) = if has_value { text_or_base64(&change.value) } else { (None, None) };
     let version = format!("{}@{origin}", change.version.hlc);
@@ -120,9 +134,19 @@ pub fn write_change_at(
         end_key,
         end_key_base64,
         op,
+        value_type: merged
+            .map(|merged| merged.value_type)
+            .filter(|of| *of != ValueType::Plain)
+            .map(ValueType::name),
+        element,
+        element_base64,
         value,
         value_base64,
         deadline_ms: change.deadline_ms.map(|deadline| deadline.to_string()),
+        collection_deadline_ms: merged
+            .and_then(|merged| merged.collection_deadline_ms)
+            .map(|at| at.to_string()),
+        by: merged.and_then(|merged| serde_json::from_str(merged.increment.as_deref()?).ok()),
         version: &version,
         hlc_ms: change.version.hlc.millis(),
         origin: &origin,

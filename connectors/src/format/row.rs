@@ -12,7 +12,7 @@ use std::io::Write as _;
 use serde_json::value::RawValue;
 use tidewire_core::error::{SinkError, SinkErrorKind};
 use tidewire_core::record::Kind;
-use tidewire_core::tree::Change;
+use tidewire_core::tree::{Change, ValueType};
 
 use super::json::text_or_base64;
 use super::schema::field;
@@ -90,8 +90,10 @@ impl RowWriter {
     }
 
     fn write_columns(&self, into: &mut Vec<u8>, change: &Change) -> Result<(), SinkError> {
+        // The member of a set has no value.
+        let is_member = change.merged.as_ref().is_some_and(|merged| merged.value_type == ValueType::Set);
         let object: BTreeMap<String, &RawValue> = match change.kind {
-            Kind::Set => serde_json::from_slice(&change.value).map_err(|_| {
+            Kind::Set if !is_member => serde_json::from_slice(&change.value).map_err(|_| {
                 refused("its value is not a JSON object, which the columns setting requires".to_owned())
             })?,
             _ => BTreeMap::new(),

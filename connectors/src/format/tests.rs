@@ -16,7 +16,9 @@ use tidewire_core::id::{
     ClusterId, Dot, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName, Version,
 };
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{BatchPart, Change, ChangeView, Consistency, MergeMode, TreeIdentity};
+use tidewire_core::tree::{
+    BatchPart, Change, ChangeView, Consistency, MergeMode, MergedChange, TreeIdentity, ValueType,
+};
 
 use super::{ColumnType, Encoder, FormatName, FormatSettings, HeaderName, Message};
 
@@ -68,6 +70,7 @@ fn change(kind: Kind, key: &'static [u8], value: &'static [u8]) -> Change {
         lsn,
         cursor: Cursor { incarnation, lsn: lsn.next() },
         part: None,
+        merged: None,
     }
 }
 
@@ -89,6 +92,40 @@ fn changes() -> Vec<Change> {
         change(Kind::Mark, b"", b""),
         change(Kind::Set, b"order-18", ROW),
     ]
+}
+
+#[test]
+fn json_names_the_element_and_the_other_formats_use_the_joined_key() {
+    let mut merged = MergedChange::new(ValueType::Map, "cart".into(), Some("apples".into()));
+    (merged.increment, merged.collection_deadline_ms) = (Some("-2".to_owned()), Some(9));
+    let field = Change { merged: Some(Box::new(merged)), ..change(Kind::Set, b"cart\x1fapples", b"3") };
+    let merged = MergedChange::new(ValueType::Set, "tags".into(), Some(Bytes::from_static(b"\xff")));
+    let member = Change { merged: Some(Box::new(merged)), ..change(Kind::Set, b"tags\x1f\xff", b"") };
+    for (settings, change, expected) in [
+        (
+            FormatSettings::new(FormatName::Json),
+            &field,
+            r#""key":"cart","op":"set","type":"map","element":"apples","value":"3","collection_deadline_ms":"9","by":-2,"#,
+        ),
+        (
+            FormatSettings::new(FormatName::Json),
+            &member,
+            r#""type":"set","element_base64":"/w==","value":"","#,
+        ),
+        (FormatSettings::new(FormatName::Value), &field, "\t3\t"),
+        (FormatSettings::new(FormatName::Flat), &field, r#"{"key":"cart\u001fapples","value":"3","#),
+        (
+            FormatSettings::new(FormatName::Debezium),
+            &field,
+            r#""after":{"key":"cart\u001fapples","value":"3"}"#,
+        ),
+        (with_columns(FormatName::Flat), &member, r#""status":null,"total":null"#),
+    ] {
+        let mut encoder = Encoder::new(&settings, &identity(), Arc::new(View));
+        let line = lines(&mut encoder, std::slice::from_ref(change));
+        assert!(line.contains(expected), "{line} lacks {expected}");
+        assert!(line.starts_with("cart\x1fapples\t") || line.starts_with(r"tags\x1f\xff"), "{line}");
+    }
 }
 
 /// One with bytes that are no text, which columns cannot show.

@@ -21,14 +21,14 @@ mod write;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
-pub use crate::contract::RestoredTree;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
     SeedReader, SeedWish, Staging, Standing, Start,
 };
-pub use crate::contract::{BatchPart, Change, ChangeView};
+pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, TreeIdentity};
+#[doc(hidden)]
+pub use crate::contract::{RestoredTree, visible_kind};
 pub use consumers::{
     Claimed, Consumer, ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Effects,
     Handling, Lease, Outcome, SkippedItem, Source,
@@ -70,7 +70,7 @@ pub use streams::{
     StreamPosition, StreamProducer, StreamReader, StreamStart,
 };
 #[doc(hidden)]
-pub use transfer::{ExportedRecord, StreamExport};
+pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport};
 pub use write::batch::{Batch, Committed};
 pub use write::conditions::Condition;
 pub use write::observer::{ObservedWrite, Observer, Observing};

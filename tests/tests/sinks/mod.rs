@@ -6,6 +6,7 @@ mod effective;
 mod exactly_once;
 mod handover;
 mod leases;
+mod merged_values;
 mod owners;
 mod readers;
 mod resend;

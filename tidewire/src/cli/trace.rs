@@ -72,6 +72,7 @@ fn write_lines(write: &TracedWrite) -> String {
         ("version", Some(write.version.clone())),
         ("written", Some(written)),
         ("dot", Some(dot.to_owned())),
+        ("type", write.value_type.clone()),
         ("size", write.value_bytes.map(bytes_for_people)),
         ("expiry", write.deadline_ms.as_ref().and_then(|deadline| deadline.parse().ok()).map(utc)),
     ];

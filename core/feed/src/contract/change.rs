@@ -5,10 +5,12 @@
 
 use bytes::Bytes;
 
+use super::merged::MergedChange;
 use super::stream_keys::is_stream_key;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
 use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, Version};
 use crate::limits::MAX_PARTITIONS;
+use crate::record::merged::is_merged_key;
 use crate::record::{FramedBlock, Kind};
 
 /// A write or delete that took effect on this site.
@@ -40,7 +42,8 @@ use crate::record::{FramedBlock, Kind};
 pub struct Change {
     /// The effect on the key.
     pub kind: Kind,
-    /// The key, or the first key of a deleted range.
+    /// The key, or the first key of a deleted range. For an element of a collection, the
+    /// [joined key](MergedChange::joined_key).
     pub key: Bytes,
     /// The exclusive end of a deleted range.
     pub end_key: Option<Bytes>,
@@ -58,6 +61,9 @@ pub struct Change {
     pub cursor: Cursor,
     /// The change's place in its atomic batch, or `None` for a single write or a snapshot row.
     pub part: Option<BatchPart>,
+    /// Set for a change to a counter, a collection or an extended deadline. A sink that ignores it treats each element
+    /// as an ordinary key.
+    pub merged: Option<Box<MergedChange>>,
 }
 
 /// The place of a change in an atomic batch. All changes of the batch have the same version.
@@ -76,6 +82,7 @@ pub trait ChangeView: Send + Sync + 'static {
     /// Returns the changes of `batch` at or after `from`, in log order, or the batch's snapshot rows as changes.
     ///
     /// Skips records outside the batch's range, writes that lost a conflict, maintenance records and stream records.
+    /// A range delete is followed by snapshot rows for the merged values in its range that survived it.
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change>;
 
     /// Returns the keys that the range delete `change` removed on this site and that have not been set since.
@@ -109,13 +116,13 @@ pub trait ChangeView: Send + Sync + 'static {
     /// Returns a page of the current rows in `keys`, in key order, including deleted keys.
     ///
     /// Skips keys that were changed at or after the log position `below`. If `keys` is a single key that the tree does
-    /// not know, it is returned as deleted.
+    /// not know, it is returned as deleted. A single key includes its elements.
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         let _ = (keys, below);
         StateRows::default()
     }
 
-    /// Returns whether the tree has a value or a tombstone for `key`.
+    /// Returns whether the tree has a value or a tombstone for `key`, which may be the joined key of an element.
     fn knows(&self, key: &[u8]) -> bool {
         let _ = key;
         true
@@ -139,17 +146,44 @@ pub fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
         lsn: batch.end().lsn,
         cursor: batch.end(),
         part: None,
+        merged: None,
     });
     into.extend(changes);
 }
 
 /// Appends the changes of a block to `into`. `effective` returns whether the record at a position took effect.
+/// Skips the records of merged values.
 pub fn decode_block(
     framed: &FramedBlock,
     incarnation: Incarnation,
     batch: &Batch,
     from: Lsn,
     effective: impl Fn(Lsn) -> bool,
+    into: &mut Vec<Change>,
+) {
+    decode_records(framed, incarnation, batch, from, |lsn, key| !is_stream_key(key) && effective(lsn), into);
+}
+
+/// Like [`decode_block`], but includes the records of merged values as they are stored. The caller must replace their
+/// keys and values.
+pub fn decode_block_with_merged(
+    framed: &FramedBlock,
+    incarnation: Incarnation,
+    batch: &Batch,
+    from: Lsn,
+    effective: impl Fn(Lsn) -> bool,
+    into: &mut Vec<Change>,
+) {
+    let is_wanted = |lsn, key: &[u8]| (!is_stream_key(key) || is_merged_key(key)) && effective(lsn);
+    decode_records(framed, incarnation, batch, from, is_wanted, into);
+}
+
+fn decode_records(
+    framed: &FramedBlock,
+    incarnation: Incarnation,
+    batch: &Batch,
+    from: Lsn,
+    is_wanted: impl Fn(Lsn, &[u8]) -> bool,
     into: &mut Vec<Change>,
 ) {
     let block = &framed.block;
@@ -171,11 +205,7 @@ pub fn decode_block(
         }
         let version = Version { hlc: record.hlc, origin: block.origin() };
         let is_inside = (from..end).contains(&lsn);
-        if (is_inside || record.in_batch)
-            && record.kind != Kind::Mark
-            && !is_stream_key(record.key)
-            && effective(lsn)
-        {
+        if (is_inside || record.in_batch) && record.kind != Kind::Mark && is_wanted(lsn, record.key) {
             let part = record.in_batch.then(|| atomic.count(version, into));
             if !is_inside {
                 lsn = lsn.next();
@@ -193,6 +223,7 @@ pub fn decode_block(
                 lsn,
                 cursor: Cursor { lsn: lsn.next(), ..batch.end() },
                 part,
+                merged: None,
             });
         }
         lsn = lsn.next();

@@ -7,20 +7,26 @@
 mod change;
 mod identity;
 mod log_view;
+mod merged;
 mod restored_tree;
 mod seeding;
 mod start;
 #[doc(hidden)]
 pub mod stream_keys;
 mod target;
+mod value_type;
 
 pub use change::{BatchPart, Change, ChangeView};
 #[doc(hidden)]
-pub use change::{decode_block, decode_rows};
+pub use change::{decode_block, decode_block_with_merged, decode_rows};
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
+pub use merged::{ELEMENT_SEPARATOR, MergedChange};
+#[doc(hidden)]
+pub use merged::{item_name, visible_kind};
 #[doc(hidden)]
 pub use restored_tree::RestoredTree;
 pub use seeding::{Imported, SEED_PIECE_BYTES, SeedReader, SeedWish, Staging};
 pub use start::Start;
 pub use target::{Applied, ApplyTarget, Applying, Parking, Progress};
+pub use value_type::ValueType;

@@ -57,6 +57,19 @@ impl KeyRange {
         !self.is_above(key) && self.before.as_ref().is_none_or(|before| key < before)
     }
 
+    /// Returns the lowest key of the range.
+    #[doc(hidden)]
+    pub fn start(&self) -> &[u8] {
+        &self.from
+    }
+
+    /// Returns whether the range extends as far as an element of `key` with the key `joined`. A range that ends directly
+    /// after `key` includes all of its elements.
+    #[doc(hidden)]
+    pub fn reaches(&self, key: &[u8], joined: &[u8]) -> bool {
+        self.before.as_deref().is_none_or(|before| joined < before || before.strip_suffix(&[0]) == Some(key))
+    }
+
     /// Returns whether the range starts after `key`.
     pub fn is_above(&self, key: &[u8]) -> bool {
         key < self.from

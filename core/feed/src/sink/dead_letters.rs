@@ -6,6 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::dead_letter::DeadLetter;
+use crate::contract::ELEMENT_SEPARATOR;
 use crate::dead_letters::LetterStore;
 use crate::error::Error;
 use crate::feed::{Batch, Cursor};
@@ -98,7 +99,7 @@ impl DeadLetters {
             let letter = DeadLetter::decode(at, &value).ok_or_else(|| self.store.damaged(&name))?;
             let has_key = match &letter.end_key {
                 Some(end) => letter.key[..] <= *key && *key < end[..],
-                None => letter.key[..] == *key,
+                None => matches!(letter.key.strip_prefix(key), Some([] | [ELEMENT_SEPARATOR, ..])),
             };
             if has_key {
                 return Ok(Some(letter));

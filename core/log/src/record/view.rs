@@ -128,9 +128,12 @@ impl RecordView<'_> {
         }
     }
 
-    /// Returns whether the record has this key, or deletes a range that contains it.
+    /// Returns whether the record has this key, belongs to its merged value, or deletes a range that contains it.
     pub fn affects(&self, key: &[u8]) -> bool {
-        self.end_key.map_or(self.key == key, |end| self.key <= key && key < end)
+        match self.end_key {
+            Some(end) => self.key <= key && key < end,
+            None => self.key == key || merged::visible_key(self.key)[..] == *key,
+        }
     }
 
     /// Validates the record as part of `block`, in a tree with `partitions` partitions.

@@ -16,11 +16,12 @@ use futures::Stream;
 
 use super::position::{ReadPosition, RowsLeft, WhichRows};
 use crate::causal::VersionVector;
-use crate::contract::{Change, ChangeView, Start, decode_block, decode_rows};
+use crate::contract::{Change, ChangeView, Start, decode_block_with_merged, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
 use crate::id::{Lsn, OriginTag, SeedNumber, Version};
 use crate::record::Kind;
+use crate::record::merged::is_merged_key;
 use crate::tree::handle::Tree;
 use crate::tree::store::ReapGuard;
 
@@ -139,6 +140,26 @@ impl Tree {
         }
     }
 
+    /// Gives the changes to merged values their joined keys and current values.
+    fn present_merged(&self, changes: Vec<Change>) -> Vec<Change> {
+        let has_merged_values = self.0.applied.read().has_merged_values();
+        // The log can have records of merged values that were all reaped before the tree was opened.
+        if !has_merged_values && !changes.iter().any(|change| is_merged_key(&change.key)) {
+            return changes;
+        }
+        if changes.iter().any(|change| change.end_key.is_some()) {
+            self.0.applied.settle();
+        }
+        let now = self.0.clock.shown_millis();
+        let (mut presented, mut rest) = (Vec::with_capacity(changes.len()), changes.into_iter());
+        while rest.len() > 0 {
+            let mut some: Vec<Change> = rest.by_ref().take(ROWS_AT_ONCE).collect();
+            self.0.applied.read().present(&mut some, now);
+            presented.append(&mut some);
+        }
+        presented
+    }
+
     /// Returns the position of a reader that has received everything below `lsn`.
     pub(crate) fn position_at(&self, lsn: Lsn) -> ReadPosition {
         ReadPosition { cursor: self.cursor_at(lsn), seed: self.0.seeds.joined(), rows: None }
@@ -186,14 +207,15 @@ impl Tree {
             WhichRows::Since(lsn) => lsn..place.lsn.max(logged),
             WhichRows::All | WhichRows::AllAndNoOther => Lsn::ZERO..place.lsn.max(logged),
         };
-        let state = self.0.applied.read();
+        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
         if reached.seed < self.0.seeds.joined() {
             // A replayed value may be newer than records that are still to come, so it follows them.
             within.start = within.start.max(logged);
         }
-        let found = state.rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES));
+        let found = state.joined_rows(within, &behind(after.as_deref()), (ROWS_AT_ONCE, ROWS_BYTES), now);
         let mut changes = Vec::with_capacity(found.rows.len());
         decode_rows(&Batch::of_rows(found.rows, place), &mut changes);
+        state.present(&mut changes, now);
         if left.which == WhichRows::AllAndNoOther {
             // No reaped entry is newer than this version.
             let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
@@ -208,8 +230,10 @@ impl Tree {
                 lsn: place.lsn,
                 cursor: place,
                 part: None,
+                merged: None,
             };
-            changes.extend(state.gaps(after.as_deref(), found.after.as_deref()).into_iter().map(gap));
+            let gaps = state.joined_gaps(after.as_deref(), found.after.as_deref(), ROWS_AT_ONCE);
+            changes.extend(gaps.into_iter().map(gap));
             changes.sort_by(|a, b| a.key.cmp(&b.key));
         }
         // A cursor has no room for the key of a row.
@@ -323,9 +347,9 @@ impl ChangeView for Tree {
             let incarnation = known_log.incarnation_of(origin).unwrap_or(known_log.incarnation);
             let state = self.0.applied.read();
             let effective = |lsn| !state.superseded_records().contains(lsn);
-            decode_block(framed, incarnation, batch, from, effective, &mut changes);
+            decode_block_with_merged(framed, incarnation, batch, from, effective, &mut changes);
         }
-        changes
+        self.present_merged(changes)
     }
 
     fn removed(&self, change: &Change, after: Option<&[u8]>, limit: usize) -> Vec<Bytes> {
@@ -337,7 +361,8 @@ impl ChangeView for Tree {
     fn is_forgotten(&self, change: &Change) -> bool {
         let state = self.0.applied.read();
         let reaped = state.progress().reaped;
-        change.version.hlc <= reaped
+        change.merged.is_none()
+            && change.version.hlc <= reaped
             && state.find(&change.key).is_none_or(|entry| !entry.is_live() && entry.version.hlc <= reaped)
     }
 
@@ -347,25 +372,30 @@ impl ChangeView for Tree {
 
     fn rows(&self, below: Lsn, after: Option<&[u8]>) -> StateRows {
         self.0.applied.settle();
-        self.0.applied.read().rows(Lsn::ZERO..below, &behind(after), (ROWS_AT_ONCE, ROWS_BYTES))
+        let now = self.0.clock.shown_millis();
+        self.0.applied.read().joined_rows(Lsn::ZERO..below, &behind(after), (ROWS_AT_ONCE, ROWS_BYTES), now)
     }
 
     fn rows_of(&self, keys: &KeyRange, below: Lsn) -> StateRows {
         self.0.applied.settle();
-        let state = self.0.applied.read();
-        let mut found = state.rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES));
-        let forgotten = |key: &&Bytes| state.interest().contains(key) && state.find(key).is_none();
+        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
+        let mut found = state.joined_rows(Lsn::ZERO..below, keys, (ROWS_AT_ONCE, ROWS_BYTES), now);
+        let forgotten = |key: &&Bytes| {
+            state.interest().contains(key)
+                && state.entries_of(key).is_empty()
+                && !state.parts(key).has_elements()
+        };
         if let Some(key) = keys.only().filter(forgotten) {
             // No reaped entry is newer than this version.
             let version = Version { hlc: state.progress().reaped, origin: self.0.identity.origin() };
-            found.rows.push(StateRow { key: key.clone(), value: None, deadline_ms: None, version });
+            found.rows.insert(0, StateRow { key: key.clone(), value: None, deadline_ms: None, version });
         }
         found
     }
 
     fn knows(&self, key: &[u8]) -> bool {
         self.0.applied.settle();
-        self.0.applied.read().find(key).is_some()
+        !self.0.applied.read().entries_of(key).is_empty()
     }
 
     fn origin_name(&self, origin: OriginTag) -> String {

@@ -7,6 +7,7 @@ use crate::feed::{Cursor, FeedError, FeedOptions, FilteredBatch};
 use crate::id::{Dot, Lsn, Offset, OriginTag, PartitionId, Version};
 use crate::latest::Follower;
 use crate::record::Kind;
+use crate::record::merged::is_merged_key;
 use crate::tree::handle::Tree;
 use crate::wal::{LogIdentity, LogSelector, PartitionExtent, Selected, Selection};
 
@@ -51,14 +52,16 @@ impl Tree {
     /// Decodes a filtered batch into changes. Omits writes that had already lost to a higher version when they arrived.
     pub fn decode_filtered(&self, batch: &FilteredBatch) -> Vec<Change> {
         let (selection, known_log) = (batch.selection(), self.0.known.get());
-        let state = self.0.applied.read();
+        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
         let won = |record: &Selected<'_>| {
             record.record.kind != Kind::Mark
-                && !is_stream_key(record.record.key)
+                && (!is_stream_key(record.record.key) || is_merged_key(record.record.key))
                 && !state.superseded_records().contains(record.lsn)
         };
         let change = |record: Selected<'_>| change_of(&known_log, selection, &record, batch.end());
-        selection.iter().filter(won).map(change).collect()
+        let mut changes = selection.iter().filter(won).map(change).collect();
+        state.present(&mut changes, now);
+        changes
     }
 
     /// Returns the extent of an origin's partition in the retained log: its first offset, its next offset, and its size
@@ -175,5 +178,6 @@ fn change_of(known_log: &LogIdentity, selection: &Selection, selected: &Selected
         lsn: selected.lsn,
         cursor: Cursor { lsn: selected.lsn.next(), ..end },
         part: None,
+        merged: None,
     }
 }

@@ -2,12 +2,14 @@
 
 use super::position::{ReadPosition, WhichRows};
 use crate::contract::stream_keys::is_stream_key;
-use crate::contract::{Change, decode_block};
+use crate::contract::{Change, ValueType, decode_block_with_merged};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{Dot, Lsn, ReaderName, SeedNumber, Version};
 use crate::record::Kind;
+use crate::record::merged::visible_key;
 use crate::tree::handle::Tree;
+use crate::tree::store::KeyTag;
 
 /// The write or delete that determines the current state of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +28,11 @@ pub struct LastWrite {
     pub lsn: Option<Lsn>,
     /// The identity of the write, while the log contains its record.
     pub dot: Option<Dot>,
+    /// Whether the key has or had a merged value. The other fields then describe its newest write and its whole value,
+    /// and `lsn` is the position of the last write that arrived.
+    pub is_merged: bool,
+    /// The type of the value, expired or not. `None` for a delete.
+    pub value_type: Option<ValueType>,
 }
 
 impl Tree {
@@ -38,11 +45,12 @@ impl Tree {
         if is_stream_key(key) {
             return Err(Error::new(ErrorKind::Invalid, "this key is reserved for streams and consumers"));
         }
-        let Some((write, lsn)) = self.last_write_in_state(key) else { return Ok(None) };
+        let found = self.last_merged_write(key).or_else(|| self.last_write_in_state(key));
+        let Some((write, lsn)) = found else { return Ok(None) };
         let record = self.record_at(lsn).await?.filter(|record| self.is_source(record, key, &write));
         let is_logged = record.is_some() || lsn > Lsn::ZERO || self.0.seeds.joined() == SeedNumber::ZERO;
         Ok(Some(LastWrite {
-            kind: record.as_ref().map_or(write.kind, |record| record.kind),
+            kind: record.as_ref().filter(|_| !write.is_merged).map_or(write.kind, |record| record.kind),
             lsn: is_logged.then_some(lsn),
             dot: record.and_then(|record| record.dot),
             ..write
@@ -57,12 +65,37 @@ impl Tree {
         let without_effect = self.0.applied.read().superseded_records().within(lsn..lsn.next());
         let has_key = match &record.end_key {
             Some(end) => record.key[..] <= *key && *key < end[..],
-            None => record.key[..] == *key,
+            None => visible_key(&record.key)[..] == *key,
         };
         has_key
             && record.version == write.version
-            && (record.kind == Kind::Set) == (write.kind == Kind::Set)
+            && (write.is_merged || (record.kind == Kind::Set) == (write.kind == Kind::Set))
             && (lsn > Lsn::ZERO || !without_effect.contains(lsn))
+    }
+
+    fn last_merged_write(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
+        let (now, state) = (self.0.clock.shown_millis(), self.0.applied.read());
+        let merged = state.merged_key(state.merged_id(KeyTag::of(key), key)?)?;
+        let (version, lsn) = state.find(key).map_or((merged.version, merged.lsn), |plain| {
+            (merged.version.max(plain.version), merged.lsn.max(plain.lsn))
+        });
+        let parts = state.parts(key);
+        let visible = parts.info(now);
+        // At time 0, nothing has expired.
+        let (info, at) = if visible.is_some() { (visible, now) } else { (parts.info(0), 0) };
+        let sized = info.filter(|info| !info.value_type.is_collection());
+        let write = LastWrite {
+            version,
+            kind: if info.is_some() { Kind::Set } else { Kind::Delete },
+            value_bytes: sized.map(|info| parts.text(&info, at).len()),
+            deadline_ms: info.and_then(|info| info.deadline_ms),
+            is_expired: info.is_some() && visible.is_none(),
+            lsn: None,
+            dot: None,
+            is_merged: true,
+            value_type: info.map(|info| info.value_type),
+        };
+        Some((write, lsn))
     }
 
     fn last_write_in_state(&self, key: &[u8]) -> Option<(LastWrite, Lsn)> {
@@ -83,6 +116,8 @@ impl Tree {
             is_expired: deadline_ms.is_some_and(|deadline| deadline <= now),
             lsn: None,
             dot: None,
+            is_merged: false,
+            value_type: live.map(|_| ValueType::Plain),
         };
         Some((write, lsn))
     }
@@ -96,7 +131,7 @@ impl Tree {
         for framed in batch.groups().iter().flat_map(|group| group.blocks()) {
             let incarnation =
                 known_log.incarnation_of(framed.block.origin()).unwrap_or(known_log.incarnation);
-            decode_block(framed, incarnation, &batch, lsn, |_| true, &mut changes);
+            decode_block_with_merged(framed, incarnation, &batch, lsn, |_| true, &mut changes);
         }
         Ok(changes.pop())
     }
@@ -122,7 +157,9 @@ impl Tree {
                 WhichRows::Since(since) => write.lsn.unwrap_or(Lsn::ZERO) >= since,
                 WhichRows::Unlogged => write.lsn.is_none(),
             };
-            is_among && rows.after.is_none_or(|after| after[..] < *key)
+            // The rows of a collection's elements follow its key.
+            let is_due = |after: &[u8]| after < key || write.is_merged && after.starts_with(key);
+            is_among && rows.after.as_deref().is_none_or(is_due)
         });
         !row_is_due && self.has_passed(cursor, seed, write)
     }

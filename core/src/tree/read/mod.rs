@@ -15,3 +15,5 @@ mod token_wait;
 mod changes_tests;
 #[cfg(test)]
 mod log_tests;
+#[cfg(test)]
+mod merged_tests;

@@ -145,7 +145,12 @@ impl Tree {
         for (letter, won) in won.iter().filter(|(_, won)| !won.is_empty()) {
             let identity = &self.0.identity;
             let group = Group::new(won.iter().map(|record| self.framed(letter, record)).collect());
-            self.0.applied.observers.show(&identity.tree, identity.origin(), &group, &Superseded::default());
+            self.0.applied.observers.show(
+                (&identity.tree, identity.origin()),
+                (&self.0.applied, &self.0.clock),
+                &group,
+                &Superseded::default(),
+            );
             self.0.streams.show(&group, stream_bytes);
         }
         if won.iter().any(|(_, won)| !won.is_empty()) {

@@ -28,7 +28,7 @@ mod state_tests;
 pub(crate) use element_order::ElementOrder;
 pub(crate) use entry::{Entry, NewEntry};
 pub use entry::{Row, Value};
-pub use key_parts::{KeyInfo, ValueType};
+pub use key_parts::KeyInfo;
 pub(crate) use key_parts::{KeyParts, PlainValue};
 pub(crate) use key_table::{KeyTable, KeyTablePart, KeyTag};
 pub use merged_index::ContributionCounts;
@@ -43,3 +43,5 @@ pub(crate) use state::digest::STEP_BYTES as DIGEST_STEP_BYTES;
 pub(crate) use state::image::{EntryImage, RangeImage};
 pub(crate) use state::{GroupOutcome, State};
 pub(crate) use superseded::Superseded;
+
+pub use crate::contract::ValueType;

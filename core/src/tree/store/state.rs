@@ -4,9 +4,11 @@
 //! part of a batch, or a later write of an origin without the earlier ones.
 
 mod bookkeeping;
+mod current;
 pub(super) mod digest;
 mod group_apply;
 pub(super) mod image;
+mod joined_rows;
 mod merging;
 mod reaping;
 mod totals;

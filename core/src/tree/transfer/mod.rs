@@ -1,8 +1,9 @@
 //! Copies the streams and consumers of a tree to another tree, as a sequence of [`ExportedRecord`]s.
 //!
 //! `export` produces the records and `import` applies them. The parts that know how streams and consumers are stored
-//! are in the `transfer` modules next to those types.
+//! are in the `transfer` modules next to those types. `collections` does the same for the elements of collections.
 
+mod collections;
 mod export;
 mod import;
 mod rows;
@@ -10,6 +11,7 @@ mod rows;
 mod tests;
 
 use bytes::Bytes;
+pub use collections::{CollectionExport, ElementRecord};
 pub use export::StreamExport;
 pub(super) use rows::{StoredRow, damaged, decode, in_chunks};
 

@@ -9,10 +9,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::applied_state::AppliedState;
+use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
-use crate::id::{Lsn, OriginTag, TreeName, Version};
+use crate::contract::{Change, MergedChange};
+use crate::feed::Cursor;
+use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, TreeName, Version};
+use crate::record::merged::is_merged_key;
 use crate::record::{Group, Kind, RecordView};
 use crate::tree::store::Superseded;
 
@@ -31,7 +37,7 @@ pub trait Observer: Send + Sync + 'static {
 /// A write that is passed to an [`Observer`]. Its data is borrowed, so copy anything that you want to keep.
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedWrite<'a> {
-    /// The record, with key and value.
+    /// The record, with key and value. For a merged value, they are those of its [`Change`].
     pub record: RecordView<'a>,
     /// The version of the write.
     pub version: Version,
@@ -39,6 +45,9 @@ pub struct ObservedWrite<'a> {
     pub lsn: Lsn,
     /// Whether the write was made on this site, as opposed to being replicated to it.
     pub local: bool,
+    /// Set for a write to a counter, a collection or an extended deadline. The record then has the value after the
+    /// write's whole group.
+    pub merged: Option<&'a MergedChange>,
 }
 
 /// A guard that removes its observer when dropped. A call that is already running may finish after the drop.
@@ -102,10 +111,18 @@ impl Observers {
     }
 
     /// Passes the effective writes of an applied group to all observers.
-    pub(in crate::tree) fn show(&self, tree: &TreeName, own: OriginTag, group: &Group, lost: &Superseded) {
+    pub(in crate::tree) fn show(
+        &self,
+        (tree, own): (&TreeName, OriginTag),
+        (applied, clock): (&AppliedState, &HybridClock),
+        group: &Group,
+        lost: &Superseded,
+    ) {
+        let has_merged_values = applied.read().has_merged_values();
+        let merged = has_merged_values.then(|| (applied, clock.shown_millis()));
         let observers = self.list.lock().observers.clone();
         for (number, observer) in observers {
-            let shown = catch_unwind(AssertUnwindSafe(|| show(observer.as_ref(), own, group, lost)));
+            let shown = catch_unwind(AssertUnwindSafe(|| show(observer.as_ref(), own, group, lost, merged)));
             if let Err(panic) = shown {
                 let said = message(panic.as_ref());
                 tracing::error!(%tree, observer = number, panic = said, "an observer panicked and was removed");
@@ -120,16 +137,74 @@ fn message(panic: &(dyn Any + Send)) -> &str {
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
 }
 
-fn show(observer: &dyn Observer, own: OriginTag, group: &Group, lost: &Superseded) {
+/// `merged` has the state and the current time if the tree has merged values.
+fn show(
+    observer: &dyn Observer,
+    own: OriginTag,
+    group: &Group,
+    lost: &Superseded,
+    merged: Option<(&AppliedState, u64)>,
+) {
     for framed in group.blocks() {
         let origin = framed.block.origin();
         let mut lsn = framed.frame.first_lsn;
         for record in framed.block.records().flatten().skip(usize::from(framed.frame.skip)) {
-            if record.kind != Kind::Mark && !is_stream_key(record.key) && !lost.contains(lsn) {
+            if record.kind != Kind::Mark && !lost.contains(lsn) {
                 let version = Version { hlc: record.hlc, origin };
-                observer.applied(&ObservedWrite { record, version, lsn, local: origin == own });
+                let write = ObservedWrite { record, version, lsn, local: origin == own, merged: None };
+                match merged {
+                    Some((applied, now)) if may_be_merged(applied, &record) => {
+                        show_merged(observer, write, applied, now)
+                    }
+                    _ if is_stream_key(record.key) => {}
+                    _ => observer.applied(&write),
+                }
             }
             lsn = lsn.next();
         }
+    }
+}
+
+fn may_be_merged(applied: &AppliedState, record: &RecordView<'_>) -> bool {
+    if is_stream_key(record.key) {
+        return is_merged_key(record.key);
+    }
+    record.end_key.is_some() || applied.read().is_merged(record.key)
+}
+
+/// Passes a write to an observer as the changes that a reader of the log would get.
+fn show_merged(observer: &dyn Observer, write: ObservedWrite<'_>, applied: &AppliedState, now: u64) {
+    let ObservedWrite { record, version, lsn, local, .. } = write;
+    // Observers see neither the dot nor the cursor. Having a dot distinguishes the change from a snapshot row.
+    let incarnation = Incarnation::ZERO;
+    let mut changes = vec![Change {
+        kind: record.kind,
+        key: Bytes::copy_from_slice(record.key),
+        end_key: record.end_key.map(Bytes::copy_from_slice),
+        value: Bytes::copy_from_slice(record.value),
+        deadline_ms: record.deadline_ms,
+        version,
+        dot: Some(Dot {
+            origin: version.origin,
+            incarnation,
+            partition: record.partition,
+            offset: Offset::ZERO,
+        }),
+        lsn,
+        cursor: Cursor { incarnation, lsn },
+        part: None,
+        merged: None,
+    }];
+    applied.read().present(&mut changes, now);
+    for change in &changes {
+        let record = RecordView {
+            kind: change.kind,
+            key: &change.key,
+            end_key: change.end_key.as_deref(),
+            value: &change.value,
+            deadline_ms: change.deadline_ms,
+            ..record
+        };
+        observer.applied(&ObservedWrite { record, version, lsn, local, merged: change.merged.as_deref() });
     }
 }

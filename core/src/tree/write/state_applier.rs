@@ -55,7 +55,7 @@ impl DurableGroups for StateApplier {
         if !self.applied.observers.is_empty() {
             let part = group.first_lsn()..group.next_lsn();
             let lost = self.applied.read().superseded_records().within(part);
-            self.applied.observers.show(&self.tree, self.own.0, group, &lost);
+            self.applied.observers.show((&self.tree, self.own.0), (&self.applied, &self.clock), group, &lost);
         }
         self.streams.show(group, kept);
         self.consumers.show(group);

@@ -7,7 +7,7 @@ use tidewire_connectors::json::text_or_base64;
 use tidewire_core::dead_letters::Letter;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::record::RecordView;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{MergedChange, Tree, ValueType, visible_kind};
 
 use crate::cluster::handle::Cluster;
 use crate::frontend::admin_command::LetterAction;
@@ -58,9 +58,11 @@ fn find(tree: &Tree, name: &str) -> Result<Letter, Error> {
 fn letter_json(tree: &Tree, letter: &Letter) -> Value {
     let origin = tree.origin_name(letter.origin);
     let record = RecordView::parse(&letter.bytes).ok().map(|(record, _)| record);
-    let (key, key_base64) = record.map_or((None, None), |record| text_or_base64(record.key));
-    let op = record.map(|record| op_name(record.kind));
-    json!({
+    let merged = record.and_then(|record| MergedChange::of_record(record.key, record.value));
+    let key = merged.as_ref().map(|merged| &merged.key[..]).or(record.map(|record| record.key));
+    let (key, key_base64) = key.map_or((None, None), text_or_base64);
+    let op = record.map(|record| op_name(visible_kind(&record)));
+    let mut json = json!({
         "dot": dot_text(tree, letter.dot()),
         "origin": origin,
         "version": format!("{}@{origin}", letter.hlc),
@@ -73,5 +75,14 @@ fn letter_json(tree: &Tree, letter: &Letter) -> Value {
         "stream": Tree::stream_of_letter(letter),
         "reason": letter.reason,
         "first_seen_ms": letter.first_seen_ms,
-    })
+    });
+    if let Some(merged) = merged.as_ref().filter(|merged| merged.value_type != ValueType::Plain) {
+        json["type"] = merged.value_type.name().into();
+        match merged.element.as_deref().map(text_or_base64) {
+            Some((Some(text), _)) => json["element"] = text.into(),
+            Some((None, base64)) => json["element_base64"] = base64.into(),
+            None => {}
+        }
+    }
+    json
 }

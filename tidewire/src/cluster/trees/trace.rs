@@ -5,7 +5,7 @@ use tidewire_core::cursors::ReaderInfo;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::record::Kind;
-use tidewire_core::tree::{LastWrite, Tree};
+use tidewire_core::tree::{LastWrite, Tree, ValueType, visible_kind};
 
 use crate::cluster::handle::Cluster;
 use crate::record_text::{dot_text, op_name, version_text};
@@ -56,7 +56,9 @@ impl Cluster {
         let (mut waiting, searched_queues) = self.waiting_writes(&tree, key).await;
         let is_held = tree.interest().contains(key);
         let write = tree.last_write(key).await?.filter(|_| is_held);
-        waiting.retain(|(version, _)| write.as_ref().is_none_or(|last| last.version < *version));
+        waiting.retain(|(version, _)| {
+            write.as_ref().is_none_or(|last| last.is_merged || last.version < *version)
+        });
         waiting.sort_by_key(|(version, _)| *version);
         let excess = waiting.len().saturating_sub(MAX_WAITING);
         let mut trace = KeyTrace {
@@ -95,7 +97,7 @@ impl Cluster {
             for record in letter.parsed().filter(|record| record.affects(key)) {
                 let version = Version { hlc: record.hlc, origin: letter.origin };
                 let write = WaitingWrite {
-                    op: op_name(record.kind),
+                    op: op_name(visible_kind(&record)),
                     version: version_text(tree, version),
                     since_ms: letter.first_seen_ms,
                     waits_for: None,
@@ -127,6 +129,7 @@ fn traced_write(tree: &Tree, write: &LastWrite) -> TracedWrite {
         hlc_ms: write.version.hlc.millis(),
         dot: write.dot.map(|dot| dot_text(tree, dot)),
         seeded: write.lsn.is_none(),
+        value_type: write.value_type.filter(|of| *of != ValueType::Plain).map(|of| of.name().to_owned()),
         value_bytes: write.value_bytes.map(|bytes| bytes as u64),
         deadline_ms: write.deadline_ms.map(|deadline| deadline.to_string()),
     }

@@ -14,11 +14,12 @@ use tokio::time::sleep;
 
 use super::owned_sink::OwnedSink;
 use super::tenure::SinkTenure;
+use crate::contract::MergedChange;
 use crate::contract::stream_keys::is_stream_key;
 use crate::dead_letters::Letter;
 use crate::error::Error;
 use crate::feed::KeyRange;
-use crate::record::Kind;
+use crate::record::{Kind, RecordView};
 use crate::sink::pump::requests::Asked;
 
 /// The limits of the list, which is stored with every checkpoint.
@@ -64,6 +65,15 @@ impl Corrections {
     }
 }
 
+/// Returns the keys to resend if `record` is dropped, or `None` if sinks never receive it.
+fn correction_for(record: RecordView<'_>) -> Option<Correction> {
+    if let Some(merged) = MergedChange::of_record(record.key, record.value) {
+        return Some((merged.joined_key(), None));
+    }
+    let is_delivered = record.kind != Kind::Mark && !is_stream_key(record.key);
+    is_delivered.then(|| (Bytes::copy_from_slice(record.key), record.end_key.map(Bytes::copy_from_slice)))
+}
+
 fn to_hex(bytes: &[u8]) -> String {
     let mut text = String::new();
     for byte in bytes {
@@ -97,10 +107,7 @@ impl DropListener {
             // No other site has ever delivered.
             return Ok(());
         }
-        let writes = letter.parsed().filter(|record| record.kind != Kind::Mark && !is_stream_key(record.key));
-        let corrections: Vec<Correction> = writes
-            .map(|record| (Bytes::copy_from_slice(record.key), record.end_key.map(Bytes::copy_from_slice)))
-            .collect();
+        let corrections: Vec<Correction> = letter.parsed().filter_map(correction_for).collect();
         let mut fits = true;
         {
             let _no_restart = owned.saved.lock().await;

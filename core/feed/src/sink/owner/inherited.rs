@@ -36,6 +36,8 @@ pub(super) struct Inherited {
     ranges: Vec<DeletedRange>,
     /// Range deletes that must be finished or repeated. The destination may already have the deletes of some of their keys.
     unsettled_ranges: Vec<(Span, DeletedRange)>,
+    /// The position of the first range delete that the former owner has not delivered.
+    first_uncovered_range: Option<Lsn>,
     bytes: usize,
 }
 
@@ -43,7 +45,15 @@ impl Inherited {
     /// Creates a filter that knows no covered writes yet.
     pub(super) fn new(progress: SinkProgress, until: Lsn) -> Self {
         let (ranges, unsettled_ranges) = (Vec::new(), Vec::new());
-        Self { progress, until, keys: BTreeMap::new(), ranges, unsettled_ranges, bytes: 0 }
+        Self {
+            progress,
+            until,
+            keys: BTreeMap::new(),
+            ranges,
+            unsettled_ranges,
+            first_uncovered_range: None,
+            bytes: 0,
+        }
     }
 
     /// Reads the covered writes from `from` on. Returns false if there are too many to remember.
@@ -59,6 +69,9 @@ impl Inherited {
             for write in &writes {
                 if !self.is_covered(write) {
                     has_met_uncovered = true;
+                    if write.end_key.is_some() {
+                        self.first_uncovered_range.get_or_insert(write.lsn);
+                    }
                     let unsettled =
                         write.dot.map(Span::of_dot).filter(|span| self.progress.is_unsettled(span));
                     self.unsettled_ranges.extend(unsettled.and_then(|span| Some((span, range_of(write)?))));
@@ -91,9 +104,12 @@ impl Inherited {
     pub(super) fn filter(&self, batch: &Batch, changes: &mut Vec<Change>) {
         if batch.snapshot().is_some() {
             // A delete that came with a seed can have the version of the covered value that it removes.
-            changes.retain(|row| row.kind != Kind::Set || !self.progress.covers_version(row.version));
+            // The version of a merged value says nothing about its other contributions.
+            let is_delivered =
+                |row: &Change| row.merged.is_none() && self.progress.covers_version(row.version);
+            changes.retain(|row| row.kind != Kind::Set || !is_delivered(row));
         } else if batch.start().lsn < self.until && batch.rows().is_empty() {
-            changes.retain(|change| !self.is_covered(change));
+            changes.retain_mut(|change| !self.is_covered(change) || self.repeat_as_row(change));
             let obsolete: Vec<Change> = changes.extract_if(.., |change| self.is_obsolete(change)).collect();
             renumber_parts(changes, &obsolete);
         }
@@ -103,8 +119,21 @@ impl Inherited {
         change.dot.is_some_and(|dot| self.progress.covers(dot))
     }
 
+    /// Turns a covered change to a merged value into a snapshot row if this site delivers a range delete before it, which
+    /// may remove the value from the destination. Returns whether it did.
+    fn repeat_as_row(&self, change: &mut Change) -> bool {
+        let follows_range = self.first_uncovered_range.is_some_and(|range| range < change.lsn);
+        let Some(merged) = change.merged.as_mut().filter(|_| follows_range) else { return false };
+        (merged.increment, change.dot, change.part) = (None, None, None);
+        true
+    }
+
     /// Returns whether a covered write is newer for every key that `change` affects.
     fn is_obsolete(&self, change: &Change) -> bool {
+        if change.merged.is_some() {
+            // It has the current value, whatever its version is.
+            return false;
+        }
         let Some(end) = &change.end_key else {
             // A delete must stay, because the repeated range delete leaves out the keys that were already gone.
             let is_deleted = change.kind == Kind::Set

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::id::{OriginTag, PartitionId};
+use crate::record::merged::visible_key;
 use crate::record::{Kind, RecordView};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -99,12 +100,13 @@ impl Filter {
     #[inline]
     fn wants_key(&self, record: &RecordView<'_>) -> bool {
         let Keys::Range(from, to) = &self.keys else { return true };
-        if to.as_ref().is_some_and(|to| record.key >= &to[..]) {
+        let key = visible_key(record.key);
+        if to.as_ref().is_some_and(|to| key[..] >= to[..]) {
             return false;
         }
         match record.end_key {
             Some(end) => end > &from[..],
-            None => record.key >= &from[..],
+            None => key[..] >= from[..],
         }
     }
 }

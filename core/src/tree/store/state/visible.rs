@@ -3,11 +3,12 @@
 use bytes::Bytes;
 
 use super::State;
+use crate::contract::ValueType;
 use crate::contract::stream_keys::is_stream_key;
 use crate::id::Version;
 use crate::record::merged::{HiddenKey, is_merged_key};
 use crate::tree::store::entry::{Row, Value};
-use crate::tree::store::key_parts::{KeyParts, PlainValue, ValueType};
+use crate::tree::store::key_parts::{KeyParts, PlainValue};
 use crate::tree::store::key_table::KeyTag;
 
 /// A walk passes over this many hidden entries of one key before it searches for the next key instead.

@@ -1,0 +1,124 @@
+//! [`MergedChange`]: the additional fields of a change to a counter or a collection, and the keys of such changes.
+
+use std::fmt::Write as _;
+
+use bytes::Bytes;
+
+use super::value_type::ValueType;
+use crate::record::merged::{HiddenKey, ItemName, Number, Part, contributions, is_merged_key};
+use crate::record::{Kind, RecordView};
+
+/// The byte between the key of a collection and the name of an element in [`Change::key`](super::Change::key).
+pub const ELEMENT_SEPARATOR: u8 = 0x1f;
+
+/// Describes a change to a counter, to a collection, or to a deadline that was extended.
+///
+/// The value of such a change is read from the tree when the change is decoded, so it can include later writes. Its
+/// version and dot are those of the write. Apply these changes in the order of delivery, and do not compare their
+/// versions: the last change of a key is the current one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MergedChange {
+    /// The type of the value. It is [`ValueType::Plain`] if only the deadline of a plain value was written.
+    pub value_type: ValueType,
+    /// The key of the value, without the name of an element.
+    pub key: Bytes,
+    /// The member, the field, or the ID of the list item. IDs are 48 hexadecimal digits that sort in list order.
+    ///
+    /// A change to a collection that has no element describes only the collection's deadline.
+    pub element: Option<Bytes>,
+    /// The amount that the write added, as decimal text.
+    pub increment: Option<String>,
+    /// For an element that exists, when its collection expires, in milliseconds since 1970. This deadline can be
+    /// extended without another change to the element, so do not expire the element yourself.
+    pub collection_deadline_ms: Option<u64>,
+}
+
+impl MergedChange {
+    /// Describes a change to `key`, or to one of its elements.
+    pub fn new(value_type: ValueType, key: Bytes, element: Option<Bytes>) -> Self {
+        Self { value_type, key, element, increment: None, collection_deadline_ms: None }
+    }
+
+    /// Returns the key of the change: the key of the value, followed by [`ELEMENT_SEPARATOR`] and the element if there
+    /// is one.
+    pub fn joined_key(&self) -> Bytes {
+        let Some(element) = &self.element else { return self.key.clone() };
+        [&self.key[..], &[ELEMENT_SEPARATOR], &element[..]].concat().into()
+    }
+
+    /// Describes the entry of a hidden key. The entry of a key itself counts as a counter.
+    #[doc(hidden)]
+    pub fn of_hidden(hidden: &HiddenKey<'_>) -> Self {
+        let element = match hidden.part {
+            Part::Own => None,
+            Part::List => Some(item_id(hidden.name)),
+            Part::Map | Part::SortedSet | Part::Set => Some(Bytes::copy_from_slice(hidden.name)),
+        };
+        Self::new(ValueType::of(hidden.part), Bytes::copy_from_slice(&hidden.key), element)
+    }
+
+    /// Describes a record without looking at the tree. Returns `None` unless the record belongs to a merged value.
+    #[doc(hidden)]
+    pub fn of_record(key: &[u8], value: &[u8]) -> Option<Self> {
+        let mut change = Self::of_hidden(&HiddenKey::parse(key)?);
+        if change.element.is_none() && !contributions(value).any(|each| each.kind.is_total()) {
+            change.value_type = ValueType::Plain;
+        }
+        let amounts = contributions(value).filter_map(|each| each.increment_amount());
+        let sum = amounts.reduce(|left, right| match (left, right) {
+            (Number::Integer(left), Number::Integer(right)) => Number::Integer(left.saturating_add(right)),
+            _ => left.plus_decimal(right.to_f64()),
+        });
+        Some(Self { increment: sum.map(|sum| sum.to_string()), ..change })
+    }
+}
+
+/// Returns the operation of a record as users know it. Removals from merged values are stored as sets.
+#[doc(hidden)]
+pub fn visible_kind(record: &RecordView<'_>) -> Kind {
+    let only_removes = is_merged_key(record.key) && contributions(record.value).live().next().is_none();
+    if only_removes { Kind::Delete } else { record.kind }
+}
+
+/// Returns the ID of the list item that is stored under `name`.
+fn item_id(name: &[u8]) -> Bytes {
+    let mut id = String::with_capacity(2 * name.len());
+    for byte in name {
+        // Writing to a string cannot fail.
+        _ = write!(id, "{byte:02x}");
+    }
+    id.into()
+}
+
+/// Returns the name under which the list item with this ID is stored, or `None` if the ID is malformed.
+#[doc(hidden)]
+pub fn item_name(id: &[u8]) -> Option<[u8; ItemName::BYTES]> {
+    let digit = |digit: u8| match digit {
+        b'0'..=b'9' => Some(digit - b'0'),
+        b'a'..=b'f' => Some(digit - b'a' + 10),
+        _ => None,
+    };
+    let (pairs, []) = id.as_chunks::<2>() else { return None };
+    let name: Option<Vec<u8>> =
+        pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect();
+    name?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::Version;
+
+    #[test]
+    fn item_ids_sort_in_list_order_and_convert_back() {
+        let names = [i64::MIN, -1, 0, 10, 255]
+            .map(|place| ItemName { place, version: Version::default() }.to_bytes());
+        let ids = names.map(|name| item_id(&name));
+        assert!(ids.is_sorted(), "{ids:?}");
+        assert_eq!(ids.clone().map(|id| item_name(&id)), names.map(Some));
+        for malformed in [&b""[..], &ids[0][1..], &ids[0][2..], &ids[1].to_ascii_uppercase()[..]] {
+            assert_eq!(item_name(malformed), None);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Copies the collections of a tree to another tree, as a sequence of [`ElementRecord`]s.
+
+use bytes::Bytes;
+
+use crate::contract::{MergedChange, ValueType, item_name};
+use crate::error::{Error, ErrorKind};
+use crate::record::merged::{HiddenKey, MERGED_KEYS, is_merged_key};
+use crate::tree::handle::Tree;
+use crate::tree::merged::{Pipeline, Transaction};
+use crate::tree::read::position::ReadPosition;
+use crate::tree::store::{Entry, State};
+
+/// The maximum number of entries that are examined under one lock.
+const PAGE_ENTRIES: usize = if cfg!(test) { 5 } else { 1_000 };
+/// A page ends once its records have this many bytes.
+const PAGE_BYTES: usize = 1024 * 1024;
+
+/// The state of one element of a collection, or of the collection's deadline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ElementRecord {
+    /// The type of the collection.
+    pub value_type: ValueType,
+    /// The key of the collection.
+    pub key: Bytes,
+    /// The element, named as in a [`MergedChange`]. If it is `None`, the record only sets the deadline.
+    pub element: Option<Bytes>,
+    /// The value as in a change, or `None` to remove the element.
+    pub value: Option<Bytes>,
+    /// When the collection expires, in milliseconds since 1970.
+    pub deadline_ms: Option<u64>,
+}
+
+impl ElementRecord {
+    fn bytes(&self) -> usize {
+        self.key.len() + [&self.element, &self.value].into_iter().flatten().map(Bytes::len).sum::<usize>()
+    }
+
+    /// Returns the record of an entry if it holds an element that readers see at `now`.
+    fn of(state: &State, entry: Entry<'_>, now: u64) -> Option<Self> {
+        let hidden = HiddenKey::parse(entry.key())?;
+        let info = state.parts(&hidden.key).info(now)?;
+        let MergedChange { value_type, key, element, .. } = MergedChange::of_hidden(&hidden);
+        if element.is_none() || value_type != info.value_type {
+            return None;
+        }
+        let value = Some(entry.element_text(hidden.part)?);
+        Some(Self { value_type, key, element, value, deadline_ms: info.deadline_ms })
+    }
+
+    /// Gives the element the state that the record describes.
+    fn apply(&self, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        let (key, value_type) = (&self.key[..], self.value_type);
+        let present = transaction.info(key).map(|info| info.value_type);
+        let Some(element) = self.element.as_deref() else {
+            if present.is_some_and(ValueType::is_collection) {
+                transaction.expire(key, self.deadline_ms)?;
+            } else {
+                // The source has no plain value under this key any more.
+                transaction.delete(key)?;
+            }
+            return Ok(());
+        };
+        let item = (value_type == ValueType::List).then(|| {
+            item_name(element)
+                .ok_or_else(|| invalid("the element of a list must be an ID of 48 hexadecimal digits"))
+        });
+        let item = item.transpose()?;
+        let name = item.as_ref().map_or(element, |item| &item[..]);
+        let has_expired = self.deadline_ms.is_some_and(|deadline| deadline <= transaction.now_ms());
+        let Some(value) = self.value.as_deref().filter(|_| !has_expired) else {
+            if present == Some(value_type) {
+                transaction.remove(key, value_type, name)?;
+            }
+            return Ok(());
+        };
+        if present.is_some_and(|present| present != value_type) {
+            transaction.delete(key)?;
+        }
+        match value_type {
+            ValueType::Set if value.is_empty() => transaction.add(key, name)?,
+            ValueType::Set => return Err(invalid("the member of a set cannot have a value")),
+            ValueType::Map => transaction.set_field(key, name, value)?,
+            ValueType::SortedSet => transaction.set_score(key, name, parse_score(value)?)?,
+            ValueType::List => transaction.set_item(key, name, value)?,
+            ValueType::Plain | ValueType::Counter => return Err(invalid("only a collection has elements")),
+        };
+        transaction.expire(key, self.deadline_ms)?;
+        Ok(())
+    }
+}
+
+fn invalid(message: &str) -> Error {
+    Error::new(ErrorKind::Invalid, message.to_owned())
+}
+
+fn parse_score(text: &[u8]) -> Result<f64, Error> {
+    let score = std::str::from_utf8(text).ok().and_then(|text| text.parse().ok());
+    score.ok_or_else(|| invalid("the value of a member of a sorted set must be its score, a number"))
+}
+
+/// An export in progress. Each page is read at a different time.
+pub struct CollectionExport {
+    tree: Tree,
+    /// The hidden key at which the next page starts, or `None` at the end.
+    next: Option<Vec<u8>>,
+}
+
+impl CollectionExport {
+    /// Returns the position of the first change that none of the pages so far can reflect.
+    pub fn position(&self) -> ReadPosition {
+        let state = self.tree.0.applied.read();
+        self.tree.position_at(state.next_lsn())
+    }
+
+    /// Returns the next records, or no records at the end. Blocks.
+    ///
+    /// # Errors
+    /// Fails if an element was written by a newer version of Tidewire.
+    pub fn next_page(&mut self) -> Result<Vec<ElementRecord>, Error> {
+        let mut page: Vec<ElementRecord> = Vec::new();
+        while let Some(from) = self.next.take_if(|_| page.is_empty()) {
+            self.tree.0.applied.settle();
+            let (now, state) = (self.tree.0.clock.shown_millis(), self.tree.0.applied.read());
+            let (mut examined, mut bytes) = (0, 0);
+            state.walk(
+                |key| key < &from[..],
+                |entry| {
+                    if !is_merged_key(entry.key()) {
+                        return false;
+                    }
+                    if examined >= PAGE_ENTRIES || bytes >= PAGE_BYTES {
+                        self.next = Some(entry.key().to_vec());
+                        return false;
+                    }
+                    let record = ElementRecord::of(&state, entry, now);
+                    examined += 1;
+                    bytes += record.as_ref().map_or(0, ElementRecord::bytes);
+                    page.extend(record);
+                    true
+                },
+            );
+            if let Some(record) = page.iter().find(|record| state.has_unknown_kind(&record.key)) {
+                let key = record.key.escape_ascii();
+                let message = format!("a newer version of Tidewire wrote a part of {key}; upgrade this site");
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+        }
+        Ok(page)
+    }
+}
+
+/// The records of an import, each of which is one transaction.
+struct CollectionImport(Vec<ElementRecord>);
+
+impl Pipeline for CollectionImport {
+    fn steps(&self) -> usize {
+        self.0.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.0.iter().map(ElementRecord::bytes).sum()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        self.0[step].apply(transaction)
+    }
+}
+
+impl Tree {
+    /// Starts an export of the elements of all collections.
+    #[doc(hidden)]
+    pub fn export_collections(&self) -> CollectionExport {
+        CollectionExport { tree: self.clone(), next: Some(MERGED_KEYS.to_vec()) }
+    }
+
+    /// Applies records in order. A value of another type is replaced. Importing the records again gives the same result.
+    ///
+    /// # Errors
+    /// Returns the index of the first record that failed, and its error. Other records may have been applied.
+    #[doc(hidden)]
+    pub async fn import_collections(&self, records: Vec<ElementRecord>) -> Result<(), (usize, Error)> {
+        let outcomes = self.run(CollectionImport(records)).await.outcomes.into_iter();
+        outcomes
+            .enumerate()
+            .try_for_each(|(index, outcome)| outcome.map(drop).map_err(|error| (index, error)))
+    }
+}
