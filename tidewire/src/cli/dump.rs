@@ -2,6 +2,7 @@
 //!
 //! Each page of a scan is read at a different time. The streams and consumers are exported after the last page, and the
 //! changes to keys up to that moment come last. Applying all lines in order gives the tree as it was at that moment.
+//! Only a merged value that changes during the dump can be newer, because its changes have its current value.
 
 mod destination;
 mod stream_lines;
@@ -14,9 +15,10 @@ use serde_json::json;
 use tidewire_core::tree::ReadPosition;
 
 use self::destination::{Destination, is_standard_output};
-use self::stream_lines::write_streams;
+use self::stream_lines::{write_collections, write_streams};
 use super::CommandFailure;
 use super::client::{Client, Connection};
+use super::load::is_collection;
 use super::output::Output;
 use super::printable::on_one_line;
 use super::scan::Pages;
@@ -67,7 +69,7 @@ pub(crate) fn dump(args: &DumpArgs, out: &mut dyn Write) -> Result<(), CommandFa
 /// Converts a write error to the command's failure.
 type Unfit<'a> = &'a dyn Fn(io::Error) -> CommandFailure;
 
-/// Writes the rows, the streams and consumers, and the changes made during the scan. Returns the number of lines.
+/// Writes the rows, the collections, the streams and consumers, and the changes made during the scan. Returns the number of lines.
 fn write_lines(
     client: &Client,
     args: &DumpArgs,
@@ -78,8 +80,14 @@ fn write_lines(
     let position =
         |cursor: &str| cursor.parse::<ReadPosition>().map_err(|error| client.not_understood(&error));
     let (mut pages, mut count, mut first, mut end) = (Pages::new(client, tree, b""), 0, None, None);
+    let mut has_collections = false;
     while let Some(page) = pages.next(u64::MAX)? {
         for mut entry in page.entries {
+            // A scan has only the size of a collection.
+            if entry["type"].as_str().is_some_and(is_collection) {
+                has_collections = true;
+                continue;
+            }
             // The server returns a text value both as text and in base64.
             if let Some(entry) = entry.as_object_mut().filter(|entry| entry.contains_key("value")) {
                 entry.remove("value_base64");
@@ -89,6 +97,11 @@ fn write_lines(
         }
         end = Some(position(&page.cursor)?);
         first.get_or_insert(page.cursor);
+    }
+    if has_collections {
+        let (lines, cursor) = write_collections(client, tree, out, unfit)?;
+        count += lines;
+        end = cursor.as_deref().map(position).transpose()?.or(end);
     }
     if !args.keys_only {
         let (lines, cursor) = write_streams(client, tree, out, unfit)?;

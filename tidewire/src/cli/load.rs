@@ -17,6 +17,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::json;
 
+pub(super) use self::entry::is_collection;
 use self::lines::{Lines, NextLine};
 use self::loading::Loading;
 use super::CommandFailure;

@@ -18,6 +18,7 @@ mod container;
 mod copies;
 mod credential_reloads;
 mod demo;
+mod dumped_collections;
 mod dumped_streams;
 mod dumps;
 mod file_size_limit;

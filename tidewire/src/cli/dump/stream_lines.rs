@@ -1,4 +1,4 @@
-//! Copies the export of a tree's streams and consumers into a dump.
+//! Copies the exports of a tree's collections, streams and consumers into a dump.
 
 use std::io::{BufRead, Write};
 
@@ -28,21 +28,41 @@ pub(super) fn write_streams(
     out: &mut dyn Write,
     unfit: Unfit<'_>,
 ) -> Result<(u64, Option<String>), CommandFailure> {
-    let mut export = match client.stream(&tree_path(tree, "export"), &[]) {
+    let export = match client.stream(&tree_path(tree, "export"), &[]) {
         Err(failure) if failure.is_missing() => return warn_of_streams(client, tree).map(|()| (0, None)),
         export => export?,
     };
+    copy_export(client, (export, "streams"), out, unfit)
+}
+
+/// Writes the elements of all collections. Returns the number of lines, and the cursor at which the last one was read.
+pub(super) fn write_collections(
+    client: &Client,
+    tree: &str,
+    out: &mut dyn Write,
+    unfit: Unfit<'_>,
+) -> Result<(u64, Option<String>), CommandFailure> {
+    let export = client.stream(&tree_path(tree, "export"), &[("collections", b"true".as_slice())])?;
+    copy_export(client, (export, "collections"), out, unfit)
+}
+
+fn copy_export(
+    client: &Client,
+    (mut export, what): (impl BufRead, &str),
+    out: &mut dyn Write,
+    unfit: Unfit<'_>,
+) -> Result<(u64, Option<String>), CommandFailure> {
     let (mut text, mut count, mut cursor, mut trimmed) = (Vec::new(), 0, None, 0);
     loop {
         text.clear();
         export.read_until(b'\n', &mut text).map_err(|error| client.lost(&error))?;
         if !text.ends_with(b"\n") {
-            return Err(client.lost(&"the export of the streams ended early"));
+            return Err(client.lost(&format!("the export of the {what} ended early")));
         }
         match serde_json::from_slice(&text).map_err(|error| client.not_understood(&error))? {
             ExportedLine { error: Some(error), .. } => {
                 let message = error["message"].as_str().unwrap_or_default();
-                return Err(CommandFailure::server(format!("cannot export the streams: {message}")));
+                return Err(CommandFailure::server(format!("cannot export the {what}: {message}")));
             }
             ExportedLine { done: true, .. } => break,
             ExportedLine { cursor: Some(position), .. } => cursor = Some(position),

@@ -42,6 +42,15 @@ pub(super) struct Line {
     pub(super) key: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) key_base64: Option<String>,
+    /// Set only for a collection, once the line is parsed. A counter is loaded as a plain value.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    pub(super) value_type: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    element: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    element_base64: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    collection_deadline_ms: Option<Box<RawValue>>,
     /// A string, or the source text of any other JSON value.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "text_of")]
     value: Option<String>,
@@ -71,6 +80,20 @@ pub(super) struct Line {
     _cursor: IgnoredAny,
     #[serde(rename = "tx", skip_serializing)]
     _tx: IgnoredAny,
+    #[serde(rename = "by", skip_serializing)]
+    _by: IgnoredAny,
+    #[serde(rename = "count", skip_serializing)]
+    _count: IgnoredAny,
+}
+
+/// Returns whether `name` is the type of a value that has elements.
+pub(in crate::cli) fn is_collection(name: &str) -> bool {
+    matches!(name, "set" | "map" | "sorted_set" | "list")
+}
+
+/// Returns whether a line names its operation, as changes do and the entries of a scan do not.
+fn has_op(text: &[u8]) -> bool {
+    serde_json::from_slice::<serde_json::Value>(text).is_ok_and(|line| line.get("op").is_some())
 }
 
 fn text_of<'de, D: Deserializer<'de>>(field: D) -> Result<Option<String>, D::Error> {
@@ -102,10 +125,23 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     }
     let values = usize::from(line.value.is_some()) + usize::from(line.value_base64.is_some());
     let ends = usize::from(line.end_key.is_some()) + usize::from(line.end_key_base64.is_some());
+    line.value_type.take_if(|name| matches!(name.as_str(), "plain" | "counter"));
+    let has_element = line.element.is_some() || line.element_base64.is_some();
+    let is_typed = line.value_type.is_some();
     let wrong = match line.op {
         _ if line.resolved.is_some() => return Ok(line),
         _ if line.key.is_some() == line.key_base64.is_some() => "it needs exactly one of key and key_base64",
-        LineKind::Set if values != 1 => "it needs exactly one of value and value_base64",
+        _ if line.value_type.as_deref().is_some_and(|name| !is_collection(name)) => {
+            "its type must be counter, set, map, sorted_set or list"
+        }
+        _ if !is_typed && (has_element || line.collection_deadline_ms.is_some()) => {
+            "an element needs the type of its collection: set, map, sorted_set or list"
+        }
+        LineKind::DeleteRange if is_typed => "a delete_range cannot have a type",
+        _ if is_typed && !has_element && !has_op(text) => {
+            "it names a collection but has no element; scan leaves out the elements, so use dump to copy collections"
+        }
+        LineKind::Set if !is_typed && values != 1 => "it needs exactly one of value and value_base64",
         LineKind::Delete | LineKind::DeleteRange if values > 0 => "a delete must not have a value",
         LineKind::DeleteRange if ends != 1 => "it needs exactly one of end_key and end_key_base64",
         LineKind::Set | LineKind::Delete if ends > 0 => "only a delete_range can have an end_key",
@@ -127,6 +163,10 @@ mod tests {
             r#"{"key":"k","value_base64":"","version":"1@a","deadline_ms":"5"}"#,
             r#"{"tree":"t","key":"k","op":"delete","version":"1@a","hlc_ms":1,"origin":"a","dot":"a/0/0","tx":{"id":"1@a","total":2,"index":1},"cursor":"c"}"#,
             r#"{"key":"k","end_key_base64":"/w==","op":"delete_range"}"#,
+            r#"{"key":"k","op":"set","type":"counter","value":"7","by":2}"#,
+            r#"{"key":"k","type":"set","element":"red","collection_deadline_ms":"5"}"#,
+            r#"{"key":"k","op":"delete","type":"map","element_base64":"/w=="}"#,
+            r#"{"key":"k","op":"set","type":"list","value":"{}","deadline_ms":"5"}"#,
             r#"{"cursor":"c","resolved":{"a":"1"}}"#,
         ] {
             parse(good.as_bytes()).expect(good);
@@ -142,6 +182,11 @@ mod tests {
             r#"{"key":"k","op":"delete_range"}"#,
             r#"{"key":"k","value":"v","end_key":"l"}"#,
             r#"{"key":"k","op":"rename"}"#,
+            r#"{"key":"k","element":"red","value":""}"#,
+            r#"{"key":"k","type":"counter","element":"red","value":"1"}"#,
+            r#"{"key":"k","type":"bag","element":"red"}"#,
+            r#"{"key":"k","type":"set","value":"{\"type\":\"set\",\"count\":3}"}"#,
+            r#"{"key":"k","type":"set","op":"delete_range","end_key":"l"}"#,
             r#"{"error":{"kind":"conflict","message":"gone"}}"#,
             r#"["k","v"]"#,
             r#"["set","k",null,"v"]"#,

@@ -21,19 +21,21 @@ const WAITS: [u64; 7] = [100, 300, 1_000, 3_000, 6_000, 9_000, 12_000];
 /// The maximum length of the description of a wrong line, which may quote the line.
 const PROBLEM_CHARS: usize = 1_000;
 
-/// Lines that are written together. Either all are about keys, or all are about streams and consumers. No key occurs
-/// twice, so that the keys can share a version.
+/// Lines that are written together. All are about keys, all about collections, or all about streams and consumers. No
+/// key occurs twice, so that the keys can share a version.
 #[derive(Debug, Default)]
 struct LoadBatch {
     ops: Vec<Box<RawValue>>,
     /// The number of each operation's line.
     numbers: Vec<u64>,
     keys: HashSet<Vec<u8>>,
+    /// Whether the lines are about collections. Their keys may repeat, and are not in `keys`.
+    has_elements: bool,
     bytes: usize,
 }
 
 impl LoadBatch {
-    /// Returns whether a line can be added. `key` is `None` for a line about a stream or a consumer.
+    /// Returns whether a line can be added. `key` is `None` for a line about a collection, a stream or a consumer.
     fn takes(&self, key: Option<&[u8]>, bytes: usize) -> bool {
         let fits = key.map_or(self.keys.is_empty(), |key| !self.keys.is_empty() && !self.keys.contains(key));
         self.ops.is_empty() || (fits && self.ops.len() < BATCH_LINES && self.bytes + bytes <= BATCH_BYTES)
@@ -100,11 +102,14 @@ impl<'a> Loading<'a> {
             self.written += 1;
             return Ok(());
         }
+        if line.value_type.is_some() {
+            return self.add(number, (None, true), to_raw_value(&line).expect("a line is plain data"));
+        }
         // Invalid base64 is passed on. The server rejects it and names the operation.
         let encoded = |text: &String| STANDARD.decode(text).unwrap_or_else(|_| text.clone().into_bytes());
         let plain = line.key.clone().map(String::into_bytes);
         let key = plain.or_else(|| line.key_base64.as_ref().map(encoded)).unwrap_or_default();
-        self.add(number, Some(key), to_raw_value(&line).expect("a line is plain data"))
+        self.add(number, (Some(key), false), to_raw_value(&line).expect("a line is plain data"))
     }
 
     fn take_stream_line(
@@ -121,13 +126,19 @@ impl<'a> Loading<'a> {
         } else if line.op != StreamLineKind::Consumer {
             self.open_streams.insert(line.stream);
         }
-        self.add(number, None, op)
+        self.add(number, (None, false), op)
     }
 
-    fn add(&mut self, number: u64, key: Option<Vec<u8>>, op: Box<RawValue>) -> Result<(), CommandFailure> {
-        if !self.batch.takes(key.as_deref(), op.get().len()) {
+    fn add(
+        &mut self,
+        number: u64,
+        (key, is_element): (Option<Vec<u8>>, bool),
+        op: Box<RawValue>,
+    ) -> Result<(), CommandFailure> {
+        if self.batch.has_elements != is_element || !self.batch.takes(key.as_deref(), op.get().len()) {
             self.send()?;
         }
+        self.batch.has_elements = is_element;
         self.batch.add(number, key, op);
         Ok(())
     }

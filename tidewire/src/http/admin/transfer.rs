@@ -1,4 +1,6 @@
-//! The endpoints that export and import the streams and consumers of a tree. `dump` and `load` use them.
+//! The endpoints that export and import the collections, streams and consumers of a tree. `dump` and `load` use them.
+
+mod elements;
 
 use std::convert::Infallible;
 
@@ -14,9 +16,10 @@ use serde_json::value::RawValue;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{ExportedRecord, StreamExport, Tree};
+use tidewire_core::tree::{CollectionExport, ElementRecord, ExportedRecord, StreamExport, Tree};
 use tokio::sync::OwnedSemaphorePermit;
 
+use self::elements::{ElementJson, is_element_line};
 use crate::http::api::Api;
 use crate::http::failure::{RequestFailure, error_json, in_operation, invalid};
 use crate::http::json::{bytes_of, json_answer, write_line};
@@ -24,6 +27,9 @@ use crate::http::query::Query;
 
 /// The most that one export takes from the budget for pages, so that a tree of any size can be exported.
 const MAX_CHARGED_BYTES: usize = 64 * 1024 * 1024;
+
+/// What an export of collections takes from that budget. It holds one page at a time.
+const COLLECTION_PAGE_BYTES: usize = 4 * 1024 * 1024;
 
 /// An [`ExportedRecord`] as a line of a dump.
 #[derive(Debug, Deserialize, Serialize)]
@@ -68,26 +74,44 @@ struct ImportJson {
     ops: Vec<Box<RawValue>>,
 }
 
+/// The records of an import, which are all of one kind.
+#[derive(Debug, PartialEq)]
+enum Import {
+    Streams(Vec<ExportedRecord>),
+    Collections(Vec<ElementRecord>),
+}
+
+enum Export {
+    Streams(StreamExport),
+    Collections(CollectionExport),
+}
+
 /// The body of an export, and its share of the server's budgets.
 struct ExportBody {
-    export: StreamExport,
+    export: Export,
     tasks: Tasks,
     _permits: [OwnedSemaphorePermit; 2],
 }
 
 impl Api {
     /// Responds with a line that holds the cursor, one line for each record, and a line that marks the end.
+    /// Collections are not read at one moment, so their cursor follows the records.
     pub(in crate::http) async fn export(&self, tree: Tree, query: Option<&str>) -> Result<Response, Error> {
-        Query::parse(query, &[])?;
+        let collections = Query::parse(query, &["collections"])?.take_flag("collections")?;
         let open = self.streams.clone().try_acquire_owned().map_err(|_| {
             Error::new(ErrorKind::Busy, "too many streaming responses are open; close one or retry later")
         })?;
-        // Like a digest, the start of an export delays writes.
-        let _turn = self.digests.acquire().await.map_err(|_| Error::shutting_down())?;
-        let export = self.tasks.blocking(move || tree.export_streams()).await??;
-        let memory = self.hold_page(export.bytes().min(MAX_CHARGED_BYTES))?;
         let mut first = Vec::new();
-        write_line(&mut first, &json!({"cursor": export.position().to_string()}));
+        let (bytes, export) = if collections {
+            (COLLECTION_PAGE_BYTES, Export::Collections(tree.export_collections()))
+        } else {
+            // Like a digest, the start of an export delays writes.
+            let _turn = self.digests.acquire().await.map_err(|_| Error::shutting_down())?;
+            let export = self.tasks.blocking(move || tree.export_streams()).await??;
+            write_line(&mut first, &json!({"cursor": export.position().to_string()}));
+            (export.bytes().min(MAX_CHARGED_BYTES), Export::Streams(export))
+        };
+        let memory = self.hold_page(bytes)?;
         let body = ExportBody { export, tasks: self.tasks.clone(), _permits: [open, memory] };
         let lines = futures::stream::unfold((first, Some(body)), |(mut lines, body)| async move {
             let rest = body?.write_page(&mut lines).await;
@@ -106,9 +130,12 @@ impl Api {
         Query::parse(query, &[])?;
         let received = self.receive(body, self.config.max_batch_bytes, "the limit for a batch").await?;
         let bytes = received.bytes.clone();
-        let records = self.tasks.blocking(move || parse(&bytes)).await??;
-        tree.import_streams(&records).await.map_err(|(index, error)| in_operation(index, &error))?;
-        Ok(json_answer(&json!({"count": records.len()})))
+        let (count, imported) = match self.tasks.blocking(move || parse(&bytes)).await?? {
+            Import::Streams(records) => (records.len(), tree.import_streams(&records).await),
+            Import::Collections(records) => (records.len(), tree.import_collections(records).await),
+        };
+        imported.map_err(|(index, error)| in_operation(index, &error))?;
+        Ok(json_answer(&json!({"count": count})))
     }
 }
 
@@ -122,7 +149,12 @@ impl ExportBody {
                 lines.extend(page);
                 return Some(rest);
             }
-            Ok(_) => write_line(lines, &json!({"done": true})),
+            Ok((_, rest)) => {
+                if let Export::Collections(export) = &rest.export {
+                    write_line(lines, &json!({"cursor": export.position().to_string()}));
+                }
+                write_line(lines, &json!({"done": true}));
+            }
             Err(error) => write_line(lines, &error_json(&error)),
         }
         None
@@ -130,25 +162,42 @@ impl ExportBody {
 
     fn next_page(mut self) -> Result<(Vec<u8>, Self), Error> {
         let mut page = Vec::new();
-        for record in self.export.next_page()? {
-            write_line(&mut page, &RecordJson::from(record));
+        match &mut self.export {
+            Export::Streams(export) => {
+                for record in export.next_page()? {
+                    write_line(&mut page, &RecordJson::from(record));
+                }
+            }
+            Export::Collections(export) => {
+                for record in export.next_page()? {
+                    write_line(&mut page, &ElementJson::from(record));
+                }
+            }
         }
         Ok((page, self))
     }
 }
 
-fn parse(body: &[u8]) -> Result<Vec<ExportedRecord>, Error> {
+fn parse(body: &[u8]) -> Result<Import, Error> {
     let ImportJson { ops } =
         serde_json::from_slice(body).map_err(|error| invalid(format!("cannot parse the import: {error}")))?;
     if ops.len() > MAX_BATCH_OPERATIONS {
         let message = format!("an import may have at most {MAX_BATCH_OPERATIONS} operations; split it");
         return Err(Error::new(ErrorKind::TooLarge, message));
     }
+    if ops.first().is_some_and(|line| is_element_line(line.get())) {
+        let records = ops.iter().enumerate().map(|(index, line)| {
+            let line =
+                serde_json::from_str::<ElementJson>(line.get()).map_err(|error| invalid(error.to_string()));
+            line.and_then(ElementJson::into_record).map_err(|error| in_operation(index, &error))
+        });
+        return records.collect::<Result<_, _>>().map(Import::Collections);
+    }
     let records = ops.iter().enumerate().map(|(index, line)| {
         let line = serde_json::from_str::<RecordJson>(line.get()).map_err(|error| invalid(error.to_string()));
         line.and_then(RecordJson::into_record).map_err(|error| in_operation(index, &error))
     });
-    records.collect()
+    records.collect::<Result<_, _>>().map(Import::Streams)
 }
 
 /// Returns `value` as text, unless escaping would make it longer than base64.
@@ -233,7 +282,7 @@ mod tests {
                 ExportedRecord::Item { path: "s".into(), position, value: value.into(), expires_at_ms: None };
             let body = json!({"ops": [RecordJson::from(item.clone())]}).to_string();
             assert!(body.len() < most, "{} bytes", body.len());
-            assert_eq!(parse(body.as_bytes()).expect("parsed"), [item]);
+            assert_eq!(parse(body.as_bytes()).expect("parsed"), Import::Streams(vec![item]));
         }
     }
 

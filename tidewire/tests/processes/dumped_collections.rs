@@ -1,0 +1,96 @@
+//! Counters and collections survive `dump` and `load`, and the change feed of a tree can be loaded into another one.
+
+use serde_json::{Value, json};
+
+use super::TREE;
+use super::server::Server;
+
+/// A time in the year 2096.
+const LATER: &str = "4000000000000";
+
+fn run(server: &Server, args: &[&str]) -> String {
+    let (code, output) = server.tidewire(args);
+    assert_eq!(code, Some(0), "{args:?}: {output}");
+    output
+}
+
+fn write_file(server: &Server, lines: &[Value]) -> String {
+    let path = server.dir().join("lines.jsonl");
+    std::fs::write(&path, lines.iter().map(Value::to_string).collect::<Vec<_>>().join("\n"))
+        .expect("written");
+    path.to_string_lossy().into_owned()
+}
+
+/// Returns the lines of a dump without their versions. A counter loses its type, as it does when it is loaded.
+fn dump(server: &Server, tree: &str) -> Vec<Value> {
+    let comparable = |line: &str| {
+        let mut line: Value = serde_json::from_str(line).expect("JSON");
+        let fields = line.as_object_mut().expect("an object");
+        fields.retain(|name, value| name != "version" && !(name == "type" && *value == "counter"));
+        line
+    };
+    run(server, &["dump", tree, "-"]).lines().map(comparable).collect()
+}
+
+fn elements() -> Vec<Value> {
+    let id = |place: u8| format!("80{:012}{place:02x}{:032}", 0, 0);
+    let mut lines = vec![
+        json!({"key": "cart", "type": "map", "element": "apples", "value": "3", "collection_deadline_ms": LATER}),
+        json!({"key": "cart", "type": "map", "element_base64": "/wA=", "value_base64": "/g==", "collection_deadline_ms": LATER}),
+        json!({"key": "queue", "type": "list", "element": id(1), "value": "same"}),
+        json!({"key": "queue", "type": "list", "element": id(2), "value": "same"}),
+        json!({"key": "rank", "type": "sorted_set", "element": "ann", "value": "0.1"}),
+        json!({"key": "rank", "type": "sorted_set", "element": "bob", "value": "-inf"}),
+        json!({"key": "tags", "type": "set", "element": ""}),
+    ];
+    lines.extend(
+        (0..1_100)
+            .map(|number| json!({"key_base64": "/wAf", "type": "set", "element": format!("{number:04}")})),
+    );
+    lines.iter_mut().for_each(|line| line["op"] = "set".into());
+    lines
+}
+
+#[test]
+fn merged_values_are_copied_by_a_dump_and_by_the_change_feed() {
+    let mut server = Server::new("a");
+    server.configure(&[], "[[trees]]\nname = \"dumped\"\n[[trees]]\nname = \"watched\"\n");
+    server.start();
+    let mut lines = vec![
+        json!({"key": "tags", "value": "replaced by a set"}),
+        json!({"key": "expired", "type": "set", "element": "x", "collection_deadline_ms": 1}),
+        json!({"key": "queue", "type": "set", "element": "replaced by a list"}),
+    ];
+    lines.extend(elements());
+    run(&server, &["load", TREE, &write_file(&server, &lines)]);
+    run(&server, &["increment", TREE, "views", "5"]);
+    let mut expected = vec![json!({"key": "views", "value": "5"})];
+    expected.extend(elements());
+    assert_eq!(dump(&server, TREE), expected);
+
+    let file = server.dir().join("dump.jsonl").to_string_lossy().into_owned();
+    run(&server, &["dump", TREE, &file]);
+    for _ in 0..2 {
+        run(&server, &["load", "dumped", &file]);
+        assert_eq!(dump(&server, "dumped"), expected);
+    }
+    let changes = server.api().all_changes();
+    let last = changes.last().expect("a change");
+    assert_eq!((&last["type"], &last["by"], &last["value"]), (&json!("counter"), &json!(5), &json!("5")));
+    run(&server, &["load", "watched", &write_file(&server, &changes)]);
+    assert_eq!(dump(&server, "watched"), expected);
+    let trace: Value = serde_json::from_str(&run(&server, &["trace", TREE, "cart", "--json"])).expect("JSON");
+    assert_eq!((&trace["state"], &trace["write"]["type"]), (&json!("live"), &json!("map")), "{trace}");
+
+    let scanned =
+        serde_json::from_str(&run(&server, &["scan", TREE, "--prefix", "cart", "--json"])).expect("JSON");
+    for (wrong, advice) in [
+        (scanned, "use dump"),
+        (json!({"key": "queue", "type": "list", "element": "1", "value": "v"}), "48 hexadecimal digits"),
+        (json!({"key": "rank", "type": "sorted_set", "element": "ann", "value": "high"}), "its score"),
+    ] {
+        let (code, output) = server.tidewire(&["load", "dumped", &write_file(&server, &[wrong])]);
+        assert!(code != Some(0) && output.contains(advice) && output.contains("line 1"), "{output}");
+    }
+    assert_eq!(dump(&server, "dumped"), expected);
+}
