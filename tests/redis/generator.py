@@ -103,8 +103,8 @@ CALLERS = [
     "return redis.call(unpack(ARGV))",
     "return redis.pcall(unpack(ARGV))",
     "return {redis.pcall(unpack(ARGV)), redis.call('EXISTS', unpack(KEYS))}",
-    "local r = redis.pcall(unpack(ARGV)) if type(r) ~= 'table' then return {type(r), tostring(r)} end "
-    "return {#r, r.ok or 'no status', r.err or 'no error', type(r[1])}",
+    ("local r = redis.pcall(unpack(ARGV)) if type(r) ~= 'table' then return {type(r), tostring(r)} end "
+     "return {#r, r.ok or 'no status', r.err or 'no error', type(r[1])}"),
 ]
 LUA_VALUES = ["nil", "true", "false", "0", "-1", "3.99", "-3.99", "2^53", "1e15", "0.1", "''", "'text'", "'10'", "'\\0\\r\\n\\255'",
               "ARGV[1]", "KEYS[1]", "#ARGV", "tonumber(ARGV[1])", "{}", "{ok='FINE'}", "{err='CODE reason'}", "{x=1}"]

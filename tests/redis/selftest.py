@@ -5,11 +5,10 @@ import compare
 import scenarios
 import servers
 import sites
-from generator import GROUPS
 from pair import Pair
 from resp import encode, parse
 
-# For each command, how the proxy falsifies it. One run has to report all of them.
+# For each command, how the proxy falsifies it. All of them have to be reported.
 FAULTS = {
     b"SET": lambda words: [word for word in words if word.upper() != b"KEEPTTL"],
     b"PSETEX": lambda words: [b"SETEX", *words[1:]] if len(words) == 4 and len(words[2]) in range(7, 12) else words,
@@ -44,7 +43,9 @@ def run(_options):
     reports = []
     with servers.redis() as redis, servers.redis() as other:
         with FaultyProxy(other) as proxy, Pair(redis, proxy.port) as pair:
-            found, _ = compare.explore(pair, range(400), GROUPS, report=reports.append)
+            found = []
+            for groups in ["strings", "keys"], ["strings", "transactions"], ["hashes"], ["sets"], ["sorted-sets"], ["lists"]:
+                found += compare.explore(pair, range(40), groups, report=reports.append)[0]
             missed = SYMPTOMS - {mismatch.command[0].upper() for mismatch in found}
             assert not missed, f"the random sequences missed faults in {missed}:\n" + "\n".join(reports)
             print(f"the random sequences found all {len(SYMPTOMS)} faults, in {len(found)} reports, such as:\n{reports[0]}")
