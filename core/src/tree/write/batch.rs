@@ -114,7 +114,8 @@ impl Batch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Committed {
-    /// The version that all writes of the batch share.
+    /// The version that all writes of the batch share. If the batch changed nothing, for example because it popped from
+    /// an empty list, the version of this site's last write.
     pub version: Version,
     /// The positions of the appended items, in the order in which they were added to the batch.
     pub appended: Vec<StreamPosition>,
@@ -280,9 +281,11 @@ impl Tree {
             with.iter().try_for_each(|part| transaction.include(part))?;
             let answers = keys.decide(transaction)?;
             appends.iter().try_for_each(|part| transaction.include(part))?;
-            Ok((transaction.version(), answers))
+            Ok(answers)
         });
-        Ok(written.await?.value)
+        let written = written.await?;
+        // Without a record, other sites would have nothing to confirm, and a token nothing to wait for.
+        Ok((written.version.unwrap_or_else(|| self.last_local_version()), written.value))
     }
 }
 

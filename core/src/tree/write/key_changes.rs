@@ -8,7 +8,7 @@ use crate::error::{Error, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::merged::KeysRead;
-use crate::tree::{MergeAnswer, MergeOperation, Transaction, Tree};
+use crate::tree::{MergeAnswer, MergeOperation, OperationError, Transaction, Tree};
 
 /// A merge operation of a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,26 @@ pub(in crate::tree) struct BatchedMerge {
     pub(in crate::tree) after: usize,
     pub(in crate::tree) key: Bytes,
     pub(in crate::tree) operation: MergeOperation,
+}
+
+/// The source of an error that one merge operation of a batch caused.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct FailedMerge {
+    /// The position of the operation among the merge operations of the batch.
+    pub index: usize,
+    message: String,
+}
+
+/// Adds the key and the position of an operation to its error, unless the error is about the site.
+fn attributed(error: OperationError, index: usize, key: &[u8]) -> Error {
+    if let OperationError::OutOfMemory(error) | OperationError::Rejected(error) = error {
+        return error;
+    }
+    let error = Error::from(error);
+    let context = format!("cannot change {:?}", String::from_utf8_lossy(key));
+    error.reworded(context).with_source(FailedMerge { index, message: error.to_string() })
 }
 
 /// The part of a batch that concerns keys, as opposed to streams.
@@ -63,7 +83,9 @@ impl KeyChanges {
             self.mutations[written..*after]
                 .iter()
                 .try_for_each(|mutation| transaction.write_mutation(mutation))?;
-            answers.push(transaction.merge(key, operation)?);
+            let answer =
+                transaction.merge(key, operation).map_err(|error| attributed(error, answers.len(), key))?;
+            answers.push(answer);
             written = *after;
         }
         self.mutations[written..].iter().try_for_each(|mutation| transaction.write_mutation(mutation))?;
