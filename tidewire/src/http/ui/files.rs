@@ -41,6 +41,7 @@ pub(in crate::http) const FILES: &[PageFile] = page_files![
     "overview.js",
     "trees.js",
     "records.js",
+    "elements.js",
     "trace.js",
     "readers.js",
     "disk.js",

@@ -9,7 +9,7 @@ import * as readers from './readers.js';
 import * as records from './records.js';
 import { TREES, askConsumers, askJson, forgetToken, hasToken } from './server.js';
 import * as trees from './trees.js';
-import { moment, sentence, span } from './words.js';
+import { many, moment, sentence, span } from './words.js';
 
 /** The polling interval while the tab is visible, and the timeout of a poll, in milliseconds. */
 const EVERY = 2_000;
@@ -75,6 +75,7 @@ function drawFrame() {
     : found.length ? badge(bad ? 'bad' : 'warn', status.health.state === 'failing' ? 'Not accepting writes' : `Needs attention: ${found.length}`)
       : badge('good', 'Healthy'));
   show(place('foot'), `Tidewire ${status.version}, up for ${span(status.uptime_seconds)}. `,
+    status.listen?.redis && `Redis clients connect to ${status.listen.redis} (${many(status.listen.redis_connections ?? 0, 'open connection')}). `,
     hasToken() && el('button', { type: 'button', onclick: () => { forgetToken(); location.reload(); } }, 'Sign out'));
 }
 

@@ -2,6 +2,7 @@
 
 import { copied } from './dialog.js';
 import { badge, el, part, table } from './dom.js';
+import { closeElements, elementsPart, openElements, sizeOf, typeName } from './elements.js';
 import { command } from './orders.js';
 import { ask, askJson, ofTree } from './server.js';
 import { closeTrace, openTrace, tracePart } from './trace.js';
@@ -47,6 +48,7 @@ export function hidden(isHidden) {
 function restart(mode) {
   leave();
   closeTrace();
+  closeElements();
   lastRequest += 1;
   Object.assign(view, { mode, isCaughtUp: false, rows: [], next: undefined, said: '', seen: 0, cursor: undefined, hasGap: false, whole: new Set() });
   if (!view.tree) return;
@@ -157,7 +159,7 @@ export function draw({ status }) {
     live: [`Changes to ${view.tree}`, ['Key', 'Change', 'Value', 'Written', 'Origin', 'Expires'], ['watch', view.tree]],
     conflicts: [`Conflicts in ${view.tree}`, ['Key', 'Lost change', 'Lost value', 'Written', 'Origin', 'Lost to'], ['watch', view.tree, '--conflicts']],
   }[view.mode];
-  return [tracePart(redraw), part('records', heading, form,
+  return [tracePart(redraw), elementsPart(redraw), part('records', heading, form,
     el('p', { role: 'status', class: 'outcome' }, view.said || summary()),
     view.rows.length > 0 && table(view.mode === 'keys' ? 'Sorted by key' : 'Newest first', [...heads, 'Actions'], view.rows.map(row), view.rows.map(keyOf)),
     view.mode === 'keys' && view.next && el('div', { class: 'buttons' }, el('button', { type: 'button', onclick: more }, 'Load more')),
@@ -181,7 +183,7 @@ function summary() {
   return `${view.next ? 'First ' : ''}${many(view.rows.length, 'key')}`;
 }
 
-const keyOf = (entry) => [entry.key ?? entry.key_base64, entry.cursor ?? '', entry.dot ?? '', entry.winner_key ?? entry.winner_key_base64 ?? ''].join(' ');
+const keyOf = (entry) => [entry.key ?? entry.key_base64, entry.element ?? entry.element_base64 ?? '', entry.cursor ?? '', entry.dot ?? '', entry.winner_key ?? entry.winner_key_base64 ?? ''].join(' ');
 
 function nameOf(text, base64) {
   if (text !== undefined && text !== null) return el('span', { class: 'key' }, visible(text));
@@ -193,17 +195,31 @@ function row(entry) {
   const ms = entry.hlc_ms ?? millisOf(entry.version);
   const key = entry.op === 'delete_range'
     ? [nameOf(entry.key, entry.key_base64), ' up to ', nameOf(entry.end_key, entry.end_key_base64)]
-    : nameOf(entry.key, entry.key_base64);
+    : [nameOf(entry.key, entry.key_base64), elementOf(entry)];
   const change = { set: ['busy', 'set'], delete: ['warn', 'deleted'], delete_range: ['warn', 'range deleted'] }[entry.op];
   return [
     key,
     ...(view.mode !== 'keys' ? [change ? badge(...change) : String(entry.op)] : []),
-    entry.op && entry.op !== 'set' ? '\u2014' : value(entry),
+    entry.op && entry.op !== 'set' ? '\u2014' : entry.type ? mergedValue(entry) : value(entry),
     el('span', { class: 'name', title: `Version ${entry.version}` }, exactMoment(Number(ms))),
     el('span', { class: 'name' }, origin ?? ''),
     entry.winner ? winnerOf(entry) : entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
-    el('button', { type: 'button', onclick: () => openTrace(view.tree, survivorOf(entry) ?? entry, redraw) }, 'Trace'),
+    [el('button', { type: 'button', onclick: () => openTrace(view.tree, survivorOf(entry) ?? entry, redraw) }, 'Trace'),
+      entry.type && [' ', el('button', { type: 'button', onclick: () => openElements(view.tree, entry, redraw) }, entry.type === 'counter' ? 'Totals' : 'Elements')]],
   ];
+}
+
+/** The member or field that a change concerns. The items of a list have only internal names. */
+function elementOf({ type, element, element_base64: base64 }) {
+  return type !== 'list' && (element ?? base64) !== undefined && [' \u203a ', nameOf(element, base64)];
+}
+
+/** The type of a merged value, followed by the size of a collection, or by the value of a counter or an element. */
+function mergedValue(entry) {
+  // In a scan, the value of a collection is a summary in JSON.
+  const isSummary = view.mode === 'keys' && entry.type !== 'counter';
+  const shown = isSummary ? sizeOf(entry.type, JSON.parse(entry.value).count) : entry.type !== 'set' && value(entry);
+  return [badge('quiet', typeName(entry.type)), ' ', shown, entry.by !== undefined && `incremented by ${entry.by}`];
 }
 
 /** If a range delete lost, the key that survived it. */
