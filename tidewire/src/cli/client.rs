@@ -146,18 +146,28 @@ impl Client {
         self.written(self.authorized(request).call())
     }
 
-    /// The value of a key, its version, and when it expires if it does.
-    pub(crate) fn get(
+    /// Applies an operation to a merged value and returns the JSON response.
+    pub(crate) fn update(
         &self,
         tree: &str,
         key: &[u8],
-    ) -> Result<(Vec<u8>, String, Option<String>), CommandFailure> {
+        operation: &serde_json::Value,
+    ) -> Result<serde_json::Value, CommandFailure> {
+        let request = self.agent.post(self.key_url(tree, key)).header("Content-Type", "application/json");
+        let mut response = self.write_answer(self.authorized(request).send(operation.to_string()))?;
+        let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
+        let mut result: serde_json::Map<String, serde_json::Value> =
+            serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
+        result.extend(written(&response).replicas.map(|replicas| ("replicas".to_owned(), replicas.into())));
+        Ok(result.into())
+    }
+
+    /// Returns the value of a key, and the headers that describe it.
+    pub(crate) fn get(&self, tree: &str, key: &[u8]) -> Result<(Vec<u8>, HeaderMap), CommandFailure> {
         let request = self.agent.get(self.key_url(tree, key));
         let mut response = self.answer(self.authorized(request).call())?;
         let value = self.body(&mut response)?;
-        let deadline_ms = response.headers().get("Tidewire-Deadline-Ms");
-        let deadline_ms = deadline_ms.and_then(|value| value.to_str().ok()).map(str::to_owned);
-        Ok((value, written(&response).version, deadline_ms))
+        Ok((value, response.into_parts().0.headers))
     }
 
     /// Sends a GET request and returns the JSON response. The values in `query` must not be encoded.
@@ -280,8 +290,15 @@ impl Client {
         }
     }
 
-    /// Parses the response to a write. If the response is lost, the error notes that the write may have been applied.
     fn written(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Written, CommandFailure> {
+        self.write_answer(result).map(|response| written(&response))
+    }
+
+    /// Checks the response to a write. If the response is lost, the error notes that the write may have been applied.
+    fn write_answer(
+        &self,
+        result: Result<Response<Body>, ureq::Error>,
+    ) -> Result<Response<Body>, CommandFailure> {
         use ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
         let was_sent = match &result {
             Err(ureq::Error::Io(error)) => {
@@ -290,8 +307,8 @@ impl Client {
             Err(ureq::Error::Timeout(step)) => !matches!(step, Timeout::Resolve | Timeout::Connect),
             _ => false,
         };
-        let answer = self.answer(result).map(|response| written(&response));
-        answer.map_err(|lost| if was_sent { lost.with("the write may have happened") } else { lost })
+        self.answer(result)
+            .map_err(|lost| if was_sent { lost.with("the write may have happened") } else { lost })
     }
 
     fn answer(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Response<Body>, CommandFailure> {

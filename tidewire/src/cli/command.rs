@@ -19,6 +19,9 @@ use super::file_size_limit::survive_file_size_limit;
 use super::generate::GenerateCommand;
 use super::letters::DeadLettersCommand;
 use super::load::LoadArgs;
+use super::merged::{
+    self, ElementsCommand, ExpireArgs, FieldsCommand, IncrementArgs, ListsCommand, ScoresCommand, WriteArgs,
+};
 use super::peers::PeersCommand;
 use super::printable::Printable;
 use super::readers::ReadersCommand;
@@ -72,6 +75,24 @@ enum Command {
     DeleteRange(RangeArgs),
     /// Print keys and values in key order
     Scan(ScanArgs),
+    /// Add to a counter and print its value; the increments of all sites add up
+    Increment(IncrementArgs),
+    /// Set the time to live of a key, and keep its value
+    Expire(ExpireArgs),
+    /// Remove the time to live of a key
+    Persist(WriteArgs),
+    /// Change a set, or read the elements of any collection
+    #[command(subcommand)]
+    Elements(ElementsCommand),
+    /// Write and read the fields of a map
+    #[command(subcommand)]
+    Fields(FieldsCommand),
+    /// Write and read a sorted set
+    #[command(subcommand)]
+    Scores(ScoresCommand),
+    /// Push, pop and read the items of a list
+    #[command(subcommand)]
+    Lists(ListsCommand),
     /// Export a tree to a JSON lines file that `load` can import
     Dump(DumpArgs),
     /// Import a JSON lines file into a tree
@@ -172,6 +193,13 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,
         Command::Scan(args) => scan::scan(args, out)?,
+        Command::Increment(args) => merged::increment(&args, out)?,
+        Command::Expire(args) => merged::expire(&args, out)?,
+        Command::Persist(args) => merged::persist(&args, out)?,
+        Command::Elements(command) => merged::elements(&command, out)?,
+        Command::Fields(command) => merged::fields(&command, out)?,
+        Command::Scores(command) => merged::scores(&command, out)?,
+        Command::Lists(command) => merged::lists(&command, out)?,
         Command::Load(args) => load::load(&args, out)?,
         Command::Watch(args) => watch::watch(&args, out)?,
         Command::Status(connection) => status::status(&connection, out)?,

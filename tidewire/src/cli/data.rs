@@ -146,13 +146,19 @@ fn print_written(
 
 pub(crate) fn get(args: KeyArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let key = args.key.into_vec();
-    let (value, version, deadline_ms) = Client::new(&args.connection)?.get(&args.tree, &key)?;
+    let (value, headers) = Client::new(&args.connection)?.get(&args.tree, &key)?;
     if args.connection.json {
         let mut entry = serde_json::Map::new();
         insert_bytes(&mut entry, "key", &key);
         insert_bytes(&mut entry, "value", &value);
-        entry.insert("version".to_owned(), version.into());
-        entry.extend(deadline_ms.map(|deadline_ms| ("deadline_ms".to_owned(), deadline_ms.into())));
+        for (field, header) in [
+            ("version", "Tidewire-Version"),
+            ("deadline_ms", "Tidewire-Deadline-Ms"),
+            ("type", "Tidewire-Type"),
+        ] {
+            let text = headers.get(header).and_then(|value| value.to_str().ok());
+            entry.extend(text.map(|text| (field.to_owned(), text.into())));
+        }
         writeln!(out, "{}", serde_json::Value::Object(entry))?;
         return Ok(());
     }

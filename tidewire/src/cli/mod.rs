@@ -27,6 +27,7 @@ mod item_command;
 mod leaving;
 mod letters;
 mod load;
+mod merged;
 mod output;
 mod peers;
 mod printable;

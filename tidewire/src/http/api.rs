@@ -229,6 +229,13 @@ impl Api {
             (Resource::Key(tree, key), &Method::DELETE) => {
                 self.delete(&self.tree(&tree)?, key, special).await?
             }
+            // The futures are boxed so that they do not enlarge that of every plain read and write.
+            (Resource::Key(tree, key), &Method::POST) => {
+                Box::pin(self.update(&self.tree(&tree)?, key, special, body)).await?
+            }
+            (Resource::Elements(tree, key), _) => {
+                Box::pin(self.elements(self.tree(&tree)?, key, (special, query))).await?
+            }
             (Resource::Key(tree, key), _) => self.get(&self.tree(&tree)?, &key, special).await?,
             (Resource::Keys(tree), &Method::DELETE) => {
                 self.delete_range(&self.tree(&tree)?, special, query).await?

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use serde::Deserialize;
 use tidewire_core::error::Error;
 use tidewire_core::id::{ClusterId, Hlc, Version};
-use tidewire_core::tree::{Condition, Page, Tree};
-use xxhash_rust::xxh3::{Xxh3, xxh3_128};
+use tidewire_core::tree::{Condition, Page, Tree, ValueType};
+use xxhash_rust::xxh3::{Xxh3, xxh3_64, xxh3_128};
 
 use super::failure::invalid;
 use super::json::{bytes_of, tag_text};
@@ -105,18 +105,17 @@ pub(super) fn tag_of_text(text: &str) -> HeaderValue {
 }
 
 /// The tag of a page of keys: the same as long as its rows are, though its cursor moves on with every write of the tree.
-pub(super) fn tag_of_page(page: &Page) -> HeaderValue {
+pub(super) fn tag_of_page(page: &Page, types: &[ValueType]) -> HeaderValue {
     let mut hash = Xxh3::new();
     let mut add = |number: u64| hash.update(&number.to_le_bytes());
     add(u64::from(page.more));
-    for row in &page.rows {
-        // The version stands for the value.
-        let numbers = [
-            row.version.hlc.get(),
-            row.version.origin.get(),
-            row.deadline_ms.unwrap_or_default(),
-            row.key.len() as u64,
-        ];
+    for (at, row) in page.rows.iter().enumerate() {
+        // A version identifies a plain value. A merged value can change without getting a newer one.
+        let [first, second] = match types.get(at) {
+            None | Some(ValueType::Plain) => [row.version.hlc.get(), row.version.origin.get()],
+            Some(_) => [0, xxh3_64(&row.value)],
+        };
+        let numbers = [first, second, row.deadline_ms.unwrap_or_default(), row.key.len() as u64];
         numbers.into_iter().for_each(&mut add);
     }
     page.rows.iter().for_each(|row| hash.update(&row.key));

@@ -17,7 +17,7 @@ use tidewire_connectors::json::{self, text_or_base64};
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::Error;
 use tidewire_core::id::Version;
-use tidewire_core::tree::{Change, Page, ReadPosition, Tree};
+use tidewire_core::tree::{Change, Page, ReadPosition, Tree, ValueType};
 
 use super::failure::invalid;
 use crate::record_text::version_text;
@@ -70,6 +70,18 @@ pub(super) fn bytes_of(
     }
 }
 
+/// Adds bytes to an object: as `name` if they are UTF-8, and otherwise in base64 as `name_base64`.
+pub(super) fn insert_bytes(
+    object: &mut serde_json::Map<String, serde_json::Value>,
+    name: &str,
+    bytes: &[u8],
+) {
+    match std::str::from_utf8(bytes) {
+        Ok(text) => object.insert(name.to_owned(), text.into()),
+        Err(_) => object.insert(format!("{name}_base64"), STANDARD.encode(bytes).into()),
+    };
+}
+
 /// Writes a change and the position after it as one line.
 pub(super) fn write_change(line: &mut Vec<u8>, tree: &Tree, change: &Change, position: &ReadPosition) {
     json::write_change_at(line, &tree.identity().tree, tree, change, position);
@@ -99,6 +111,9 @@ struct EntryJson<'a> {
     key: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     key_base64: Option<String>,
+    /// The type of a merged value.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    value_type: Option<&'static str>,
     /// If it is text.
     #[serde(skip_serializing_if = "Option::is_none")]
     value: Option<&'a str>,
@@ -122,13 +137,14 @@ struct PageJson<'a> {
 
 /// Serializes a page of a scan: its rows, the key after which the next page starts, and the cursor for changes that the
 /// page does not reflect.
-pub(super) fn page_json(tree: &Tree, page: &Page) -> Box<[u8]> {
-    let entries = page.rows.iter().map(|row| {
+pub(super) fn page_json(tree: &Tree, page: &Page, types: &[ValueType]) -> Box<[u8]> {
+    let entries = page.rows.iter().enumerate().map(|(at, row)| {
+        let value_type = types.get(at).filter(|found| **found != ValueType::Plain).map(|found| found.name());
         let (key, key_base64) = text_or_base64(&row.key);
         let (value, value_base64) = (std::str::from_utf8(&row.value).ok(), STANDARD.encode(&row.value));
         let deadline_ms = row.deadline_ms.map(|deadline| deadline.to_string());
         let version = version_text(tree, row.version);
-        EntryJson { key, key_base64, value, value_base64, version, deadline_ms }
+        EntryJson { key, key_base64, value_type, value, value_base64, version, deadline_ms }
     });
     let next = page.rows.last().filter(|_| page.more).map(|row| &row.key[..]);
     let (text, next_base64) = next.map_or((None, None), text_or_base64);

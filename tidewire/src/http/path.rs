@@ -27,6 +27,8 @@ pub(super) enum Resource {
     Ui(UiResource),
     /// One key of a tree.
     Key(String, Bytes),
+    /// The elements of a key. Without a key, the query names it.
+    Elements(String, Option<Bytes>),
     /// The keys of a tree.
     Keys(String),
     Batch(String),
@@ -103,6 +105,7 @@ impl Resource {
         let tree = named(tree)?;
         match rest {
             "keys" => Ok(Self::Keys(tree)),
+            "elements" => Ok(Self::Elements(tree, None)),
             "batch" => Ok(Self::Batch(tree)),
             "changes" => Ok(Self::Changes(tree)),
             "trace" => Ok(Self::Trace(tree)),
@@ -115,11 +118,10 @@ impl Resource {
                 Ok(Self::Stream(tree, stream_path(&rest["streams/".len()..])?))
             }
             _ if rest.starts_with("readers/") => Ok(Self::Reader(tree, named(&rest["readers/".len()..])?)),
-            _ => {
-                let key = percent_decode(rest.strip_prefix("keys/").ok_or_else(nothing)?)?;
-                Tree::check_key(&key)?;
-                Ok(Self::Key(tree, key.into()))
+            _ if rest.starts_with("elements/") => {
+                Ok(Self::Elements(tree, Some(key_of(&rest["elements/".len()..])?)))
             }
+            _ => Ok(Self::Key(tree, key_of(rest.strip_prefix("keys/").ok_or_else(nothing)?)?)),
         }
     }
 
@@ -127,6 +129,7 @@ impl Resource {
     pub(super) fn tree(&self) -> Option<&str> {
         match self {
             Self::Key(tree, _)
+            | Self::Elements(tree, _)
             | Self::Keys(tree)
             | Self::Batch(tree)
             | Self::Changes(tree)
@@ -161,8 +164,7 @@ impl Resource {
     /// Returns the supported methods, in addition to `OPTIONS`.
     pub(super) fn methods(&self) -> &'static str {
         match self {
-            Self::Key(..) => "GET, HEAD, PUT, DELETE",
-            Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
+            Self::Key(..) | Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
             Self::Reader(..) | Self::Import(_) => "POST",
@@ -174,6 +176,13 @@ impl Resource {
 
 fn nothing() -> Error {
     Error::new(ErrorKind::NotFound, "unknown path; GET / lists the endpoints")
+}
+
+/// Decodes and validates a key in a path.
+fn key_of(encoded: &str) -> Result<Bytes, Error> {
+    let key = percent_decode(encoded)?;
+    Tree::check_key(&key)?;
+    Ok(key.into())
 }
 
 /// Decodes a name in a path. Invalid UTF-8 is treated as an unknown path.

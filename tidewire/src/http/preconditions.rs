@@ -120,7 +120,8 @@ pub(super) fn check_guarantees(
             if sets_key {
                 continue;
             }
-            "applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the operation"
+            "applies only to the PUT of a key; in a batch, set ttl_seconds or deadline_ms on the operation, \
+             and for a merged value use the operation expire"
         } else if name == REPLICAS {
             if may_wait {
                 continue;

@@ -11,6 +11,8 @@ use crate::frontend::access::Caller;
 
 const PAGE: &str = "
 PUT GET DELETE  /v1/trees/{tree}/keys/{key}   percent-encoded key, raw value in the body
+POST            /v1/trees/{tree}/keys/{key}   {\"op\":\"increment\",\"by\":1}; counters, collections, deadlines
+GET             /v1/trees/{tree}/elements/{key}   ?after= &limit= &reverse=, or ?element=
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
 GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true, &conflicts=true; stays open (curl -N)

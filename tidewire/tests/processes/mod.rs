@@ -34,6 +34,7 @@ mod letters;
 mod load;
 mod lost_files;
 mod memory;
+mod merged_values;
 mod mistakes;
 mod nginx;
 mod paths;

@@ -1,6 +1,9 @@
 //! The endpoint that runs several operations in one request.
 
-use std::collections::BTreeSet;
+pub(super) mod merges;
+mod operation_list;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use axum::body::Body;
@@ -8,11 +11,14 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::limits::MAX_BATCH_OPERATIONS;
-use tidewire_core::tree::{Batch, Committed, Condition, Operation, PutOptions, Tree};
+use tidewire_core::tree::{
+    Batch, Committed, Condition, FailedMerge, MergeOperation, Operation, PutOptions, Tree,
+};
 
+use self::merges::{EndJson, result_json, result_name};
+pub(in crate::http) use self::operation_list::OperationList;
 use crate::http::api::Api;
 use crate::http::conditions::ConditionJson;
 use crate::http::failure::{RequestFailure, in_operation, invalid};
@@ -29,7 +35,7 @@ struct BatchJson {
     /// The conditions that must hold for the batch to be applied.
     #[serde(default, rename = "if")]
     conditions: Vec<ConditionJson>,
-    ops: Vec<OperationJson>,
+    ops: OperationList,
 }
 
 /// A parsed batch request.
@@ -45,6 +51,8 @@ struct BatchRequest {
 enum BatchStep {
     /// A write of a key, and when its value expires if that is given as a moment.
     Write(Operation, Option<u64>),
+    /// An operation on a merged value.
+    Merge(Bytes, MergeOperation),
     /// An item for a stream.
     Append(String, Bytes),
 }
@@ -53,6 +61,7 @@ impl BatchStep {
     fn add_to(self, tree: &Tree, batch: &mut Batch) -> Result<(), Error> {
         match self {
             Self::Write(operation, deadline_ms) => batch.operation_until(operation, deadline_ms),
+            Self::Merge(key, operation) => batch.merge(key, operation),
             Self::Append(stream, item) => batch.append(stream_path(tree, &stream)?, item),
         };
         Ok(())
@@ -70,12 +79,22 @@ enum OperationKind {
     Delete,
     DeleteRange,
     Append,
+    Increment,
+    IncrementScore,
+    Expire,
+    Persist,
+    Add,
+    Remove,
+    SetFields,
+    SetScores,
+    Push,
+    Pop,
 }
 
 /// One operation in JSON.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(in crate::http) struct OperationJson {
+pub(super) struct OperationJson {
     op: OperationKind,
     /// The stream to append to. Appends have this instead of a key.
     stream: Option<String>,
@@ -85,6 +104,20 @@ pub(in crate::http) struct OperationJson {
     value_base64: Option<String>,
     ttl_seconds: Option<u64>,
     deadline_ms: Option<DeadlineJson>,
+    /// This field and all that follow belong to operations on merged values.
+    by: Option<Value>,
+    element: Option<String>,
+    element_base64: Option<String>,
+    elements: Option<Vec<String>>,
+    elements_base64: Option<Vec<String>>,
+    fields: Option<BTreeMap<String, String>>,
+    fields_base64: Option<BTreeMap<String, String>>,
+    scores: Option<Map<String, Value>>,
+    scores_base64: Option<Map<String, Value>>,
+    values: Option<Vec<String>>,
+    values_base64: Option<Vec<String>>,
+    end: Option<EndJson>,
+    count: Option<usize>,
 }
 
 /// Milliseconds since 1970: text, as changes and scans have them, or a number.
@@ -109,9 +142,9 @@ impl Api {
         }
         let bytes = received.bytes.clone();
         let BatchRequest { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
-        let count = steps.len();
+        let (count, result_names) = (steps.len(), result_names(&steps));
         let wanted = self.replica_wait(tree, headers)?;
-        let Committed { version, appended, .. } = if atomic {
+        let Committed { version, appended, answers, .. } = if atomic {
             let mut batch = joined(tree, steps)?;
             for (key, condition) in conditions {
                 batch.require(key, condition);
@@ -136,10 +169,26 @@ impl Api {
         if !appended.is_empty() {
             answer["appended"] = appended.iter().map(ToString::to_string).collect();
         }
+        if !result_names.is_empty() {
+            let mut results = vec![Value::Null; count];
+            for ((index, name), result) in result_names.into_iter().zip(&answers) {
+                results[index] = result_json(name, result);
+            }
+            answer["results"] = results.into();
+        }
         // Release the budget for bodies before waiting. A site that has the last operation has all earlier ones.
         drop(received);
         Ok(self.confirm(wanted, (tree, version), json_answer(&answer)).await)
     }
+}
+
+/// Returns the index of each operation on a merged value, and the name of its result.
+fn result_names(steps: &[BatchStep]) -> Vec<(usize, &'static str)> {
+    let names = steps.iter().enumerate().filter_map(|(index, step)| match step {
+        BatchStep::Merge(_, operation) => Some((index, result_name(operation))),
+        BatchStep::Write(..) | BatchStep::Append(..) => None,
+    });
+    names.collect()
 }
 
 /// Returns `false` for the errors that are about the site or about a condition.
@@ -152,8 +201,14 @@ fn may_concern_one_operation(error: &Error) -> bool {
 ///
 /// The request is parsed again, so that a batch that succeeds need not keep a copy of its operations.
 fn find_rejected(tree: &Tree, request: &[u8], error: &Error) -> Option<Error> {
+    let steps = parse(request).ok()?.steps;
+    if let Some(failed) =
+        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedMerge>())
+    {
+        return result_names(&steps).get(failed.index).map(|(index, _)| in_operation(*index, error));
+    }
     let mut keys = BTreeSet::new();
-    parse(request).ok()?.steps.into_iter().enumerate().find_map(|(index, step)| {
+    steps.into_iter().enumerate().find_map(|(index, step)| {
         if let BatchStep::Write(
             Operation::Set(key, _) | Operation::SetWith(key, ..) | Operation::Delete(key),
             _,
@@ -171,7 +226,7 @@ fn find_rejected(tree: &Tree, request: &[u8], error: &Error) -> Option<Error> {
 
 /// Commits the operations separately and in order. Returns the version of the last one.
 async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Error> {
-    let (count, mut appended) = (steps.len(), Vec::new());
+    let (count, mut appended, mut answers) = (steps.len(), Vec::new(), Vec::new());
     let mut last = Err(invalid("a batch needs at least one operation"));
     for (done, step) in steps.into_iter().enumerate() {
         let mut batch = Batch::new();
@@ -184,15 +239,17 @@ async fn one_by_one(tree: &Tree, steps: Vec<BatchStep>) -> Result<Committed, Err
             in_operation(done, &error.reworded(message))
         })?;
         appended.append(&mut committed.appended);
+        answers.append(&mut committed.answers);
         last = Ok(committed);
     }
     let mut last = last?;
     last.appended = appended;
+    last.answers = answers;
     Ok(last)
 }
 
 /// Operations that are written at once.
-pub(in crate::http) fn batch_of(tree: &Tree, operations: Vec<OperationJson>) -> Result<Batch, Error> {
+pub(in crate::http) fn batch_of(tree: &Tree, operations: OperationList) -> Result<Batch, Error> {
     joined(tree, steps_of(operations)?)
 }
 
@@ -204,8 +261,9 @@ fn joined(tree: &Tree, steps: Vec<BatchStep>) -> Result<Batch, Error> {
     Ok(batch)
 }
 
-fn steps_of(operations: Vec<OperationJson>) -> Result<Vec<BatchStep>, Error> {
+fn steps_of(operations: OperationList) -> Result<Vec<BatchStep>, Error> {
     let steps = operations
+        .checked()?
         .into_iter()
         .enumerate()
         .map(|(at, operation)| operation.check().map_err(|error| in_operation(at, &error)));
@@ -221,13 +279,6 @@ fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
     }
     let batch: BatchJson =
         serde_json::from_slice(bytes).map_err(|error| invalid(format!("cannot parse the batch: {error}")))?;
-    if batch.ops.len() > MAX_BATCH_OPERATIONS {
-        let said = format!(
-            "a batch may have at most {MAX_BATCH_OPERATIONS} operations, but this one has {}",
-            batch.ops.len()
-        );
-        return Err(Error::new(ErrorKind::TooLarge, said));
-    }
     if !batch.atomic && !batch.conditions.is_empty() {
         return Err(invalid("conditions require an atomic batch; remove \"atomic\":false"));
     }
@@ -243,12 +294,37 @@ fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
 
 impl OperationJson {
     fn check(mut self) -> Result<BatchStep, Error> {
+        if let Some(operation) = self.take_merge()? {
+            return Ok(BatchStep::Merge(self.take_key()?, operation));
+        }
         if matches!(self.op, OperationKind::Append) {
             return self.append();
         }
         if self.stream.is_some() {
             return Err(invalid("only an append can have a stream"));
         }
+        let deadline = self.take_deadline()?;
+        if deadline.is_some() && matches!(self.op, OperationKind::Delete) {
+            return Err(invalid("a delete cannot have deadline_ms"));
+        }
+        Ok(BatchStep::Write(self.operation()?, deadline))
+    }
+
+    fn take_key(&mut self) -> Result<Bytes, Error> {
+        let key = bytes_of("key", self.key.take(), self.key_base64.take())?;
+        let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
+        Tree::check_key(&key)?;
+        Ok(key)
+    }
+
+    fn take_ttl(&mut self) -> Result<Option<Duration>, Error> {
+        match self.ttl_seconds.take() {
+            Some(0) => Err(invalid("ttl_seconds must be at least 1")),
+            seconds => Ok(seconds.map(Duration::from_secs)),
+        }
+    }
+
+    fn take_deadline(&mut self) -> Result<Option<u64>, Error> {
         let deadline = match self.deadline_ms.take() {
             None => None,
             Some(DeadlineJson::Number(millis)) => Some(millis),
@@ -260,10 +336,7 @@ impl OperationJson {
         if deadline.is_some() && self.ttl_seconds.is_some() {
             return Err(invalid("deadline_ms and ttl_seconds cannot be used together"));
         }
-        if deadline.is_some() && matches!(self.op, OperationKind::Delete) {
-            return Err(invalid("a delete cannot have deadline_ms"));
-        }
-        Ok(BatchStep::Write(self.operation()?, deadline))
+        Ok(deadline)
     }
 
     fn append(self) -> Result<BatchStep, Error> {
@@ -277,20 +350,16 @@ impl OperationJson {
         Ok(BatchStep::Append(stream, item.into()))
     }
 
-    fn operation(self) -> Result<Operation, Error> {
+    fn operation(mut self) -> Result<Operation, Error> {
         if matches!(self.op, OperationKind::DeleteRange) {
             return Err(invalid("a batch cannot delete a range; use DELETE /v1/trees/{tree}/keys?from=&to="));
         }
-        let key = bytes_of("key", self.key, self.key_base64)?;
-        let key: Bytes = key.ok_or_else(|| invalid("the key is missing; set key or key_base64"))?.into();
-        Tree::check_key(&key)?;
+        let (key, ttl) = (self.take_key()?, self.take_ttl()?);
         let value = bytes_of("value", self.value, self.value_base64)?;
-        match (self.op, value, self.ttl_seconds) {
+        match (self.op, value, ttl) {
             (OperationKind::Set, Some(value), None) => Ok(Operation::Set(key, value.into())),
-            (OperationKind::Set, Some(_), Some(0)) => Err(invalid("ttl_seconds must be at least 1")),
-            (OperationKind::Set, Some(value), Some(seconds)) => {
-                let options = PutOptions::ttl(Duration::from_secs(seconds));
-                Ok(Operation::SetWith(key, value.into(), options))
+            (OperationKind::Set, Some(value), Some(ttl)) => {
+                Ok(Operation::SetWith(key, value.into(), PutOptions::ttl(ttl)))
             }
             (OperationKind::Set, None, _) => Err(invalid("the value is missing; set value or value_base64")),
             (_, None, None) => Ok(Operation::Delete(key)),

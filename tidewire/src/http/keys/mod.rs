@@ -1,10 +1,12 @@
-//! The key-value endpoints. This file puts, gets and deletes single keys, and the submodules add scans and
-//! batches.
+//! The key-value endpoints. This file puts, gets and deletes single keys, and the submodules add scans,
+//! batches and merged values.
 
 pub(super) mod batch;
+mod elements;
 mod replicas;
 mod scan;
 mod trace;
+mod update;
 
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 use tidewire_core::id::Version;
-use tidewire_core::tree::{Operation, PutOptions, Token, Tree};
+use tidewire_core::tree::{Operation, PutOptions, Token, Tree, ValueType};
 
 use super::api::Api;
 use super::conditions::{condition_of, is_known, marks_of, not_modified, tag_of};
@@ -23,6 +25,7 @@ use super::failure::{RequestFailure, invalid};
 use super::query::Query;
 
 const VERSION: HeaderName = HeaderName::from_static("tidewire-version");
+const TYPE: HeaderName = HeaderName::from_static("tidewire-type");
 pub(super) const TOKEN: HeaderName = HeaderName::from_static("tidewire-token");
 pub(super) const WAIT: HeaderName = HeaderName::from_static("tidewire-wait");
 pub(super) const REPLICAS: HeaderName = HeaderName::from_static("tidewire-replicas");
@@ -89,11 +92,13 @@ impl Api {
 
     pub(super) async fn get(&self, tree: &Tree, key: &[u8], headers: &HeaderMap) -> Result<Response, Error> {
         self.await_token(tree, headers).await?;
-        let Some(found) = tree.fetch(key).await? else {
+        let Some((found, value_type)) = tree.fetch_typed(key).await? else {
             return Err(Error::new(ErrorKind::NotFound, format!("no such key in {}", tree.identity().tree)));
         };
         let (version, tag) = marks_of(tree, found.version);
-        if is_known(headers, &tag) {
+        // A merged value can change without getting a newer version, so it has no entity tag.
+        let is_plain = value_type == ValueType::Plain;
+        if is_plain && is_known(headers, &tag) {
             return Ok(not_modified(tag));
         }
         let octets = HeaderValue::from_static("application/octet-stream");
@@ -101,7 +106,9 @@ impl Api {
         if let Some(deadline) = found.deadline_ms {
             response.headers_mut().insert(DEADLINE, deadline.into());
         }
-        response.headers_mut().insert(ETAG, tag);
+        let (name, value) =
+            if is_plain { (ETAG, tag) } else { (TYPE, HeaderValue::from_static(value_type.name())) };
+        response.headers_mut().insert(name, value);
         Ok(response)
     }
 
@@ -144,21 +151,32 @@ async fn write_one(
     headers: &HeaderMap,
     operation: (Operation, Option<u64>),
 ) -> Result<Version, RequestFailure> {
-    let current = || async {
-        let found = tree.fetch(&key).await?;
-        Ok::<_, Error>(found.map(|found| (found.version, tag_of(tree, found.version))))
-    };
-    let written = match condition_of(headers, current()).await {
+    let written = match condition_of(headers, tagged_version(tree, &key)).await {
         Ok(None) => return Ok(tree.batch_until(vec![operation]).await?),
         Ok(Some(condition)) => tree.batch_if(vec![(key.clone(), condition)], vec![operation]).await,
         Err(error) => Err(error),
     };
     match written {
-        Err(error) if error.detail() == Some(ErrorDetail::ConditionFailed) => {
-            Err(RequestFailure::Condition(error, current().await?.map(|(_, tag)| tag)))
-        }
-        written => Ok(written?),
+        Ok(version) => Ok(version),
+        Err(error) => Err(failed_write(tree, &key, error).await),
     }
+}
+
+/// Returns the current version of a key, and that version as a tag.
+async fn tagged_version(tree: &Tree, key: &[u8]) -> Result<Option<(Version, HeaderValue)>, Error> {
+    Ok(tree.fetch(key).await?.map(|found| (found.version, tag_of(tree, found.version))))
+}
+
+/// Returns the failure of a write to one key. A failed condition includes the key's entity tag, if it has one.
+async fn failed_write(tree: &Tree, key: &[u8], error: Error) -> RequestFailure {
+    if error.detail() != Some(ErrorDetail::ConditionFailed) {
+        return error.into();
+    }
+    let tag = match tree.fetch_typed(key).await {
+        Ok(Some((found, ValueType::Plain))) => Some(tag_of(tree, found.version)),
+        _ => None,
+    };
+    RequestFailure::Condition(error, tag)
 }
 
 pub(super) fn text_of<'h>(headers: &'h HeaderMap, name: &HeaderName) -> Result<Option<&'h str>, Error> {

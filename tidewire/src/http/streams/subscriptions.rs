@@ -24,7 +24,7 @@ use super::subscription_json::{
     LISTED, add_streams, delivery_json, details_json, info_json, with_pause_cause,
 };
 use super::subscription_paths::SubscriptionPaths;
-use crate::http::keys::batch::{OperationJson, batch_of};
+use crate::http::keys::batch::{OperationList, batch_of};
 
 /// The path prefix of subscriptions.
 const SUBSCRIPTIONS: &str = "__ds/subscriptions";
@@ -86,7 +86,7 @@ struct HolderJson {
     item: bool,
     /// The operations to commit together with the acknowledgement.
     #[serde(default)]
-    ops: Vec<OperationJson>,
+    ops: OperationList,
     #[serde(default)]
     error: String,
     after_ms: Option<u64>,

@@ -158,7 +158,7 @@ async fn a_wrong_path_is_404_and_a_wrong_method_405_with_what_is_allowed() {
         server.get(path).refused(404, "not_found");
     }
     for (request, allow) in [
-        ("POST /v1/trees/orders/keys/k", "GET, HEAD, PUT, DELETE"),
+        ("PATCH /v1/trees/orders/keys/k", "GET, HEAD, PUT, POST, DELETE"),
         ("PUT /v1/trees/orders/keys", "GET, HEAD, DELETE"),
         ("GET /v1/trees/orders/batch", "POST"),
         ("DELETE /v1/trees/orders/changes", "GET, HEAD"),

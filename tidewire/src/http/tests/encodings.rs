@@ -128,7 +128,7 @@ async fn a_page_and_a_digest_have_a_tag_that_lasts_until_what_they_show_changes(
 async fn options_names_the_methods_of_a_path() {
     let server = Served::start().await;
     for (path, allow) in [
-        ("/v1/trees/orders/keys/k", "GET, HEAD, PUT, DELETE, OPTIONS"),
+        ("/v1/trees/orders/keys/k", "GET, HEAD, PUT, POST, DELETE, OPTIONS"),
         ("/v1/trees/orders/batch", "POST, OPTIONS"),
         ("/v1/admin/peers", "GET, HEAD, POST, OPTIONS"),
         ("/v1/stream/s", "GET, HEAD, PUT, POST, DELETE, OPTIONS"),

@@ -9,6 +9,7 @@ mod encodings;
 mod harness;
 mod keys;
 mod meaning;
+mod merged;
 mod openapi;
 mod pages;
 mod readers;

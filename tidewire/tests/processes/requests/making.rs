@@ -22,7 +22,9 @@ const TEXTS: [&str; 12] = [
     "99999999999999999999",
 ];
 /// Operations, and what has to be done before them.
-const BEFORE: [(&str, &str); 10] = [
+const BEFORE: [(&str, &str); 12] = [
+    ("getElements", "writeBatch"),
+    ("queryElements", "writeBatch"),
     ("addPeer", "removePeer"),
     ("moveConsumer", "createConsumer"),
     ("takeConsumerOver", "createConsumer"),
