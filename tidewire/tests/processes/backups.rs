@@ -83,6 +83,37 @@ fn a_backup_under_writes_is_restored_and_catches_up_with_the_peer() {
 }
 
 #[test]
+fn a_restored_counter_recovers_its_later_increments_and_keeps_the_layout_of_its_backup() {
+    let (mut a, mut b) = (Server::new("a"), Server::new("b"));
+    let backups = a.dir().join("backups");
+    a.configure(&[("b", b.replication_port())], &section(&backups));
+    b.configure(&[("a", a.replication_port())], "");
+    a.start();
+    b.start();
+    let increment = |server: &Server, by| {
+        let is_accepted = || server.tidewire(&["increment", TREE, "n", by]).0 == Some(0);
+        eventually("the increment is accepted", 120, || is_accepted().then_some(()));
+    };
+    let shows = |server: &Server, sum| {
+        eventually(sum, 60, || server.api().value("n").filter(|value| value == sum));
+    };
+    increment(&a, "5");
+    backup(&a);
+    increment(&a, "4");
+    shows(&b, "9");
+    a.kill();
+    std::fs::rename(a.data_dir(), a.dir().join("lost")).expect("moved");
+    let (code, said) =
+        tidewire(&["restore", text(&backups.join("daily")), "--data-dir", text(&a.data_dir())]);
+    assert_eq!(code, Some(0), "{said}");
+    assert_eq!(std::fs::read_to_string(a.data_dir().join("VERSION")).expect("restored"), "2\n");
+    a.start();
+    increment(&a, "2");
+    shows(&a, "11");
+    shows(&b, "11");
+}
+
+#[test]
 fn a_kill_in_the_middle_leaves_nothing_that_looks_whole() {
     let random = random("a_kill_in_the_middle_leaves_nothing_that_looks_whole");
     let mut server = Server::new("a");
