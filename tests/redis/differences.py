@@ -97,7 +97,8 @@ def explains_identity(command, expected, actual):
 def settings(server):
     pairs = server("CONFIG", "GET", "*")
     found = dict(zip(pairs[::2], pairs[1::2]))
-    return (set(found) == {b"save", b"appendonly", b"appendfsync", b"databases", b"maxmemory", b"maxmemory-policy"}
+    return (set(found) == {b"save", b"appendonly", b"appendfsync", b"databases", b"maxmemory", b"maxmemory-policy",
+                           b"maxclients", b"timeout"}
             and (found[b"appendonly"], found[b"appendfsync"]) == (b"yes", b"always"))
 
 

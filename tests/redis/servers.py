@@ -63,10 +63,12 @@ def process(command, **options):
                 child.kill()
 
 
-def answers(port):
+def answers(port, password):
     with suppress(ConnectionError), Connection(port) as connection:
-        reply = connection.call("DBSIZE")
-        return not reply.is_missing and not reply.value.startswith(b"LOADING")
+        if password:
+            connection.call("AUTH", password)
+        # While the trees are being opened, the reply is LOADING.
+        return connection.call("GET", "missing").kind == "$"
     return False
 
 
@@ -97,7 +99,7 @@ def redis(*settings, password=None):
     port = free_port()
     command = ["redis-server", "--bind", HOST, "--port", port, "--save", "", "--databases", len(DATABASES), "--hz", 100,
                "--repl-diskless-sync-delay", 0, *(["--requirepass", password] if password else []), *settings]
-    with scratch() as folder, serving(command, folder, lambda: answers(port)):
+    with scratch() as folder, serving(command, folder, lambda: answers(port, password)):
         yield port
 
 
@@ -123,7 +125,7 @@ def site(binary, name="a", replication=None, peer=None, password=None):
         if password:
             Path(folder, "token").touch(0o600)
             Path(folder, "token").write_text(password)
-        with serving([binary, "serve", "-c", "tidewire.toml"], folder, lambda: answers(port)):
+        with serving([binary, "serve", "-c", "tidewire.toml"], folder, lambda: answers(port, password)):
             yield port
 
 
