@@ -1,11 +1,12 @@
 //! [`SharedSink`]: an exactly-once sink that several sites have, and the checks of its destination.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire::status::{SinkStatus, SinkTakeover};
-use tidewire::{Error, SinkOptions, Tree};
+use tidewire::{Error, SinkOptions, Tree, ValueType};
 use tidewire_core::id::{ClusterId, Version};
 use tidewire_core::record::Kind;
 use tidewire_core::sink::{SinkFaults, TransactionalDestination};
@@ -79,7 +80,7 @@ impl SharedSink {
         world.sites.iter().position(|site| is_named(site) && known(site).as_ref() == Some(&highest))
     }
 
-    /// Fails if a change arrived twice, or an older version of a key arrived after a newer one.
+    /// Fails if a change arrived twice, or an older version of a plain key arrived after a newer one.
     ///
     /// Snapshot rows may repeat a version. This check does not hold after `sinks reset`.
     pub fn demand_each_change_once(&self, seed: u64) {
@@ -95,6 +96,10 @@ impl SharedSink {
             }
             let is_first = change.dot.is_none_or(|dot| dots.insert((dot, change.key.clone())));
             assert!(is_first, "seed {seed}: change {at} arrived twice: {:#?}", self.history(&change.key, at));
+            if change.merged.is_some() {
+                // Concurrent writes to a merged value all take effect, in any order.
+                continue;
+            }
             if change.kind == Kind::DeleteRange {
                 ranges.push(change);
                 continue;
@@ -144,8 +149,12 @@ impl SharedSink {
                 return;
             }
             let sinks: Vec<_> = world.sites.iter().map(|site| self.status(site)).collect();
-            let (seed, held) = (world.seed, self.contents());
-            assert!(Instant::now() < deadline, "seed {seed}: {held:?} is not {wanted:?}: {sinks:#?}");
+            let (seed, mut held, mut wanted) = (world.seed, self.contents(), wanted.unwrap_or_default());
+            held.retain(|key, value| wanted.get(key) != Some(&*value) || wanted.remove(key).is_none());
+            assert!(
+                Instant::now() < deadline,
+                "seed {seed}: only in the destination {held:?}, only in the tree {wanted:?}: {sinks:#?}"
+            );
         }
     }
 
@@ -161,7 +170,35 @@ fn contains(range: &Change, key: &Bytes) -> bool {
     range.key <= *key && range.end_key.as_ref().is_some_and(|end| key < end)
 }
 
+/// Returns the rows that a destination should have: one for each key without a deadline, or for each of its elements.
 fn lasting_values(tree: &Tree) -> BTreeMap<Bytes, Bytes> {
-    let rows = tree.scan(b"", None, usize::MAX).into_iter();
-    rows.filter(|row| row.deadline_ms.is_none()).map(|row| (row.key, row.value)).collect()
+    let mut values = BTreeMap::new();
+    for row in tree.scan(b"", None, usize::MAX).into_iter().filter(|row| row.deadline_ms.is_none()) {
+        match tree.view(|view| view.info(&row.key)).filter(|info| info.value_type.is_collection()) {
+            Some(info) => values.extend(element_rows(tree, &row.key, info.value_type)),
+            None => _ = values.insert(row.key, row.value),
+        }
+    }
+    values
+}
+
+fn element_rows(tree: &Tree, key: &[u8], value_type: ValueType) -> Vec<(Bytes, Bytes)> {
+    let hexadecimal = |name: &[u8]| {
+        name.iter().fold(String::new(), |mut text, byte| {
+            _ = write!(text, "{byte:02x}");
+            text
+        })
+    };
+    tree.view(|view| {
+        let collection = view.collection(key, value_type).expect("it has this type");
+        let rows = collection.range(0..collection.len()).map(|element| {
+            let (name, value) = match value_type {
+                ValueType::List => (hexadecimal(element.name()).into_bytes(), element.value().into_owned()),
+                ValueType::SortedSet => (element.name().to_vec(), element.score().to_string().into_bytes()),
+                _ => (element.name().to_vec(), element.value().into_owned()),
+            };
+            (Bytes::from([key, &b"\x1f"[..], &name[..]].concat()), Bytes::from(value))
+        });
+        rows.collect()
+    })
 }

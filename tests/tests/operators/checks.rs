@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::SECOND;
 use super::ledger::Item;
-use super::run::{Fate, Kept, PARTIAL, Run};
+use super::run::{Fate, Kept, PARTIAL, PARTIAL_INTEREST, Run};
 use crate::streams::consumer_failover::{STREAMS, effects_by_item};
 
 impl Run {
@@ -43,7 +43,7 @@ impl Run {
             let (id, tree) = (self.id(at), self.world.tree(at));
             for write in ledger.writes.iter_mut().filter(|write| !write.seen.contains(&id)) {
                 let (key, version) = (&write.key, write.version);
-                let is_held = at != PARTIAL || key.starts_with("eu/");
+                let is_held = at != PARTIAL || PARTIAL_INTEREST.iter().any(|prefix| key.starts_with(prefix));
                 if is_held && tree.get(key).is_some() {
                     write.seen.insert(id.clone());
                 } else if self.round.restored != Some(at) {
@@ -141,6 +141,8 @@ impl Run {
         self.check_writes();
         self.check_items();
         self.check_effects();
+        self.check_merged_values();
+        self.check_counted_effects();
         self.check_sink_so_far();
         self.sink.demand_equal(&self.world).await;
         let differences = std::mem::take(&mut *self.differences.lock());

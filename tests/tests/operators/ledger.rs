@@ -8,6 +8,7 @@ use tidewire::{Bytes, ClusterId, StreamPosition, Version};
 use tokio::time::Instant;
 
 use super::steps::Step;
+use crate::merged::tally::Tally;
 
 /// An acknowledged write of a key that is written only once.
 pub(super) struct Write {
@@ -34,6 +35,8 @@ pub(super) struct Ledger {
     /// The appends that were acknowledged in this round, each with the name of the home that answered, and with whether
     /// the site that was asked had the stream. A new site that lacks it creates another one at the same path.
     pub(super) answered: Vec<(Item, Option<String>, bool)>,
+    /// The writes to the merged values of each round, by their prefix.
+    pub(super) tallies: Vec<[Tally; 2]>,
     /// The number of keys and items that were handed out, which makes each of them unique.
     pub(super) issued: u64,
     /// Whether clients start new writes and appends.

@@ -7,6 +7,7 @@ mod checks;
 mod clients;
 mod commands;
 mod ledger;
+mod merged;
 mod recovery;
 mod run;
 mod steps;

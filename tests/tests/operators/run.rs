@@ -12,18 +12,21 @@ use tidewire_core::disk::MemDisk;
 use tidewire_core::id::OriginTag;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::MemMeta;
+use tidewire_core::random::Random;
 use tidewire_tests::{SharedSink, World, stream_items};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::clients::{produce, write};
 use super::ledger::{Item, Journal, Ledger};
+use super::merged::{PREFIXES, count_execution, write_merged};
 use super::steps::Step;
 use super::{CONSUMER, FIRST_ITEM, ROUNDS, SECOND, SINK};
-use crate::streams::consumer_failover::{STREAMS, work};
+use crate::streams::consumer_failover::{STREAMS, work_with};
 
-/// The site that holds only the keys under `eu/`. It comes after the first three sites and their replacements.
+/// The site that holds only some keys. It comes after the first three sites and their replacements.
 pub(super) const PARTIAL: usize = 3 + ROUNDS;
+pub(super) const PARTIAL_INTEREST: [&str; 2] = ["eu/", PREFIXES[0]];
 
 /// What has happened to the site that a round may lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -98,6 +101,8 @@ pub(super) struct Run {
     /// A long wait costs as much as a whole round, so a run has only one.
     pub(super) has_waited: bool,
     pub(super) ledger: Arc<Mutex<Ledger>>,
+    /// The randomness of the writers of merged values, which has no effect on the choice of steps.
+    merged_random: Random,
     pub(super) journal: Journal,
     /// What all sites had at the end of the last round.
     pub(super) settled: Kept,
@@ -118,7 +123,7 @@ impl Run {
         };
         let mut world = World::of_edges(seed, PARTIAL + 1, &[], &limits);
         world.sites.iter_mut().for_each(|site| site.alone());
-        world.hold(PARTIAL, &["eu/"]);
+        world.hold(PARTIAL, &PARTIAL_INTEREST);
         Self {
             states: world.sites.iter().map(|_| SiteState::default()).collect(),
             world,
@@ -131,6 +136,7 @@ impl Run {
             dropped_earlier: BTreeSet::new(),
             has_waited: false,
             ledger: Arc::default(),
+            merged_random: Random::from_seed(!seed),
             journal: Journal::new(),
             settled: Kept::default(),
             inherited: Kept::default(),
@@ -167,6 +173,7 @@ impl Run {
         let others: Vec<usize> = full.into_iter().filter(|at| *at != victim).collect();
         self.dropped_earlier.append(&mut self.round.dropped_keys);
         self.round = Round { victim, heir: self.pick(&others).expect("three sites"), ..Round::default() };
+        self.begin_merged_values();
         self.ledger.lock().is_open = true;
         let (victim, heir) = (self.id(victim), self.id(self.round.heir));
         self.journal.note(&format!("== a round begins: {victim} may be lost, and {heir} is its heir"));
@@ -202,7 +209,8 @@ impl Run {
         self.sink.add_to(site).await;
         site.watch_consumer(CONSUMER, &STREAMS);
         clients.spawn(write(site.client(), self.ledger.clone(), random.fork()));
-        clients.spawn(work(site.client().tree, random.fork()));
+        clients.spawn(write_merged(site.client().tree, self.ledger.clone(), self.merged_random.fork()));
+        clients.spawn(work_with(site.client().tree, random.fork(), count_execution));
         for path in STREAMS {
             clients.spawn(produce(site.client(), path, self.ledger.clone(), random.fork()));
         }

@@ -32,7 +32,12 @@ fn count(tree: &Tree, path: &str) -> u64 {
 
 /// Processes items, sometimes more slowly than the lease allows. Every execution writes a key of its own, and adds one
 /// to a counter that it reads on its own site.
-pub(crate) async fn work(tree: Tree, random: Random) {
+async fn work(tree: Tree, random: Random) {
+    work_with(tree, random, |_, _| {}).await;
+}
+
+/// Like [`work`], and `add_effects` adds more effects for an item, given the path of its stream.
+pub(crate) async fn work_with(tree: Tree, random: Random, add_effects: fn(&mut Batch, &str)) {
     let (consumer, name) = (tree.consumer("c"), tree.identity().cluster.to_string());
     loop {
         let Ok(Claimed::Leased(lease)) = consumer.claim_within(&name, Duration::from_secs(1)).await else {
@@ -45,6 +50,7 @@ pub(crate) async fn work(tree: Tree, random: Random) {
             let mut effects = Batch::new();
             effects.put(format!("count/{path}"), (count(&tree, path) + 1).to_string());
             effects.put(format!("effect/{path}/{position}/{}", random.next_u64()), "");
+            add_effects(&mut effects, path);
             sleep(Duration::from_millis(if random.chance(0.03) { 1_500 } else { random.below(60) })).await;
             let settled =
                 consumer.settle(lease.epoch, (path, position), &Outcome::Ack, effects, random.chance(0.7));
