@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
+use tidewire_core::tree::OperationError;
 
 /// The text of an error reply, starting with its code. It can quote arguments, so it may not be UTF-8.
 ///
@@ -14,6 +15,10 @@ pub(crate) struct CommandError(Cow<'static, [u8]>);
 impl CommandError {
     pub(crate) const SYNTAX: Self = Self::fixed("ERR syntax error");
     pub(crate) const NOT_AN_INTEGER: Self = Self::fixed("ERR value is not an integer or out of range");
+    pub(crate) const NOT_A_FLOAT: Self = Self::fixed("ERR value is not a valid float");
+    pub(crate) const NEGATIVE_TIMEOUT: Self = Self::fixed("ERR timeout is negative");
+    pub(crate) const WRONG_TYPE: Self =
+        Self::fixed("WRONGTYPE Operation against a key holding the wrong kind of value");
     pub(crate) const NO_AUTH: Self = Self::fixed("NOAUTH Authentication required.");
     pub(crate) const WRONG_PASSWORD: Self =
         Self::fixed("WRONGPASS invalid username-password pair or user is disabled.");
@@ -72,6 +77,18 @@ impl From<Error> for CommandError {
             Self::WRONG_PASSWORD
         } else {
             Self::new(error)
+        }
+    }
+}
+
+impl From<OperationError> for CommandError {
+    fn from(error: OperationError) -> Self {
+        match error {
+            OperationError::WrongType(_) => Self::WRONG_TYPE,
+            OperationError::NotAnInteger => Self::NOT_AN_INTEGER,
+            OperationError::NotAFloat => Self::NOT_A_FLOAT,
+            OperationError::Overflow => Self::fixed("ERR increment or decrement would overflow"),
+            other => Error::from(other).into(),
         }
     }
 }

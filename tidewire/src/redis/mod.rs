@@ -9,6 +9,7 @@
 mod commands;
 mod config;
 mod connection;
+mod data;
 mod error;
 mod memory;
 mod metrics;

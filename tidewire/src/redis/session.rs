@@ -7,6 +7,8 @@ use tidewire_core::tree::Tree;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::commands::{Access, Command, flags};
+use super::connection::multi::QueuedCommands;
+use super::data::{Client, Watches};
 use super::error::CommandError;
 use super::metrics::CommandTally;
 use super::protocol::RequestLimits;
@@ -31,9 +33,14 @@ pub(crate) struct Session {
     pub(crate) name: Vec<u8>,
     /// Set to close the connection after the current reply.
     pub(crate) is_closing: bool,
+    /// Set between `MULTI` and `EXEC`.
+    pub(crate) queued: Option<QueuedCommands>,
+    pub(crate) watches: Option<Watches>,
     database: usize,
-    /// The tree of `database`, kept for one batch of commands.
-    tree: Option<Tree>,
+    /// The databases that the connection has written to, for `WAIT`.
+    written: Vec<usize>,
+    /// Holds the tree of `database`, and is kept for one batch of commands.
+    client: Option<Client>,
     /// `None` until the client has authenticated.
     rights: Option<Rights>,
     login: Option<Login>,
@@ -54,8 +61,11 @@ impl Session {
             id: server.accepted.fetch_add(1, Ordering::Relaxed) + 1,
             name: Vec::new(),
             is_closing: false,
+            queued: None,
+            watches: None,
             database: 0,
-            tree: None,
+            written: Vec::new(),
+            client: None,
             rights: (!server.requires_password()).then(Rights::default),
             login: None,
             open_request,
@@ -69,6 +79,7 @@ impl Session {
     /// Restores the state of a new connection.
     pub(crate) fn reset(&mut self) {
         self.name = Vec::new();
+        (self.queued, self.watches) = (None, None);
         self.select(0);
         if self.server.requires_password() {
             (self.rights, self.login) = (None, None);
@@ -99,7 +110,7 @@ impl Session {
         // Dropping the old guard clears the watched secret, so that has to come first.
         self.login = None;
         self.login = Some(Login { secret: secret.to_vec(), _watch: self.open_request.begin(secret) });
-        self.rights = Some(rights);
+        (self.rights, self.client) = (Some(rights), None);
         Ok(())
     }
 
@@ -134,18 +145,45 @@ impl Session {
         if let Some(name) = self.server.config.databases.get(self.database) {
             return self.rights()?.check(command, name);
         }
-        let tree = self.tree()?.clone();
-        self.rights()?.check(command, tree.identity().tree.as_str())
+        let client = self.client()?;
+        client.rights.check(command, client.tree.identity().tree.as_str())
     }
 
     pub(crate) fn select(&mut self, database: usize) {
-        (self.database, self.tree) = (database, None);
+        (self.database, self.client) = (database, None);
     }
 
     /// Returns the tree of the selected database.
     pub(crate) fn tree(&mut self) -> Result<&Tree, CommandError> {
-        let tree = self.tree.take().map_or_else(|| self.server.find_tree(self.database), Ok)?;
-        Ok(self.tree.insert(tree))
+        Ok(&self.client()?.tree)
+    }
+
+    /// Returns what data commands need to know about this session.
+    pub(crate) fn client(&mut self) -> Result<&Client, CommandError> {
+        let client = match self.client.take() {
+            Some(client) => client,
+            None => Client {
+                tree: self.server.find_tree(self.database)?,
+                rights: self.rights()?.clone(),
+                database: self.database,
+                server: self.server.clone(),
+            },
+        };
+        Ok(self.client.insert(client))
+    }
+
+    /// Notes that the connection writes to the selected database.
+    pub(crate) fn note_write(&mut self) {
+        if !self.written.contains(&self.database) {
+            self.written.push(self.database);
+        }
+    }
+
+    /// Returns the trees that the connection has written to, or the selected one if there are none.
+    pub(crate) fn written_trees(&self) -> Result<Vec<Tree>, CommandError> {
+        let databases =
+            if self.written.is_empty() { std::slice::from_ref(&self.database) } else { &self.written };
+        databases.iter().map(|database| self.server.find_tree(*database)).collect()
     }
 
     /// Counts a reply in the metrics. `command` is `None` if it is unknown.
@@ -157,7 +195,7 @@ impl Session {
 
     /// Publishes the counts, and releases the tree so that an idle connection does not keep a deleted one in memory.
     pub(crate) fn end_batch(&mut self) {
-        self.tree = None;
+        self.client = None;
         if let Some(open) = self.server.open.get() {
             self.tally.publish(&open.metrics);
         }

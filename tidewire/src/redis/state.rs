@@ -9,6 +9,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::config::RedisConfig;
+use super::data::{CursorTag, PopQueues, WatchRegistry};
 use super::error::CommandError;
 use super::memory::MemoryBudget;
 use super::metrics::RedisMetrics;
@@ -36,6 +37,9 @@ pub(crate) struct ServerState {
     pub(crate) seats: Arc<Semaphore>,
     pub(crate) connections: Arc<AtomicU64>,
     pub(crate) blocked_clients: AtomicU64,
+    pub(crate) pop_queues: Arc<PopQueues>,
+    pub(crate) watches: WatchRegistry,
+    pub(crate) cursor_tag: CursorTag,
     /// The number of connections so far, which is also the last client ID.
     pub(crate) accepted: AtomicU64,
     pub(crate) has_logged_web_request: AtomicBool,
@@ -52,6 +56,9 @@ impl ServerState {
             seats: Arc::new(Semaphore::new(config.max_clients)),
             connections: Arc::default(),
             blocked_clients: AtomicU64::new(0),
+            pop_queues: Arc::default(),
+            watches: WatchRegistry::default(),
+            cursor_tag: CursorTag::random(),
             accepted: AtomicU64::new(0),
             has_logged_web_request: AtomicBool::new(false),
             started: Instant::now(),

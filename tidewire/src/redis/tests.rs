@@ -9,34 +9,12 @@ use tidewire_core::limits::Limits;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tokio_util::sync::CancellationToken;
 
-use super::commands::{BlockedReply, Command, Handler, flags};
-use super::error::CommandError;
-use super::protocol::{Args, ReplyWriter};
-use super::session::Session;
 use super::{AccessToken, RedisConfig, RedisServer};
 use crate::config::Role;
 use crate::{Cluster, ClusterConfig};
 
 const PATIENCE: Duration = Duration::from_secs(20);
-
-/// Commands that exist only in tests.
-pub(crate) const COMMANDS: &[Command] =
-    &[Command::new("block", 1, flags::BLOCKING, Handler::Blocking(block))];
-
-fn block(
-    _: &mut Session,
-    _: Args<'_>,
-    mut reply: ReplyWriter,
-    give_up: CancellationToken,
-) -> Result<BlockedReply, CommandError> {
-    Ok(Box::pin(async move {
-        give_up.cancelled().await;
-        reply.null_array();
-        Ok(reply)
-    }))
-}
 
 struct Embedded {
     cluster: Cluster,
@@ -121,7 +99,7 @@ async fn a_blocked_command_ends_when_its_client_leaves_or_the_site_stops() {
     let site = Embedded::start(|_| {}).await;
     let (mut leaving, mut staying) = (site.connect().await, site.connect().await);
     for client in [&mut leaving, &mut staying] {
-        exchange(client, "SET k v|BLOCK|PING|", "+OK|").await;
+        exchange(client, "SET k v|BLPOP l 0|PING|", "+OK|").await;
     }
     let blocked = || site.server.state.blocked_clients.load(Ordering::Relaxed);
     until("both are blocked", || blocked() == 2).await;

@@ -24,7 +24,8 @@ impl Tree {
     }
 
     /// Waits until the tree is deleted, and returns the error that reports it. Cancel-safe.
-    pub(crate) async fn gone(&self) -> Error {
+    #[doc(hidden)]
+    pub async fn gone(&self) -> Error {
         self.0.deleted.cancelled().await;
         Error::new(ErrorKind::NotFound, format!("tree {} was deleted", self.0.identity.tree))
     }

@@ -5,6 +5,8 @@ use std::ops::Range;
 use super::definition::Command;
 use crate::redis::protocol::{Args, Span};
 
+const KEPT_BYTES: usize = 8 * 1024;
+
 struct BatchEntry {
     command: &'static Command,
     bytes: Range<usize>,
@@ -39,6 +41,21 @@ impl CommandBatch {
     /// Returns the total size of the commands, as they were sent.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Returns the memory that the commands occupy.
+    pub(crate) fn memory(&self) -> usize {
+        self.bytes.len() + size_of_val(self.spans.as_slice()) + size_of_val(self.entries.as_slice())
+    }
+
+    /// Removes all commands. The buffers are kept unless they are large.
+    pub(crate) fn clear(&mut self) {
+        if self.memory() > KEPT_BYTES {
+            *self = Self::default();
+        }
+        self.entries.clear();
+        self.bytes.clear();
+        self.spans.clear();
     }
 
     pub(crate) fn get(&self, index: usize) -> (&'static Command, Args<'_>) {

@@ -5,12 +5,13 @@ use tidewire_core::clock::{SystemClock, WallClock};
 use super::REDIS_VERSION;
 use super::definition::Access::Anyone;
 use super::definition::Command;
-use super::definition::Handler::{Immediate, Subcommands};
+use super::definition::Handler::{Immediate, Shared, Subcommands};
 use super::definition::flags::{FAST, LOADING, NOSCRIPT};
 use super::introspection::help;
 use crate::redis::error::CommandError;
 use crate::redis::protocol::{Args, Protocol, ReplyWriter, parse_integer};
 use crate::redis::session::Session;
+use crate::redis::state::ServerState;
 
 /// The maximum length of a client's name, which stays in memory as long as the connection.
 const MAX_NAME_BYTES: usize = 1024;
@@ -21,8 +22,8 @@ pub(super) const COMMANDS: &[Command] = &[
     Command::new("quit", -1, NOSCRIPT | LOADING | FAST, Immediate(quit)).with_access(Anyone),
     Command::new("reset", 1, NOSCRIPT | LOADING | FAST, Immediate(reset)).with_access(Anyone),
     Command::new("select", 2, LOADING | FAST, Immediate(select)),
-    Command::new("ping", -1, FAST, Immediate(ping)),
-    Command::new("echo", 2, LOADING | FAST, Immediate(echo)),
+    Command::new("ping", -1, FAST, Shared(ping)),
+    Command::new("echo", 2, LOADING | FAST, Shared(echo)),
     Command::new("time", 1, LOADING | FAST, Immediate(time)),
     Command::new("client", -2, 0, Subcommands),
     Command::new("client|id", 2, NOSCRIPT | LOADING, Immediate(client_id)),
@@ -121,7 +122,7 @@ fn select(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Res
     Ok(())
 }
 
-fn ping(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+fn ping(_: &ServerState, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
     match args.len() {
         1 => reply.status("PONG"),
         2 => reply.bulk(&args[1]),
@@ -130,7 +131,7 @@ fn ping(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), 
     Ok(())
 }
 
-fn echo(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+fn echo(_: &ServerState, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
     reply.bulk(&args[1]);
     Ok(())
 }
@@ -142,10 +143,7 @@ pub(super) fn wall_millis(session: &Session) -> u64 {
 }
 
 fn time(session: &mut Session, _: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
-    let millis = wall_millis(session);
-    reply.array(2);
-    reply.bulk((millis / 1000).to_string());
-    reply.bulk((millis % 1000 * 1000).to_string());
+    reply.time(wall_millis(session));
     Ok(())
 }
 

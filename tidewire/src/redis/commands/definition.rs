@@ -1,13 +1,14 @@
 //! [`Command`]: what the server knows about a command before it runs it.
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Role;
+use crate::redis::data::Keyspace;
 use crate::redis::error::CommandError;
 use crate::redis::protocol::{Args, ReplyWriter};
 use crate::redis::session::Session;
+use crate::redis::state::ServerState;
 
 /// The bits of [`Command::flags`], which have the same meaning as in Redis.
 pub(crate) mod flags {
@@ -71,7 +72,8 @@ impl KeyPositions {
 pub(crate) type BlockedReply = BoxFuture<'static, Result<ReplyWriter, CommandError>>;
 
 type ImmediateFn = fn(&mut Session, Args<'_>, &mut ReplyWriter) -> Result<(), CommandError>;
-type WriteFn = fn(Args<'_>) -> Result<(Bytes, Bytes), CommandError>;
+type SharedFn = fn(&ServerState, Args<'_>, &mut ReplyWriter) -> Result<(), CommandError>;
+type DataFn = fn(&mut Keyspace<'_, '_>, Args<'_>, &mut ReplyWriter) -> Result<(), CommandError>;
 type BlockingFn =
     fn(&mut Session, Args<'_>, ReplyWriter, CancellationToken) -> Result<BlockedReply, CommandError>;
 
@@ -80,12 +82,16 @@ type BlockingFn =
 pub(crate) enum Handler {
     /// Replies without waiting, once the connection's earlier writes are done. An error replaces whatever it wrote.
     Immediate(ImmediateFn),
-    /// Returns a key and its new value, and is committed together with the writes next to it in a pipeline.
-    Write(WriteFn),
-    /// May wait for a long time, and returns the writer that it was given. The future is always run to its end, so it
-    /// must end soon after the token is cancelled. That happens when the connection closes for any reason.
-    #[allow(dead_code, reason = "no command blocks yet")]
-    Blocking(BlockingFn),
+    /// Like `Immediate`, but needs no session, so it can also run within a transaction or a script.
+    Shared(SharedFn),
+    /// Uses the selected database. A `WRITE` command is committed together with the writes next to it in a pipeline.
+    Data(DataFn),
+    /// The first function may wait for a long time, and returns the writer that it was given. Its future is always run
+    /// to its end, so it must end soon after the token is cancelled. That happens when the server closes the connection,
+    /// and for a `BLOCKING` command also when the client does. Transactions and scripts use the second function.
+    Waiting(BlockingFn, DataFn),
+    /// Runs the commands that were queued since `MULTI`.
+    Exec,
     /// The next argument selects a command named `NAME|SUBCOMMAND`.
     Subcommands,
 }
@@ -124,6 +130,11 @@ impl Command {
             handler,
             index: 0,
         }
+    }
+
+    /// Defines a [data command](Handler::Data) whose first argument is its key.
+    pub(crate) const fn data(name: &'static str, arity: i32, flags: u16, run: DataFn) -> Self {
+        Self::new(name, arity, flags, Handler::Data(run)).with_keys(1, 1, 1)
     }
 
     pub(crate) const fn with_keys(self, first: usize, last: i64, step: usize) -> Self {

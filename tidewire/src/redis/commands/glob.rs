@@ -1,7 +1,7 @@
 //! The glob patterns of Redis: `*`, `?`, classes such as `[a-c]` and `[^x]`, and `\` as the escape character.
 
 /// Whether a pattern matches the whole text. This takes at most the product of their lengths in steps.
-pub(super) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
+pub(crate) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
     // The pattern after the last star, and the text that this star has not consumed. Earlier stars never need to
     // consume more, because the last one can do it for them.
     let mut retry: Option<(&[u8], &[u8])> = None;

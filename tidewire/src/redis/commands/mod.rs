@@ -1,12 +1,12 @@
-//! The commands. Each file of this folder lists its own in a `COMMANDS` constant, and [`table`] joins those lists.
+//! The command table, and the commands that use no keys. Each file lists its own in a `COMMANDS` constant, and [`table`]
+//! joins those lists.
 
 mod batch;
 mod connection;
 mod definition;
-mod glob;
+pub(super) mod glob;
 mod info;
 mod introspection;
-mod strings;
 mod table;
 mod unsupported;
 

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use super::definition::{Command, Handler};
-use super::{connection, info, introspection, strings, unsupported};
+use super::{connection, info, introspection, unsupported};
 use crate::redis::error::{CommandError, MAX_QUOTED_BYTES, excerpt};
 use crate::redis::protocol::Args;
 
@@ -11,9 +11,7 @@ const FAMILIES: &[&[Command]] = &[
     connection::COMMANDS,
     info::COMMANDS,
     introspection::COMMANDS,
-    strings::COMMANDS,
-    #[cfg(test)]
-    crate::redis::tests::COMMANDS,
+    crate::redis::connection::multi::COMMANDS,
 ];
 
 /// The size of the hash table, which is several times the number of commands so that searches are short.
@@ -28,7 +26,8 @@ struct CommandTable {
 }
 
 static TABLE: LazyLock<CommandTable> = LazyLock::new(|| {
-    let mut table = CommandTable { commands: FAMILIES.concat(), slots: vec![None; SLOTS] };
+    let commands = [FAMILIES, crate::redis::data::FAMILIES].concat().concat();
+    let mut table = CommandTable { commands, slots: vec![None; SLOTS] };
     for (index, command) in table.commands.iter_mut().enumerate() {
         command.index = index;
         if !command.name.contains('|') {

@@ -7,7 +7,10 @@ use std::sync::atomic::Ordering;
 
 use tokio_util::sync::CancellationToken;
 
+use super::multi::{self, QueuedCommands};
+use super::writes::{Answers, SubmittedWrites, WriteBatch};
 use crate::redis::commands::{self, BlockedReply, Command, CommandBatch, Handler, flags};
+use crate::redis::data::{self, Keyspace};
 use crate::redis::error::CommandError;
 use crate::redis::memory::{FREE_BYTES, MemoryShare};
 use crate::redis::protocol::{Args, ReplyWriter};
@@ -31,13 +34,14 @@ pub(super) struct Executor {
     pub(super) session: Session,
     pub(super) reply: ReplyWriter,
     reply_share: MemoryShare,
-    writes: CommandBatch,
+    /// `None` until the first write, and while the writes are being committed.
+    writes: Option<WriteBatch>,
 }
 
 impl Executor {
     pub(super) fn new(session: Session) -> Self {
         let reply_share = session.server.memory.share();
-        Self { session, reply: ReplyWriter::default(), reply_share, writes: CommandBatch::default() }
+        Self { session, reply: ReplyWriter::default(), reply_share, writes: None }
     }
 
     /// Runs a command, or collects it if it is a write. The caller must complete a blocked command before the next one.
@@ -48,15 +52,22 @@ impl Executor {
         let found = commands::find(args);
         let admitted = self.admit(found, args);
         if let Ok(command) = admitted
-            && let Handler::Write(_) = command.handler
+            && matches!(command.handler, Handler::Data(_))
+            && command.has(flags::WRITE)
+            && self.session.queued.is_none()
         {
-            self.writes.push(command, args);
-            if self.writes.len() >= BATCH_WRITES || self.writes.bytes() >= BATCH_BYTES {
+            let memory = &self.session.server.memory;
+            let WriteBatch { commands, .. } = self.writes.get_or_insert_with(|| WriteBatch {
+                commands: CommandBatch::default(),
+                answers: Answers::new(memory.share()),
+            });
+            commands.push(command, args);
+            if commands.len() >= BATCH_WRITES || commands.bytes() >= BATCH_BYTES {
                 self.commit_writes().await;
             }
             return None;
         }
-        if !self.writes.is_empty() {
+        if self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty()) {
             self.commit_writes().await;
         }
         if found.is_none() && is_web_request(&args[0]) {
@@ -64,23 +75,59 @@ impl Executor {
             return None;
         }
         self.reply.begin();
-        let result = match admitted.map(|command| (command, command.handler)) {
-            Ok((command, Handler::Immediate(run))) => {
-                run(&mut self.session, args, &mut self.reply).and_then(|()| self.check_reply_memory(command))
-            }
-            Ok((command, Handler::Blocking(start))) => {
-                let (reply, give_up) = (ReplyWriter::new(self.reply.protocol), CancellationToken::new());
-                match start(&mut self.session, args, reply, give_up.clone()) {
-                    Ok(reply) => return Some(BlockedCommand { command, reply, give_up }),
+        let result = match admitted.and_then(|command| Ok((command, self.queue(command, args)?))) {
+            // A queued command is counted when it runs.
+            Ok((_, true)) => return None,
+            Ok((command, false)) => match command.handler {
+                Handler::Waiting(..) => match self.start(command, args) {
+                    Ok(blocked) => return Some(blocked),
                     Err(error) => Err(error),
-                }
-            }
-            // Writes were collected above. A command with subcommands is found only if none of them matches.
-            Ok((_, Handler::Write(_) | Handler::Subcommands)) => Err(commands::unknown(args)),
-            Err(error) => Err(error),
+                },
+                Handler::Exec => Box::pin(multi::exec(&mut self.session, &mut self.reply)).await,
+                _ => self.answer(command, args),
+            },
+            Err(error) => Err(multi::refuse(&mut self.session, found, error)),
         };
         self.finish(found, result);
         None
+    }
+
+    /// Adds a command to the open transaction, if there is one. Returns whether it did.
+    fn queue(&mut self, command: &'static Command, args: Args<'_>) -> Result<bool, CommandError> {
+        let Some(queued) = self.session.queued.as_mut().filter(|_| QueuedCommands::takes(command)) else {
+            return Ok(false);
+        };
+        queued.push(command, args, self.session.server.limits.command_bytes)?;
+        self.reply.status("QUEUED");
+        Ok(true)
+    }
+
+    /// Runs a command that neither writes nor waits.
+    fn answer(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
+        let reply = &mut self.reply;
+        match command.handler {
+            Handler::Immediate(run) => run(&mut self.session, args, reply)?,
+            Handler::Shared(run) => run(&self.session.server, args, reply)?,
+            Handler::Data(run) => {
+                data::check_keys(command, args)?;
+                let client = self.session.client()?;
+                client.tree.view(|transaction| run(&mut Keyspace { client, transaction }, args, reply))?;
+            }
+            // A command with subcommands is found only if none of them matches.
+            _ => return Err(commands::unknown(args)),
+        }
+        self.check_reply_memory(command)
+    }
+
+    fn start(&mut self, command: &'static Command, args: Args<'_>) -> Result<BlockedCommand, CommandError> {
+        let Handler::Waiting(start, _) = command.handler else { return Err(commands::unknown(args)) };
+        data::check_keys(command, args)?;
+        if command.has(flags::WRITE) {
+            self.session.note_write();
+        }
+        let give_up = CancellationToken::new();
+        let reply = start(&mut self.session, args, ReplyWriter::new(self.reply.protocol), give_up.clone())?;
+        Ok(BlockedCommand { command, reply, give_up })
     }
 
     fn admit(
@@ -96,29 +143,40 @@ impl Executor {
 
     /// Commits the collected writes in order, and appends their replies.
     pub(super) async fn commit_writes(&mut self) {
-        if self.writes.is_empty() {
-            return;
-        }
-        let writes = std::mem::take(&mut self.writes);
-        for index in 0..writes.len() {
-            let (command, args) = writes.get(index);
+        let Some(mut batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) else { return };
+        batch.answers.reset(self.reply.protocol);
+        self.session.note_write();
+        let outcomes = match self.session.client().cloned() {
+            Ok(client) => {
+                let tree = client.tree.clone();
+                let finished = tree.run(SubmittedWrites { client, batch }).await;
+                batch = finished.pipeline.batch;
+                Ok(finished.outcomes)
+            }
+            Err(error) => Err(error),
+        };
+        for index in 0..batch.commands.len() {
+            let (command, _) = batch.commands.get(index);
             self.reply.begin();
-            let result = self.write(command, args).await;
-            self.finish(Some(command), result);
+            match outcomes.as_ref().map(|outcomes| &outcomes[index]) {
+                Ok(Ok(_)) => {
+                    let is_ok = batch.answers.copy_to(index, &mut self.reply);
+                    let is_ok = self.reply.finish(command.name, Ok(())) && is_ok;
+                    self.session.count(Some(command), is_ok);
+                }
+                Ok(Err(error)) => self.finish(Some(command), Err(error.clone().into())),
+                Err(error) => self.finish(Some(command), Err(error.clone())),
+            }
         }
-    }
-
-    async fn write(&mut self, command: &Command, args: Args<'_>) -> Result<(), CommandError> {
-        let Handler::Write(prepare) = command.handler else { return Err(commands::unknown(args)) };
-        let (key, value) = prepare(args)?;
-        self.session.tree()?.put(key, value).await?;
-        self.reply.ok();
-        Ok(())
+        batch.commands.clear();
+        batch.answers.reset(self.reply.protocol);
+        self.writes = Some(batch);
     }
 
     pub(super) fn finish_blocked(&mut self, command: &Command, result: Result<ReplyWriter, CommandError>) {
         self.reply.begin();
-        let result = result.map(|reply| self.reply.append(&reply));
+        let result =
+            result.map(|reply| self.reply.append(&reply)).and_then(|()| self.check_reply_memory(command));
         self.finish(Some(command), result);
     }
 

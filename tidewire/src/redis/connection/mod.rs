@@ -5,6 +5,8 @@
 
 mod executor;
 mod input;
+pub(super) mod multi;
+mod writes;
 
 use std::future::poll_fn;
 use std::io;
@@ -18,6 +20,7 @@ use tokio::time::timeout;
 
 use self::executor::{BlockedCommand, Executor};
 use self::input::InputBuffer;
+use super::commands::flags;
 use super::error::CommandError;
 use super::protocol::RequestParser;
 use super::session::Session;
@@ -165,12 +168,14 @@ impl Connection {
     /// Runs a blocked command to its end, and tells it to give up if the connection is closing.
     async fn wait_for(&mut self, mut blocked: BlockedCommand, close: &CloseRequest) {
         let server = self.executor.session.server.clone();
-        let _counted = Counted::new(&server.blocked_clients);
+        let is_blocked = blocked.command.has(flags::BLOCKING);
+        let _counted = is_blocked.then(|| Counted::new(&server.blocked_clients));
         let result = poll_fn(|cx| {
             // A disconnect shows only after all earlier input, so a client that fills the buffer is given up too.
             if !blocked.give_up.is_cancelled()
                 && (close.is_set()
-                    || self.input.poll_read_ahead(&mut self.socket, cx, READ_AHEAD_BYTES).is_ready())
+                    || (is_blocked
+                        && self.input.poll_read_ahead(&mut self.socket, cx, READ_AHEAD_BYTES).is_ready()))
             {
                 blocked.give_up.cancel();
             }

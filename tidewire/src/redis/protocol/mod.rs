@@ -10,6 +10,6 @@ mod reply;
 mod tests;
 
 pub(crate) use args::{Args, Span};
-pub(crate) use number::parse_integer;
+pub(crate) use number::{format_double, parse_integer};
 pub(crate) use parser::{RequestLimits, RequestParser};
-pub(crate) use reply::{Protocol, ReplyWriter};
+pub(crate) use reply::{MAX_REPLY_BYTES, Protocol, ReplyWriter, too_large};

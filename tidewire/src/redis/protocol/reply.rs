@@ -56,10 +56,21 @@ impl ReplyWriter {
         (self.start, self.is_too_large) = (self.bytes.len(), false);
     }
 
+    /// Drops everything after the first `length` bytes, and begins a reply there.
+    pub(crate) fn truncate(&mut self, length: usize) {
+        self.bytes.truncate(length);
+        self.begin();
+    }
+
+    /// Fails if the current reply has exceeded the size limit.
+    pub(crate) fn check_size(&self, command: &str) -> Result<(), CommandError> {
+        if self.is_too_large { Err(too_large(command)) } else { Ok(()) }
+    }
+
     /// Ends the reply to a command. If the command failed or wrote too much, an error replaces what it wrote, and the
     /// result is `false`.
     pub(crate) fn finish(&mut self, command: &str, result: Result<(), CommandError>) -> bool {
-        let error = result.err().or_else(|| self.is_too_large.then(|| too_large(command)));
+        let error = result.and_then(|()| self.check_size(command)).err();
         if let Some(error) = &error {
             let was_large = self.current_len() > KEPT_BYTES;
             self.bytes.truncate(self.start);
@@ -121,7 +132,6 @@ impl ReplyWriter {
     }
 
     /// Writes a double, which is a bulk string in RESP2.
-    #[allow(dead_code, reason = "no command replies with a score yet")]
     pub(crate) fn double(&mut self, number: f64) {
         let text = format_double(number);
         if self.protocol == Protocol::Resp2 {
@@ -131,13 +141,19 @@ impl ReplyWriter {
         }
     }
 
+    /// Writes a time as seconds and microseconds.
+    pub(crate) fn time(&mut self, millis: u64) {
+        self.array(2);
+        self.bulk((millis / 1000).to_string());
+        self.bulk((millis % 1000 * 1000).to_string());
+    }
+
     /// Writes the null that stands for a missing string.
     pub(crate) fn null(&mut self) {
         self.raw(if self.protocol == Protocol::Resp2 { "$-1\r\n" } else { "_\r\n" }.as_bytes());
     }
 
     /// Writes the null that stands for a missing array.
-    #[allow(dead_code, reason = "no command replies with a missing array yet")]
     pub(crate) fn null_array(&mut self) {
         self.raw(if self.protocol == Protocol::Resp2 { "*-1\r\n" } else { "_\r\n" }.as_bytes());
     }
@@ -172,7 +188,8 @@ impl ReplyWriter {
         !self.is_too_large
     }
 
-    fn raw(&mut self, encoded: &[u8]) {
+    /// Appends bytes that are encoded already.
+    pub(crate) fn raw(&mut self, encoded: &[u8]) {
         if self.has_room(encoded.len()) {
             self.bytes.extend_from_slice(encoded);
         }
@@ -209,7 +226,8 @@ impl ReplyWriter {
     }
 }
 
-fn too_large(command: &str) -> CommandError {
+/// Returns the error for a reply above the size limit.
+pub(crate) fn too_large(command: &str) -> CommandError {
     let advice = match command {
         "keys" => "use SCAN",
         "hgetall" | "hkeys" | "hvals" => "use HSCAN",

@@ -1,0 +1,106 @@
+//! [`WriteBatch`]: the consecutive writes of a connection, which are submitted together so that they share a sync.
+
+use tidewire_core::error::Error;
+use tidewire_core::tree::{Pipeline, Transaction};
+
+use crate::redis::commands::CommandBatch;
+use crate::redis::data::{self, Client, Keyspace};
+use crate::redis::error::CommandError;
+use crate::redis::memory::MemoryShare;
+use crate::redis::protocol::{Protocol, ReplyWriter};
+
+/// A reply of up to this size is never refused for lack of memory.
+const SMALL_REPLY_BYTES: usize = 256;
+/// The most answers that an empty list keeps room for.
+const KEPT_ANSWERS: usize = 64;
+
+/// The replies of commands that were decided, held back until their writes are durable.
+pub(super) struct Answers {
+    replies: ReplyWriter,
+    /// Where each reply ends, and whether its command succeeded.
+    ends: Vec<(usize, bool)>,
+    share: MemoryShare,
+}
+
+impl Answers {
+    pub(super) fn new(share: MemoryShare) -> Self {
+        Self { replies: ReplyWriter::default(), ends: Vec::new(), share }
+    }
+
+    pub(super) fn reset(&mut self, protocol: Protocol) {
+        self.replies.clear();
+        self.replies.protocol = protocol;
+        self.ends.clear();
+        self.ends.shrink_to(KEPT_ANSWERS);
+        self.share.resize(0);
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.replies.as_bytes().len()
+    }
+
+    fn start_of(&self, index: usize) -> usize {
+        self.ends.iter().take(index).next_back().map_or(0, |(end, _)| *end)
+    }
+
+    /// Runs the command with this index, and keeps its reply in place of an earlier one. Skipped commands get an empty
+    /// reply. A command writes nothing if it fails, or if its reply is too large.
+    pub(super) fn decide(
+        &mut self,
+        keyspace: &mut Keyspace<'_, '_>,
+        commands: &CommandBatch,
+        index: usize,
+    ) -> Result<(), CommandError> {
+        let (start, (command, args), client) = (self.start_of(index), commands.get(index), keyspace.client);
+        self.ends.truncate(index);
+        self.ends.resize(index, (start, false));
+        self.replies.truncate(start);
+        let (replies, share) = (&mut self.replies, &mut self.share);
+        let result = keyspace.transaction.atomically(|transaction| {
+            data::call(&mut Keyspace { client, transaction }, command, args, replies)?;
+            replies.check_size(command.name)?;
+            let fits =
+                replies.current_len() <= SMALL_REPLY_BYTES || share.try_resize(replies.as_bytes().len());
+            if fits { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
+        });
+        let is_ok = self.replies.finish(command.name, result.clone());
+        self.ends.push((self.bytes(), is_ok));
+        result
+    }
+
+    /// Appends the reply of a command that was decided, and returns whether the command succeeded.
+    pub(super) fn copy_to(&self, index: usize, reply: &mut ReplyWriter) -> bool {
+        let (end, is_ok) = self.ends[index];
+        reply.raw(&self.replies.as_bytes()[self.start_of(index)..end]);
+        is_ok
+    }
+}
+
+/// Writes with their answers. A connection reuses one batch, so that a write allocates nothing here.
+pub(super) struct WriteBatch {
+    pub(super) commands: CommandBatch,
+    pub(super) answers: Answers,
+}
+
+/// A batch on its way through the tree. Each command is a transaction of its own.
+pub(super) struct SubmittedWrites {
+    pub(super) client: Client,
+    pub(super) batch: WriteBatch,
+}
+
+impl Pipeline for SubmittedWrites {
+    fn steps(&self) -> usize {
+        self.batch.commands.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.batch.commands.bytes()
+    }
+
+    fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        let (WriteBatch { commands, answers }, client) = (&mut self.batch, &self.client);
+        // The error of a command is its answer.
+        let _answered = answers.decide(&mut Keyspace { client, transaction }, commands, step);
+        Ok(())
+    }
+}

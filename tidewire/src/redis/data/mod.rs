@@ -1,0 +1,123 @@
+//! The commands that read and write keys.
+//!
+//! Each is one function over a [`Keyspace`], which is the same whether the command runs alone, in `EXEC` or in a script.
+//! The functions check their arguments in the same order as Redis, because that decides which error a client gets.
+
+mod arguments;
+mod blocking;
+mod counters;
+mod expiry;
+mod hashes;
+mod keys;
+mod lists;
+mod pop_queues;
+mod replicas;
+mod scans;
+mod sets;
+mod sorted_ranges;
+mod sorted_sets;
+mod strings;
+mod watches;
+
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use tidewire_core::tree::{Transaction, Tree};
+
+pub(crate) use self::pop_queues::PopQueues;
+pub(crate) use self::scans::CursorTag;
+pub(crate) use self::watches::{WatchRegistry, Watches};
+use super::commands::{Command, Handler};
+use super::error::CommandError;
+use super::protocol::{Args, ReplyWriter};
+use super::rights::Rights;
+use super::state::ServerState;
+
+/// The result of a command that has written its reply.
+type Replied = Result<(), CommandError>;
+
+pub(crate) const FAMILIES: &[&[Command]] = &[
+    blocking::COMMANDS,
+    counters::COMMANDS,
+    expiry::COMMANDS,
+    hashes::COMMANDS,
+    keys::COMMANDS,
+    lists::COMMANDS,
+    replicas::COMMANDS,
+    scans::COMMANDS,
+    sets::COMMANDS,
+    sorted_ranges::COMMANDS,
+    sorted_sets::COMMANDS,
+    strings::COMMANDS,
+];
+
+/// The parts of a session that a command needs when it runs away from its connection.
+#[derive(Clone)]
+pub(crate) struct Client {
+    pub(crate) server: Arc<ServerState>,
+    pub(crate) rights: Rights,
+    pub(crate) database: usize,
+    pub(crate) tree: Tree,
+}
+
+/// A transaction on the selected database, and the client that it runs for.
+pub(crate) struct Keyspace<'a, 'b> {
+    pub(crate) client: &'a Client,
+    pub(crate) transaction: &'a mut Transaction<'b>,
+}
+
+impl Keyspace<'_, '_> {
+    /// Returns the time that deadlines are compared with, in milliseconds since 1970.
+    pub(crate) fn now(&self) -> i64 {
+        self.transaction.now_ms().cast_signed()
+    }
+
+    /// Returns a number that differs between transactions.
+    #[allow(dead_code, reason = "only scripts use it")]
+    pub(crate) fn seed(&self) -> u64 {
+        self.transaction.version().hlc.get()
+    }
+}
+
+impl<'b> Deref for Keyspace<'_, 'b> {
+    type Target = Transaction<'b>;
+
+    fn deref(&self) -> &Self::Target {
+        self.transaction
+    }
+}
+
+impl DerefMut for Keyspace<'_, '_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        self.transaction
+    }
+}
+
+/// Runs a command without waiting. If it fails, it writes nothing to the tree, but may leave a part of its reply.
+pub(crate) fn call(
+    keyspace: &mut Keyspace<'_, '_>,
+    command: &Command,
+    args: Args<'_>,
+    reply: &mut ReplyWriter,
+) -> Replied {
+    let client = keyspace.client;
+    match command.handler {
+        Handler::Data(run) | Handler::Waiting(_, run) => {
+            check_keys(command, args)?;
+            keyspace
+                .transaction
+                .atomically(|transaction| run(&mut Keyspace { client, transaction }, args, reply))
+        }
+        Handler::Shared(run) => run(&client.server, args, reply),
+        _ if command.name == "time" => {
+            reply.time(keyspace.now_ms());
+            Ok(())
+        }
+        _ => Err(CommandError::new("This Redis command is not allowed from script")),
+    }
+}
+
+/// Refuses keys that are empty or too long.
+pub(crate) fn check_keys(command: &Command, args: Args<'_>) -> Replied {
+    Ok(command.keys.keys(args).try_for_each(Tree::check_key)?)
+}
