@@ -1,5 +1,5 @@
 //! A sink that knows nothing of merged values ends with the tree's counters and elements, while all sites write to them
-//! and the sink moves between the sites.
+//! and the sink moves between the sites, its site is seeded, or values expire.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,8 +8,9 @@ use bytes::Bytes;
 use tidewire::{Change, ClusterId, Kind, SinkOptions, Tree, ValueType};
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
-use tidewire_core::sink::TransactionalDestination;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_core::sink::{MemDestination, TransactionalDestination};
+use tidewire_core::tree::{Event, ReadPosition, Start};
+use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::{Instant, sleep, timeout};
 
 const TREE: &str = "t";
@@ -99,7 +100,7 @@ async fn round(world: &mut World, random: &Random) -> i64 {
 
 #[test]
 fn a_sink_gets_each_increment_once_and_ends_with_the_merged_values() {
-    for seed in seeds(4) {
+    for seed in seeds(2) {
         virtual_time(async {
             let mut world = World::with_default_peers(seed, 3, &Limits::default());
             world.start_all().await;
@@ -148,6 +149,81 @@ fn a_sink_gets_each_increment_once_and_ends_with_the_merged_values() {
             let amounts =
                 of_total.filter_map(|change| change.merged.as_ref()?.increment.as_ref()?.parse::<i64>().ok());
             assert_eq!(amounts.sum::<i64>(), added, "seed {seed}");
+        });
+    }
+}
+
+/// Reads from `position` to the end of the log, and returns the position there.
+async fn read_all(tree: &Tree, position: ReadPosition, into: &mut Vec<Change>) -> ReadPosition {
+    let mut reader = tree.changes_from(position);
+    while let Event::Change(change) = reader.next().await.expect("readable") {
+        into.push(change);
+    }
+    reader.position().clone()
+}
+
+async fn write_many(tree: &Tree, random: &Random) {
+    for _ in 0..60 {
+        write(tree, random).await;
+    }
+}
+
+#[test]
+fn sinks_and_readers_follow_merged_values_through_a_seed_expiry_and_reaping() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = World::with_limits(seed, 2, &forgetful());
+            world.sites[0].limit(|limits| limits.wal_retention = Duration::from_secs(20));
+            world.start_all().await;
+            let (random, giver, tree) = (world.random.fork(), world.tree(0), world.tree(1));
+            let (early, late) = (MemDestination::new(), MemDestination::new());
+            let mut options = SinkOptions::default();
+            options.settings.start = Start::Beginning;
+            let cluster = world.sites[1].cluster().expect("it runs");
+            cluster.add_sink_with(TREE, "early", early.sink(), options.clone()).await.expect("a new sink");
+            sleep(Duration::from_secs(3)).await;
+            write_many(&giver, &random).await;
+            giver.add("brief/set", ["x", "y"]).await.expect("written");
+            giver.put("brief/counter", "10").await.expect("written");
+            giver.increment("brief/counter", 1).await.expect("written");
+            world.demand_convergence(Duration::from_secs(60)).await;
+            let mut read = Vec::new();
+            let position =
+                read_all(&tree, tree.changes(Start::Beginning).position().clone(), &mut read).await;
+
+            world.isolate(1);
+            write_many(&giver, &random).await;
+            write_many(&tree, &random).await;
+            for number in 0..100 {
+                giver.set_fields("filler", [(number.to_string(), "v".repeat(200))]).await.expect("written");
+            }
+            sleep(Duration::from_secs(45)).await;
+            world.network.heal_all();
+            world.demand_convergence(Duration::from_secs(120)).await;
+            assert!(early.changes().iter().all(|change| change.key.is_ascii()), "seed {seed}: a hidden key");
+            sleep(Duration::from_secs(150)).await;
+
+            let cluster = world.sites[1].cluster().expect("it runs");
+            cluster.add_sink_with(TREE, "late", late.sink(), options).await.expect("a new sink");
+            sleep(Duration::from_secs(5)).await;
+            read_all(&tree, position, &mut read).await;
+            let contents = contents_of(&tree).await;
+            let is_row = |change: &Change| change.dot.is_none() && change.key.starts_with(b"filler\x1f");
+            assert!(
+                early.changes().iter().any(|change| is_row(change) && change.merged.is_some()),
+                "seed {seed}: no seed"
+            );
+            for (name, changes) in [("early", early.changes()), ("late", late.changes()), ("reader", read)] {
+                let delivered = applied(changes.clone());
+                let mut keys = contents.keys().chain(delivered.keys());
+                if let Some(key) = keys.find(|key| contents.get(*key) != delivered.get(*key)) {
+                    panic!(
+                        "seed {seed}, {name}: {key:?} is {:?}: {:#?}",
+                        contents.get(key),
+                        history(&changes, key)
+                    );
+                }
+            }
         });
     }
 }

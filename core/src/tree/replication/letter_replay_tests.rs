@@ -10,6 +10,7 @@ use crate::disk::MemDisk;
 use crate::id::Dot;
 use crate::limits::MemoryBound;
 use crate::record::Kind;
+use crate::record::merged::{HiddenKey, Part};
 use crate::tree::tests::{Site, letter_of, ready_groups};
 use crate::tree::{ApplyTarget, Changes, Condition, Event, ObservedWrite, Observer, Start, Tree};
 
@@ -65,6 +66,26 @@ async fn open_resumed_and_new_readers_get_a_replayed_value_and_skip_nothing_of_t
     assert_eq!(drain(&mut tree.changes(Start::Now)).await, [""; 0]);
     let all = drain(&mut tree.changes(Start::Beginning)).await;
     assert_eq!(all, [&["first=1", "k=older", "last=1"][..], &expected].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_gets_the_sum_after_a_replayed_increment() {
+    let (mut origin_site, mut site) = (Site::new("a", 1), Site::new("b", 2));
+    let origin = origin_site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let tree = site.open(Arc::new(MemDisk::new())).await.expect("opens");
+    tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+    tree.put("first", "1").await.expect("written");
+    tree.put("k", "10").await.expect("written");
+    origin.increment("k", 5).await.expect("written");
+    let (groups, mut hidden) = (ready_groups(&origin).await, Vec::new());
+    HiddenKey::encode(&mut hidden, b"k", Part::Own, &[]);
+    let letter = letter_of(&groups, &hidden);
+    tree.park(vec![letter.clone()]).await.expect("parked");
+    tree.apply(groups).await.expect("applied");
+    let mut open = tree.changes(Start::Beginning);
+    assert_eq!(drain(&mut open).await, ["first=1", "k=10"]);
+    tree.replay_letter(letter.dot()).await.expect("replayed");
+    assert_eq!(drain(&mut open).await, ["first=1", "k=15"]);
 }
 
 #[tokio::test(start_paused = true)]

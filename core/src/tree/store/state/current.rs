@@ -137,14 +137,14 @@ impl State {
         removed
     }
 
-    /// Returns what a key itself holds. Like a plain value, an expired one is returned with its deadline.
+    /// Returns what a key itself holds. An expired counter or collection is returned until its records are removed.
     fn current_key(&self, key: &[u8], written: ValueType, now: u64) -> CurrentValue {
         let parts = self.parts(key);
         let (value_type, value, until) = if parts.has_totals {
             let start = parts.plain_at(now).and_then(|plain| Number::parse(plain.value));
             let sum = Sum::of(start, contributions(parts.own)).number();
             (ValueType::Counter, Some(Bytes::from(sum.to_string())), parts.until())
-        } else if let Some(plain) = parts.plain {
+        } else if let Some(plain) = parts.plain_at(now) {
             (ValueType::Plain, Some(Bytes::copy_from_slice(plain.value)), parts.plain_until)
         } else if let Some((part, _)) = parts.collections().next() {
             // Without a deadline, no record would delete the key when the last element is removed.
