@@ -21,6 +21,8 @@ mod write;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use crate::contract::item_name;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
     SeedReader, SeedWish, Staging, Standing, Start,

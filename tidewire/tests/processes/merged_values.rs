@@ -56,6 +56,7 @@ fn writes_on_both_sides_of_a_cut_are_merged() {
         assert_eq!(run(site, "fields list t user"), "city\tLondon\nlogins\t1\nname\tAda");
         assert_eq!(run(site, "fields get t user name"), "Ada");
         assert_eq!(run(site, "scores list t board"), "alan\t2\nada\t8.5");
+        assert_eq!(run(site, "scores list t board --reverse --limit 1"), "ada\t8.5");
         assert_eq!(run(site, "lists list t recent"), "zeroth\nfirst\nlast");
         assert_eq!(site.api().value("session"), None, "extending a deadline undoes no delete");
     }

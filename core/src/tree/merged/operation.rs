@@ -8,6 +8,7 @@ use prost::Message;
 use super::element_writes::ListEnd;
 use super::error::OperationError;
 use super::transaction::Transaction;
+use crate::contract::item_name;
 use crate::record::merged::Number;
 use crate::tree::store::ValueType;
 
@@ -27,7 +28,8 @@ pub enum MergeOperation {
     IncrementScore(Bytes, f64),
     /// Adds members to a set.
     Add(Vec<Bytes>),
-    /// Removes elements by name from a collection of any type.
+    /// Removes elements by name from a collection of any type. A list item can also be given by the ID that its
+    /// changes have.
     Remove(Vec<Bytes>),
     /// Sets fields of a map.
     SetFields(Vec<(Bytes, Bytes)>),
@@ -96,7 +98,11 @@ impl Transaction<'_> {
             MergeOperation::Add(members) => count(members, |member| this.add(key, member)).map(Count),
             MergeOperation::Remove(names) => {
                 let value_type = this.collection_type(key);
-                count(names, |name| this.remove(key, value_type, name)).map(Count)
+                let remove = |name: &Bytes| match (value_type == ValueType::List).then(|| item_name(name)) {
+                    Some(Some(item)) => this.remove(key, value_type, &item),
+                    _ => this.remove(key, value_type, name),
+                };
+                count(names, remove).map(Count)
             }
             MergeOperation::SetFields(fields) => {
                 count(fields, |(field, value)| this.set_field(key, field, value)).map(Count)

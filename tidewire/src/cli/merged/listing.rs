@@ -24,6 +24,9 @@ pub(crate) struct ListArgs {
     /// Print at most N elements
     #[arg(long, value_name = "N")]
     limit: Option<u64>,
+    /// Print a sorted set from its highest score, or a list from its back
+    #[arg(long)]
+    reverse: bool,
 }
 
 #[derive(Debug, Args)]
@@ -42,6 +45,7 @@ pub(super) fn list(args: &ListArgs, wanted: Option<&str>, out: &mut dyn Write) -
     while left > 0 {
         let limit = left.min(PAGE).to_string();
         let mut query: Vec<(&str, &[u8])> = vec![("limit", limit.as_bytes())];
+        query.extend(args.reverse.then_some(("reverse", &b"true"[..])));
         query.extend(after.as_deref().map(|after| ("after", after.as_bytes())));
         let page = match read(&client, &args.key, &query, wanted) {
             // The remaining elements were removed after the previous page.

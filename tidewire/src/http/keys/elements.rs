@@ -3,11 +3,13 @@
 use axum::http::HeaderMap;
 use axum::response::Response;
 use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::tree::{Collection, Element, ElementRef, KeyInfo, Transaction, Tree, ValueType};
+use tidewire_core::tree::{
+    Collection, Element, ElementRef, KeyInfo, Transaction, Tree, ValueType, item_name,
+};
 
 use super::scan::{PAGE_BYTES, take_limit};
 use crate::http::api::Api;
@@ -95,6 +97,8 @@ impl ElementsRequest {
         let collection = view.collection(&self.key, value_type)?;
         let (elements, more) = match &self.element {
             Some(name) => {
+                let item = item_name(name).filter(|_| value_type == ValueType::List);
+                let name = item.as_ref().map_or(&name[..], |item| &item[..]);
                 let absent = || Error::new(ErrorKind::NotFound, "the key has no such element");
                 (vec![collection.get(name).ok_or_else(absent)?.to_element()], false)
             }
@@ -210,7 +214,10 @@ fn is_ranked(value_type: ValueType) -> bool {
 fn element_json(value_type: ValueType, element: &Element) -> Value {
     let mut json = Map::new();
     if value_type == ValueType::List {
-        json.insert("element_base64".to_owned(), STANDARD.encode(&element.name).into());
+        // Changes and dumps identify an item by the same ID.
+        let digits = element.name.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+        let id: String = digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
+        json.insert("element".to_owned(), id.into());
     } else {
         insert_bytes(&mut json, "element", &element.name);
     }

@@ -13,7 +13,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
-use tidewire_core::tree::{Claimed, Consumer, ConsumerOptions, Outcome, Source, StreamPosition, Tree};
+use tidewire_core::tree::{
+    Claimed, Consumer, ConsumerOptions, FailedMerge, Outcome, Source, StreamPosition, Tree,
+};
 
 use super::super::api::Api;
 use super::super::failure::{RequestFailure, error_json, invalid};
@@ -118,7 +120,9 @@ fn coded(error: &Error, code: &str, also: Value) -> RequestFailure {
 
 /// Converts an error to the public protocol, choosing the code from its kind.
 fn refusal(error: Error) -> RequestFailure {
+    let is_effect = std::error::Error::source(&error).is_some_and(|cause| cause.is::<FailedMerge>());
     let code = match (error.detail(), error.kind()) {
+        _ if is_effect => "INVALID_REQUEST",
         (Some(ErrorDetail::Fenced), _) => "FENCED",
         (None, ErrorKind::NotFound) => "SUBSCRIPTION_NOT_FOUND",
         (None, ErrorKind::Conflict) => "INVALID_OFFSET",

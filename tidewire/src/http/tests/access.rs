@@ -85,6 +85,11 @@ async fn a_token_allows_what_its_role_and_its_trees_say() {
     assert_eq!(send("writer-new", put).status, 200);
     assert!(send("foreign-new", put).refused(403, "refused").contains("parcels"));
     assert!(send("foreign-new", get).refused(403, "refused").contains("parcels"));
+    send("reader-old", "POST /v1/trees/orders/keys/k").refused(403, "refused");
+    for elements in ["GET /v1/trees/orders/elements/n", "GET /v1/trees/orders/elements?key=n"] {
+        send("foreign-new", elements).refused(403, "refused");
+        send("reader-old", elements).refused(404, "not_found");
+    }
     for who in ["reader-old", "reader-new", "writer-old", "admin-old"] {
         assert_eq!(send(who, get).status, 200, "{who}");
     }

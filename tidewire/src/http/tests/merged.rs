@@ -117,8 +117,9 @@ async fn collections_are_read_in_pages_in_their_own_order() {
     apply(&server, "l", json!({"op": "push", "values": ["c", "d", "e"]}));
     assert_eq!(apply(&server, "l", json!({"op": "push", "end": "front", "values": ["b", "a"]}))["length"], 5);
     assert_eq!(column(&server, "l?", "value"), ["a", "b", "c", "d", "e"]);
-    let name = column(&server, "l?reverse=true", "element_base64").swap_remove(1);
-    apply(&server, "l", json!({"op": "remove", "elements_base64": [name]}));
+    let name = column(&server, "l?reverse=true", "element").swap_remove(1);
+    assert_eq!(read(&server, &format!("elements/l?element={name}")).json()["elements"][0]["value"], "d");
+    apply(&server, "l", json!({"op": "remove", "elements": [name]}));
     let popped = apply(&server, "l", json!({"op": "pop", "end": "back", "count": 2}));
     assert_eq!(popped, json!({"items": [{"value": "e"}, {"value": "c"}]}));
     assert_eq!(apply(&server, "l", json!({"op": "pop"})), json!({"items": [{"value": "a"}]}));

@@ -196,6 +196,7 @@ function row(entry) {
   const key = entry.op === 'delete_range'
     ? [nameOf(entry.key, entry.key_base64), ' up to ', nameOf(entry.end_key, entry.end_key_base64)]
     : [nameOf(entry.key, entry.key_base64), elementOf(entry)];
+  const deadline = entry.deadline_ms ?? entry.collection_deadline_ms;
   const change = { set: ['busy', 'set'], delete: ['warn', 'deleted'], delete_range: ['warn', 'range deleted'] }[entry.op];
   return [
     key,
@@ -203,13 +204,13 @@ function row(entry) {
     entry.op && entry.op !== 'set' ? '\u2014' : entry.type ? mergedValue(entry) : value(entry),
     el('span', { class: 'name', title: `Version ${entry.version}` }, exactMoment(Number(ms))),
     el('span', { class: 'name' }, origin ?? ''),
-    entry.winner ? winnerOf(entry) : entry.deadline_ms ? moment(Number(entry.deadline_ms)) : 'never',
+    entry.winner ? winnerOf(entry) : deadline ? moment(Number(deadline)) : 'never',
     [el('button', { type: 'button', onclick: () => openTrace(view.tree, survivorOf(entry) ?? entry, redraw) }, 'Trace'),
       entry.type && [' ', el('button', { type: 'button', onclick: () => openElements(view.tree, entry, redraw) }, entry.type === 'counter' ? 'Totals' : 'Elements')]],
   ];
 }
 
-/** The member or field that a change concerns. The items of a list have only internal names. */
+/** The member or field that a change concerns. The ID of a list item is too long to be useful here. */
 function elementOf({ type, element, element_base64: base64 }) {
   return type !== 'list' && (element ?? base64) !== undefined && [' \u203a ', nameOf(element, base64)];
 }
