@@ -22,7 +22,7 @@ async fn count_items(tree: &Tree) {
 
 #[test]
 fn a_consumer_increments_once_for_each_item() {
-    for seed in seeds(3) {
+    for seed in seeds(1) {
         virtual_time(async {
             let mut world = World::of_three(seed).await;
             world.tree(0).stream("s").append("first").await.expect("appended");

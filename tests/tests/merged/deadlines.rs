@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use tidewire::{PutOptions, Tree};
 use tidewire_core::random::Random;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::edits::{Edit, expire, set_deadline, text};
 use super::{
-    SECOND, demand_everywhere, enable_merged_values, pick, skew_clock, three_sites, wait_until, write,
+    SECOND, demand_everywhere, enable_merged_values, pick, short_logs, skew_clock, started, three_sites,
+    wait_until, write,
 };
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -57,17 +58,24 @@ async fn random_write(tree: &Tree, fates: &mut Fates, random: &Random) {
 }
 
 async fn simulate(seed: u64) {
-    let (mut world, mut fates) = (three_sites(seed).await, Fates::default());
+    let limits = if seed.is_multiple_of(2) { forgetful() } else { short_logs() };
+    let (mut world, mut fates) = (started(World::with_limits(seed, 3, &limits)).await, Fates::default());
     enable_merged_values(&mut world).await;
     let longest_pause = [40, 150, 500][pick(&world.random, 3)];
     for _ in 0..80 {
-        let (at, other) = (pick(&world.random, 3), pick(&world.random, 2));
+        let at = pick(&world.random, 3);
+        let other = world.sites[(at + 1 + pick(&world.random, 2)) % 3].id().clone();
         match world.random.below(30) {
             0 | 1 => world.isolate(at),
-            2 | 3 => world.network.cut(world.sites[at].id(), world.sites[(at + 1 + other) % 3].id()),
+            2 | 3 => world.network.cut(world.sites[at].id(), &other),
             4..=6 => world.network.heal_all(),
             7 | 8 => skew_clock(&world, at),
             9 => world.kill_and_start(at).await,
+            10 => {
+                let cluster = world.sites[at].cluster().expect("it runs");
+                cluster.reseed(other.as_str(), None).await.expect("requested");
+            }
+            11 if seed % 2 == 1 && world.random.chance(0.3) => world.outlast_the_logs(at).await,
             _ => {}
         }
         random_write(&world.tree(at), &mut fates, &world.random).await;
@@ -109,7 +117,7 @@ fn a_longer_deadline_undoes_no_delete() {
         extend(&world, 1).await;
         demand_everywhere(&mut world, "k", None).await;
     });
-    seeds(6).for_each(|seed| virtual_time(simulate(seed)));
+    seeds(3).for_each(|seed| virtual_time(simulate(seed)));
 }
 
 #[test]

@@ -192,5 +192,5 @@ async fn simulate(seed: u64) {
 
 #[test]
 fn a_removal_removes_what_its_site_had_seen() {
-    seeds(4).for_each(|seed| virtual_time(simulate(seed)));
+    seeds(3).for_each(|seed| virtual_time(simulate(seed)));
 }

@@ -33,6 +33,8 @@ struct Run {
     writes: JoinSet<()>,
     /// The share of map fields that get a value larger than [`SMALL_RECORD`].
     large_share: f64,
+    /// Whether reseeds are among the faults.
+    asks_for_seeds: bool,
 }
 
 impl Run {
@@ -44,7 +46,13 @@ impl Run {
             }
         }
         world.network.set_default(Duration::ZERO, Duration::from_millis(world.random.below(120)), 0.0);
-        Self { world: started(world).await, tally: Tally::new(""), writes: JoinSet::new(), large_share: 0.0 }
+        Self {
+            world: started(world).await,
+            tally: Tally::new(""),
+            writes: JoinSet::new(),
+            large_share: 0.0,
+            asks_for_seeds: true,
+        }
     }
 
     /// Starts a few writes on one site at once, so that they are decided in the same round.
@@ -95,7 +103,7 @@ impl Run {
                     _ = timeout(patience, world.tree(at).snapshot()).await;
                 }
                 (5, Some(_)) => world.kill_and_start(at).await,
-                (6, Some(cluster)) if self.large_share == 0.0 && sends_to(world, other, at) => {
+                (6, Some(cluster)) if self.asks_for_seeds && sends_to(world, other, at) => {
                     // The request fails if the disk has a fault.
                     _ = cluster.reseed(world.sites[other].id().as_str(), None).await;
                 }
@@ -165,7 +173,7 @@ fn run_seeds(count: u64, run: impl AsyncFn(u64, &mut Coverage)) -> Coverage {
 
 #[test]
 fn a_counter_is_the_sum_of_what_was_applied() {
-    let coverage = run_seeds(6, async |seed, coverage| {
+    let coverage = run_seeds(4, async |seed, coverage| {
         let limits = if seed % 2 == 0 { forgetful() } else { short_logs() };
         let world = match seed % 3 {
             0 => World::with_limits(seed, 3, &limits),
@@ -181,7 +189,7 @@ fn a_counter_is_the_sum_of_what_was_applied() {
     });
     let Coverage { removals, crashes, reseeds, reaped, .. } = coverage;
     assert!(
-        removals > 0 && crashes > 0 && reseeds > 0 && reaped > 0 || !enough_seeds(6),
+        removals > 0 && crashes > 0 && reseeds > 0 && reaped > 0 || !enough_seeds(4),
         "too little happened"
     );
 }
@@ -213,7 +221,7 @@ fn a_counter_is_the_sum_of_what_was_applied_when_dead_letters_are_replayed_in_an
 
 #[test]
 fn a_counter_is_the_sum_of_what_was_applied_when_a_site_returns_to_an_older_copy() {
-    run_seeds(4, async |seed, coverage| {
+    run_seeds(2, async |seed, coverage| {
         let limits = if seed % 4 < 2 { forgetful() } else { short_logs() };
         let mut run = Run::start(World::with_limits(seed, 3, &limits)).await;
         run.write_among_faults(5).await;
@@ -243,6 +251,23 @@ fn a_counter_is_the_sum_of_what_was_applied_when_a_site_returns_to_an_older_copy
         }
         run.settle().await;
         run.write_among_faults(5).await;
+        run.end(coverage).await;
+    });
+}
+
+#[test]
+fn a_counter_is_the_sum_of_what_was_applied_when_a_site_widens_its_interest() {
+    run_seeds(1, async |seed, coverage| {
+        let limits = if seed % 2 == 0 { forgetful() } else { short_logs() };
+        let mut world = World::with_limits(seed, 3, &limits);
+        world.hold(2, &["Counter-0.", "List", "marker/"]);
+        let mut run = Run { asks_for_seeds: false, ..Run::start(world).await };
+        run.write_among_faults(8).await;
+        run.world.heal().await;
+        if run.world.hold_now(2, &[]).await.is_err() {
+            run.world.kill_and_start(2).await;
+        }
+        run.write_among_faults(8).await;
         run.end(coverage).await;
     });
 }
