@@ -219,13 +219,17 @@ fn lossy(prefix: &[u8]) -> String {
 
 /// The present tombstones, and why the last garbage collection kept them.
 fn dead_status(tree: &Tree, now: Graves) -> DeadStatus {
-    let last = tree.last_reaping().map(|report| DeadStatus::of(&ReapReport { left: now, ..report }));
+    let removed_contributions = tree.contribution_counts().removed;
+    let last = tree
+        .last_reaping()
+        .map(|report| DeadStatus::of(&ReapReport { left: now, removed_contributions, ..report }));
     let Graves { tombstones, expired, ranges } = now;
     last.unwrap_or_else(|| DeadStatus {
         tombstones,
         expired,
         ranges,
         reaped: tree.progress().reaped.to_string(),
+        removed_contributions,
         ..DeadStatus::default()
     })
 }

@@ -8,7 +8,7 @@ use tidewire_core::tree::{ReapHold, ReapReport};
 /// They are kept until no older write can arrive that would bring a key back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct DeadStatus {
-    /// The number of deleted keys.
+    /// The number of deleted keys, and of removed contributions to merged values.
     pub tombstones: u64,
     /// The number of expired keys.
     pub expired: u64,
@@ -23,19 +23,33 @@ pub struct DeadStatus {
     /// time up to which all its writes have arrived.
     #[serde(default)]
     pub held_since_ms: Option<u64>,
+    /// The number of removed contributions among the tombstones.
+    #[serde(default)]
+    pub removed_contributions: u64,
+    /// The sites whose removed totals are kept until they have seen the removal.
+    #[serde(default)]
+    pub awaited_sites: Vec<String>,
 }
 
 impl DeadStatus {
     /// The state after a garbage collection.
     pub(crate) fn of(report: &ReapReport) -> Self {
         let held = (report.left.total() > 0).then_some(report);
+        let awaited = report.awaited.iter().filter(|_| report.removed_contributions > 0);
+        let awaited_sites: Vec<String> = awaited.map(ToString::to_string).collect();
+        let confirmation = match &awaited_sites[..] {
+            [] => String::new(),
+            sites => format!(", and by {}, which must confirm the removal of counters", sites.join(" and ")),
+        };
         Self {
             tombstones: report.left.tombstones,
             expired: report.left.expired,
             ranges: report.left.ranges,
             reaped: report.reaped.to_string(),
-            held_by: held.map(|report| held_by(&report.held_by)),
+            held_by: held.map(|report| held_by(&report.held_by) + &confirmation),
             held_since_ms: held.map(|report| report.complete.millis()),
+            removed_contributions: report.removed_contributions,
+            awaited_sites,
         }
     }
 }

@@ -4,6 +4,7 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use super::feature::MergeContext;
+use super::large_removal::{LargeRemoval, RemovalProgress};
 use super::overlay::{Overlay, WriteSize};
 use super::pipeline::{Pause, Run};
 use super::transaction::{DecisionState, Transaction};
@@ -16,6 +17,12 @@ use crate::wal::{Decider, JobProgress, OpenRound};
 
 /// A round starts no more steps once its overlay is this many times as large as a batch.
 const OVERLAY_FACTOR: usize = 4;
+
+/// The body of a transaction.
+type Body<'b> = &'b mut dyn FnMut(&mut Transaction<'_>) -> Result<(), Error>;
+
+/// The error of a transaction, with the collection whose size may be its cause.
+type Failure = (Error, Option<LargeRemoval>);
 
 /// Decides transactions on a state that stays locked for the whole round.
 pub(in crate::tree) struct RoundDecider<'a> {
@@ -51,18 +58,40 @@ impl<'a> RoundDecider<'a> {
         }
         let hlc = round.tick().map_err(Pause::NoClock)?;
         let start = self.overlay.begin();
-        let outcome = match self.transact(run, round, hlc) {
+        let (step, mut shrunk) = (run.outcomes.len(), None);
+        let mut decided =
+            self.transact(round, hlc, &mut |transaction| run.pipeline.decide(step, transaction));
+        if let Err((_, removal)) = &mut decided
+            && let Some(removal) = removal.take().filter(|_| !run.removal.is_hopeless())
+        {
+            self.overlay.roll_back(self.state, start);
+            decided = self.transact(round, hlc, &mut |transaction| Ok(transaction.shrink(&removal.key)?));
+            // The step itself may have added the elements, in which case there is nothing to shrink.
+            if decided.is_ok() && self.overlay.size().records == 0 {
+                decided = Err((too_large_to_remove(&removal.key), None));
+            }
+            shrunk = Some(removal);
+        }
+        let outcome = match decided {
             Ok(mutations) => self.commit(round, hlc, mutations),
-            Err(error) => Ok(Err(error)),
+            Err((error, _)) => Ok(Err(error)),
         };
         if !matches!(outcome, Ok(Ok(Some(_)))) {
             self.overlay.roll_back(self.state, start);
+        } else if let Some(removal) = shrunk {
+            run.removal.note(removal);
+            return Err(Pause::Shrunk);
         }
         outcome
     }
 
     /// Runs a step against the overlay. Returns the mutations that it has added beside its writes to the overlay.
-    fn transact(&mut self, run: &mut Run, round: &OpenRound<'_>, hlc: Hlc) -> Result<Vec<Mutation>, Error> {
+    fn transact(
+        &mut self,
+        round: &OpenRound<'_>,
+        hlc: Hlc,
+        body: Body<'_>,
+    ) -> Result<Vec<Mutation>, Failure> {
         let look = |key: &[u8]| round.look(key);
         let decision = DecisionState {
             look: &look,
@@ -72,22 +101,23 @@ impl<'a> RoundDecider<'a> {
             mutations: Vec::new(),
             oversized: None,
             large_removal: None,
+            removes_in_steps: false,
+            shrinkable: None,
         };
         let mut transaction = Transaction::new(self.state, self.overlay, self.context, hlc);
         transaction.decision = Some(decision);
-        let decided =
-            catch_unwind(AssertUnwindSafe(|| run.pipeline.decide(run.outcomes.len(), &mut transaction)));
+        let decided = catch_unwind(AssertUnwindSafe(|| body(&mut transaction)));
         let decision = transaction.decision.expect("a transaction keeps its decision");
         if let Some(error) = decision.oversized {
-            let Some(key) = decision.large_removal else { return Err(error) };
-            return Err(error
-                .reworded(format!("cannot remove the elements of {} at once: {error}", key.escape_ascii())));
+            let Some(key) = decision.large_removal else { return Err((error, decision.shrinkable)) };
+            let message = format!("cannot remove the elements of {} at once: {error}", key.escape_ascii());
+            return Err((error.reworded(message), decision.shrinkable));
         }
         let decided = decided.unwrap_or_else(|_| {
             tracing::error!(tree = %self.context.identity.tree, "a transaction panicked and was rolled back");
             Err(Error::new(ErrorKind::Unavailable, "the transaction panicked: nothing was written"))
         });
-        decided.map(|()| decision.mutations)
+        decided.map(|()| decision.mutations).map_err(|error| (error, None))
     }
 
     /// Adds the records of a step to the round.
@@ -118,6 +148,12 @@ impl<'a> RoundDecider<'a> {
     }
 }
 
+fn too_large_to_remove(key: &[u8]) -> Error {
+    let message =
+        format!("the write that removes the elements of {} is too large; split it", key.escape_ascii());
+    Error::new(ErrorKind::TooLarge, message)
+}
+
 impl Decider for RoundDecider<'_> {
     fn absorb(&mut self, record: &RecordView<'_>) {
         self.overlay.absorb(self.state, record, Version { hlc: record.hlc, origin: self.context.origin });
@@ -138,6 +174,7 @@ impl Decider for RoundDecider<'_> {
                         round.note_refusal();
                     }
                     run.outcomes.push(outcome);
+                    run.removal = RemovalProgress::default();
                 }
                 Err(Pause::Full) if run.outcomes.len() == first => return JobProgress::Deferred,
                 Err(pause) => run.pause = Some(pause),

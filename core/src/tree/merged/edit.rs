@@ -1,6 +1,6 @@
 //! [`Edit`]: one change to the contributions of an entry, and the record that describes it to other sites.
 
-use crate::id::Version;
+use crate::id::{OriginTag, Version};
 use crate::record::merged::{Contribution, ContributionKind, Deadline, FORMAT_VERSION, contributions};
 
 /// The live contributions that an edit removes.
@@ -10,6 +10,8 @@ pub(super) enum Removes {
     All,
     Totals,
     Deadlines,
+    /// The deadline that one site wrote.
+    DeadlineOf(OriginTag),
     /// The deadlines that do not extend a plain value.
     UnnamedDeadlines,
 }
@@ -21,6 +23,7 @@ impl Removes {
             Self::All => true,
             Self::Totals => contribution.kind.is_total(),
             Self::Deadlines => contribution.kind == ContributionKind::DEADLINE,
+            Self::DeadlineOf(site) => Self::Deadlines.includes(contribution) && contribution.site == site,
             Self::UnnamedDeadlines => Deadline::of(contribution).is_some_and(|found| found.extends.is_none()),
         }
     }

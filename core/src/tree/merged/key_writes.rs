@@ -10,7 +10,7 @@ use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorKind};
 use crate::limits::{MAX_BATCH_OPERATIONS, MAX_KEY_BYTES};
 use crate::record::merged::{Contribution, ContributionKind, Deadline, HiddenKey, NEVER, Part};
-use crate::record::{Kind, Mutation};
+use crate::record::{Kind, Mutation, RecordView};
 use crate::tree::Tree;
 use crate::tree::store::{KeyParts, ValueType};
 use crate::tree::write::checks::{batch_too_large, outside_interest, record_too_large, reserved_key};
@@ -55,13 +55,19 @@ impl Transaction<'_> {
         };
         let open = self.open(key)?;
         self.check_memory(key.len() + value.len())?;
+        // The value must be known to fit before a large collection is removed in steps to make way for it.
+        let record_bytes = RecordView::unplaced(key, Some(value), deadline_ms).record_bytes();
+        if record_bytes > self.context.max_record_bytes {
+            return Err(record_too_large(record_bytes, self.context.max_record_bytes).into());
+        }
         self.atomically(|this| this.replace(key, open, Some(value), deadline_ms))
     }
 
     /// Deletes a key of any type, and returns whether it existed. Writes nothing if this site has nothing of the key.
     ///
     /// # Errors
-    /// Fails if the key is invalid, or has more elements than a batch can remove.
+    /// Fails if the key is invalid, or has more elements than a batch can remove. See
+    /// [`allow_removal_in_steps`](Self::allow_removal_in_steps).
     pub fn delete(&mut self, key: &[u8]) -> Result<bool, OperationError> {
         let open = self.open(key)?;
         let parts = self.parts(open.place);
@@ -251,10 +257,11 @@ impl Transaction<'_> {
     }
 
     /// Removes every live contribution of a key that this site sees.
-    fn remove_contributions(&mut self, key: &[u8], open: OpenKey) -> Result<(), OperationError> {
+    pub(super) fn remove_contributions(&mut self, key: &[u8], open: OpenKey) -> Result<(), OperationError> {
         if open.place.merged_key(self.state).is_none() && !self.overlay.is_changed(open.place) {
             return Ok(());
         }
+        self.note_removal(key, open);
         for (part, count) in self.parts(open.place).collections() {
             let removed = if count > MAX_BATCH_OPERATIONS {
                 Err(self.give_up(too_many_records()))

@@ -47,8 +47,11 @@ impl Tree {
 
     async fn merge_one(&self, key: Bytes, operation: MergeOperation) -> Result<Decided<MergeAnswer>, Error> {
         let bytes = key.len() + operation.bytes();
-        self.transact_with(bytes, &KeysRead::ANY, move |transaction| Ok(transaction.merge(&key, &operation)?))
-            .await
+        self.transact_with(bytes, &KeysRead::ANY, move |transaction| {
+            transaction.allow_removal_in_steps();
+            Ok(transaction.merge(&key, &operation)?)
+        })
+        .await
     }
 
     async fn merge_counting(&self, key: Bytes, operation: MergeOperation) -> Result<Decided<usize>, Error> {

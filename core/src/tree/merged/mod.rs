@@ -4,6 +4,7 @@
 //! (`decider`). Each sees the applied state through an `overlay` with the results of those before it, and its writes
 //! become records with one HLC. The store joins these records when their group is durable.
 
+mod cleanup;
 mod collection;
 mod decider;
 mod edit;
@@ -13,6 +14,7 @@ mod feature;
 mod increments;
 mod key_watch;
 mod key_writes;
+mod large_removal;
 mod methods;
 mod operation;
 mod order_delta;
@@ -24,6 +26,7 @@ mod transaction;
 #[cfg(test)]
 mod tests;
 
+pub(super) use cleanup::{CleanupRules, Outdated};
 pub use collection::{Collection, Element, ElementRef};
 pub(super) use decider::RoundDecider;
 pub use element_writes::ListEnd;

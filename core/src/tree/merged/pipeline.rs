@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::large_removal::RemovalProgress;
 use super::overlay::Overlay;
 use super::transaction::Transaction;
 use crate::error::Error;
@@ -99,6 +100,8 @@ pub(super) enum Pause {
     NeedsMerge,
     /// An earlier pipeline of the lane was paused.
     NotDue,
+    /// The round has removed a part of a collection that is too large for the next step.
+    Shrunk,
     NoClock(Error),
 }
 
@@ -108,6 +111,7 @@ pub(super) struct Run {
     pub(super) outcomes: Vec<Result<Option<Version>, Error>>,
     pub(super) pause: Option<Pause>,
     pub(super) turn: Option<Turn>,
+    pub(super) removal: RemovalProgress,
 }
 
 /// The keys whose plain values a pipeline reads. A round skips the pending plain writes that no pipeline reads.
@@ -140,7 +144,8 @@ impl<P: Pipeline> Submitted<P> {
 
 impl Run {
     fn new(pipeline: Box<dyn Pipeline>, turn: Option<Turn>) -> Box<Self> {
-        Box::new(Self { outcomes: Vec::with_capacity(pipeline.steps()), pipeline, pause: None, turn })
+        let outcomes = Vec::with_capacity(pipeline.steps());
+        Box::new(Self { outcomes, pipeline, pause: None, turn, removal: RemovalProgress::default() })
     }
 
     fn into_job(self: Box<Self>, keys: &KeysRead, may_lead: bool) -> Job {
@@ -295,6 +300,7 @@ impl Tree {
                         }
                     }
                 }
+                (Ok(()), Some(Pause::Shrunk)) => tries = CLOCK_TRIES,
                 (Ok(()), Some(Pause::Full) | None) => {}
             }
             settled = run.outcomes.len();

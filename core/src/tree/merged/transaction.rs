@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::error::{OperationError, unknown_kind};
 use super::feature::MergeContext;
+use super::large_removal::LargeRemoval;
 use super::overlay::{KeyPlace, Overlay};
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::Error;
@@ -57,6 +58,10 @@ pub(super) struct DecisionState<'a> {
     pub(super) oversized: Option<Error>,
     /// The key whose elements were being removed when that happened.
     pub(super) large_removal: Option<Bytes>,
+    /// Whether collections that have not expired may be removed in several writes.
+    pub(super) removes_in_steps: bool,
+    /// The collection to shrink if the transaction exceeds a limit.
+    pub(super) shrinkable: Option<LargeRemoval>,
 }
 
 impl std::fmt::Debug for Transaction<'_> {

@@ -6,7 +6,7 @@
 use super::deadlines::Deadlines;
 use super::element_order::ElementOrder;
 use super::entries::Entries;
-use super::entry::Entry;
+use super::entry::{ENTRY_OVERHEAD, Entry};
 use super::key_parts::{KeyParts, PlainValue};
 use super::key_table::{KeyTable, KeyTag};
 use crate::id::{Lsn, Version};
@@ -33,6 +33,8 @@ pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
     has_unknown_kind: bool,
+    /// The memory of an entry that has only removed contributions, and otherwise zero.
+    removed_bytes: u64,
     /// Set for a live element.
     sort_key: Option<u64>,
 }
@@ -46,6 +48,9 @@ impl EntryFacts {
             facts.counts.live += u64::from(is_live);
             facts.counts.removed += u64::from(!is_live);
             facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
+        }
+        if facts.counts.live == 0 && facts.counts.removed > 0 {
+            facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         }
         let is_element = facts.counts.live > 0 && hidden.part != Part::Own;
         Self { sort_key: is_element.then(|| sort_key(hidden.part, hidden.name, value, slot.into())), ..facts }
@@ -155,6 +160,8 @@ pub(super) struct MergedIndex {
     pub(super) contributions: ContributionCounts,
     /// An estimate of the memory that the index occupies.
     pub(super) bytes: u64,
+    /// The memory of the entries that have only removed contributions.
+    pub(super) removed_bytes: u64,
 }
 
 impl MergedIndex {
@@ -202,6 +209,7 @@ impl MergedIndex {
         counts.removed = counts.removed + after.counts.removed - before.counts.removed;
         let overhead = |facts: EntryFacts| facts.sort_key.map_or(0, |_| ELEMENT_OVERHEAD);
         self.bytes = self.bytes + overhead(after) - overhead(before);
+        self.removed_bytes = self.removed_bytes + after.removed_bytes - before.removed_bytes;
 
         let merged = self.keys[id as usize].as_mut().expect("the key was just found or inserted");
         merged.entries = merged.entries + u32::from(after.exists) - u32::from(before.exists);

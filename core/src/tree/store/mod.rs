@@ -36,6 +36,7 @@ pub(crate) use merged_index::MergedKey;
 pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
 pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
+pub(super) use state::ContributionScan;
 #[cfg(test)]
 pub(crate) use state::SCANNED;
 #[cfg(test)]

@@ -11,10 +11,12 @@ pub(super) mod image;
 mod joined_rows;
 mod merging;
 mod reaping;
+mod removed_contributions;
 mod totals;
 mod visible;
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -23,6 +25,7 @@ use parking_lot::Mutex;
 use self::digest::PartialDigest;
 pub(crate) use self::group_apply::GroupOutcome;
 use self::reaping::ReapedSlots;
+pub(in crate::tree) use self::removed_contributions::ContributionScan;
 use self::totals::EntryTotals;
 use super::early_arrivals::EarlyArrivals;
 use super::entries::Entries;
@@ -33,6 +36,7 @@ use super::merged_index::MergedIndex;
 use super::packed_rows::{PackedRow, PackedRows};
 use super::range_tombstones::RangeTombstones;
 use super::superseded::Superseded;
+use crate::causal::VersionVector;
 use crate::contract::Progress;
 use crate::contract::stream_keys::{BEHIND_STREAMS, is_stream_data, is_stream_key};
 use crate::dead_letters::Parked;
@@ -66,6 +70,8 @@ pub(crate) struct State {
     /// `None` until the state holds a hidden entry of a merged value.
     merged: Option<Box<MergedIndex>>,
     join_buffer: Vec<u8>,
+    /// The writes that each origin is known to have seen. Filled only once there are merged values, and not stored.
+    dependencies: BTreeMap<OriginTag, VersionVector>,
     ranges: RangeTombstones,
     superseded: Superseded,
     early_arrivals: EarlyArrivals,
@@ -97,6 +103,7 @@ impl State {
             totals: EntryTotals::default(),
             merged: None,
             join_buffer: Vec::new(),
+            dependencies: BTreeMap::new(),
             ranges: RangeTombstones::default(),
             superseded: Superseded::default(),
             early_arrivals: EarlyArrivals::default(),
@@ -376,9 +383,11 @@ impl State {
         self.totals.stream_bytes()
     }
 
-    /// Returns an estimate of the memory that the live entries occupy, in bytes.
+    /// Returns an estimate of the memory that the live entries occupy, in bytes. Removed elements count as free, like
+    /// tombstones.
     pub(crate) fn live_bytes(&self) -> u64 {
-        self.totals.live_bytes() + self.merged.as_ref().map_or(0, |index| index.bytes)
+        let bytes = self.totals.live_bytes();
+        self.merged.as_ref().map_or(bytes, |index| bytes + index.bytes - index.removed_bytes)
     }
 
     /// Returns the total size of keys and values, including deleted and expired entries.

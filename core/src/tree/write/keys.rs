@@ -127,6 +127,9 @@ impl Tree {
     async fn write_in_round(&self, mutations: Vec<Mutation>) -> Result<Version, Error> {
         let (bytes, keys) = (mutations.iter().map(Mutation::record_bytes).sum(), KeysRead::default());
         let written = self.transact_with(bytes, &keys, move |transaction| {
+            if matches!(&mutations[..], [only] if only.end_key.is_none()) {
+                transaction.allow_removal_in_steps();
+            }
             mutations.iter().try_for_each(|mutation| transaction.write_mutation(mutation))?;
             Ok(transaction.version())
         });

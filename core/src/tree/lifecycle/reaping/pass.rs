@@ -3,6 +3,7 @@
 use parking_lot::Mutex;
 
 use super::horizon::Horizon;
+use super::merged::MergedOutcome;
 use super::report::{Graves, ReapHold, ReapReport};
 use crate::error::Error;
 use crate::id::{Hlc, Lsn, SeedNumber};
@@ -10,7 +11,7 @@ use crate::tree::Tree;
 use crate::tree::store::State;
 
 /// The number of slices to process before yielding to other tasks.
-const SLICES_PER_STEP: usize = 8;
+pub(super) const SLICES_PER_STEP: usize = 8;
 
 /// The inputs to a pass of tombstone removal that the owner of the tree must supply.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,12 +65,17 @@ impl Tree {
         let closed = self.local_closed().await;
         let (held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
         let may_go = !terms.dry_run && self.forget_outlived().await;
-        let gone = if may_go { self.take_out_dead(terms.filled).await? } else { Graves::default() };
+        let mut gone = if may_go { self.take_out_dead(terms.filled).await? } else { Graves::default() };
+        let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
+        gone += Graves { tombstones: merged.reaped_contributions, expired: merged.expired_gone, ranges: 0 };
         self.0.gauges.reaped(gone);
         let now = self.0.clock.wall_millis();
         let report = {
             let state = self.0.applied.read();
-            ReapReport { reaped: state.progress().reaped, gone, left: state.graves(now), held_by, complete }
+            let (reaped, mut left) = (state.progress().reaped, state.graves(now));
+            left.expired += merged.expired_left;
+            let (removed_contributions, awaited) = (state.contribution_counts().removed, merged.awaited);
+            ReapReport { reaped, gone, left, held_by, complete, removed_contributions, awaited }
         };
         *self.0.reaper.last.lock() = Some(report.clone());
         Ok(report)
@@ -144,7 +150,7 @@ impl Tree {
 
     /// Returns whether every sink has received the deletes of the latest seed. Call this while holding the state lock,
     /// which is also held while a seed is merged.
-    fn is_known_to_sinks(&self, filled: Option<SeedNumber>) -> bool {
+    pub(super) fn is_known_to_sinks(&self, filled: Option<SeedNumber>) -> bool {
         let seeds = &self.0.seeds;
         filled.is_none_or(|filled| !seeds.is_joining() && filled >= seeds.joined())
     }
@@ -239,7 +245,7 @@ impl Tree {
     }
 
     /// Frees the slots of removed entries, once there are enough of them.
-    async fn sweep(&self) -> Result<(), Error> {
+    pub(super) async fn sweep(&self) -> Result<(), Error> {
         let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
         let swept = self.0.tasks.blocking(move || {
             applied.settle();

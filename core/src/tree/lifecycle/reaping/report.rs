@@ -7,7 +7,7 @@ use crate::id::{ClusterId, Hlc};
 /// The numbers of tombstones, expired entries and deleted ranges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Graves {
-    /// The number of deleted keys.
+    /// The number of deleted keys, and of removed contributions to merged values.
     pub tombstones: u64,
     /// The number of expired keys.
     pub expired: u64,
@@ -68,4 +68,8 @@ pub struct ReapReport {
     /// The HLC up to which the members, dead letters and minimum age allow removal. For [`ReapHold::Origin`], this is
     /// the HLC up to which that origin's writes have been applied.
     pub complete: Hlc,
+    /// The number of removed contributions among the tombstones that remain.
+    pub removed_contributions: u64,
+    /// The sites whose removed totals are kept until they have seen the removal.
+    pub awaited: Vec<ClusterId>,
 }

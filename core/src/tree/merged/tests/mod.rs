@@ -1,5 +1,6 @@
 //! Tests of merged values: against a model on one site, between sites, and of the rounds that decide them.
 
+mod large_removals;
 mod model;
 mod rounds;
 mod sites;

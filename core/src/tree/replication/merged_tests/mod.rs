@@ -2,6 +2,7 @@
 
 mod copies;
 mod letters;
+mod reaping;
 mod seeds;
 
 use std::sync::Arc;

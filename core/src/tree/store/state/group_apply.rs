@@ -57,6 +57,7 @@ impl State {
                 }
             }
             self.progress.frontier.raise(origin, framed.frame.closed);
+            self.note_dependencies(&framed.block);
         }
         outcome.mixed = self.take_mixed();
         self.next_lsn = group.next_lsn();

@@ -70,7 +70,7 @@ impl State {
     /// Tombstones, expired entries and deleted ranges that are still there when the clock says `now`.
     pub(in crate::tree) fn graves(&self, now: u64) -> Graves {
         Graves {
-            tombstones: self.len() as u64 - self.totals.live(),
+            tombstones: self.len() as u64 - self.totals.live() + self.contribution_counts().removed,
             expired: self.totals.expired(now),
             ranges: self.ranges.len() as u64,
         }
@@ -82,13 +82,17 @@ impl State {
     }
 
     /// Reaps the eligible entries in up to `most` slots, starting at `from`. Deadlines up to `expired_by` count as
-    /// passed. Returns the next slot, or `None` at the end, and the counts of reaped entries.
+    /// passed, unless a member may still extend them. Returns the next slot, or `None` at the end, and the counts of
+    /// reaped entries.
     pub(in crate::tree) fn reap_slots(
         &mut self,
         from: usize,
         most: usize,
         expired_by: u64,
     ) -> (Option<usize>, Graves) {
+        // Writes judge expiry by their HLC, so only those after `reaped` can still extend a deadline. This also applies
+        // to a tree without merged values, whose first extension may be on its way.
+        let expired_by = expired_by.min(self.progress.reaped.millis());
         let (mut graves, until) = (Graves::default(), self.progress.reaped);
         let end = self.entries.len().min(from + most);
         for slot in from..end {
@@ -129,7 +133,7 @@ impl State {
         ((end < self.entries.len()).then_some(end), dropped)
     }
 
-    fn take_out(&mut self, slot: usize) {
+    pub(super) fn take_out(&mut self, slot: usize) {
         let entry = self.entries.get(slot);
         let known = u32::try_from(slot).expect("slots are counted in 32 bits");
         let before = self.facts_before_change(known);

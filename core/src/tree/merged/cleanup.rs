@@ -1,0 +1,93 @@
+//! The writes that a site makes on its own: it removes expired merged values and unused deadlines, and confirms that it
+//! has seen the removal of its totals.
+//!
+//! None of them writes a plain value. A delete would win against a put that is still on its way, and an expired plain
+//! value is reaped anyway once no deadline names it.
+
+use std::collections::BTreeSet;
+
+use super::edit::Removes;
+use super::error::OperationError;
+use super::transaction::Transaction;
+use crate::id::{Hlc, OriginTag, Version};
+use crate::record::merged::{Contribution, Deadline, FORMAT_VERSION, NEVER, Removal, contributions};
+use crate::tree::store::KeyParts;
+
+/// The part of a key that is no longer needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::tree) enum Outdated {
+    /// All contributions, because the value has expired.
+    Value,
+    /// The deadline that this site wrote, because it applies to nothing.
+    DeadlineOf(OriginTag),
+}
+
+/// Decides which parts of a key this site has to remove.
+#[derive(Clone, Debug)]
+pub(in crate::tree) struct CleanupRules {
+    pub(in crate::tree) own: OriginTag,
+    /// The sites that may still write. Each of them looks after its own deadlines.
+    pub(in crate::tree) members: BTreeSet<OriginTag>,
+    /// All writes up to this HLC have been applied, so nobody can extend an earlier deadline.
+    pub(in crate::tree) horizon: Hlc,
+}
+
+impl CleanupRules {
+    pub(in crate::tree) fn outdated(&self, parts: &KeyParts<'_>) -> Option<Outdated> {
+        let deadlines =
+            || contributions(parts.own).live().filter_map(|live| Some((live, Deadline::of(&live)?)));
+        // A newer deadline may name a plain value that has not arrived yet.
+        if deadlines().any(|(live, _)| live.hlc > self.horizon) {
+            return None;
+        }
+        let mut ours =
+            deadlines().filter(|(live, _)| live.site == self.own || !self.members.contains(&live.site));
+        ours.find_map(|(live, Deadline { at_ms, extends })| {
+            let is_unused = match extends {
+                Some(named) => parts.plain.is_none_or(|plain| plain.version != named),
+                None => at_ms == NEVER && !parts.has_totals && !parts.has_elements(),
+            };
+            if is_unused {
+                return Some(Outdated::DeadlineOf(live.site));
+            }
+            (at_ms == parts.merged_until && at_ms <= self.horizon.millis()).then_some(Outdated::Value)
+        })
+    }
+}
+
+impl Transaction<'_> {
+    /// Removes the outdated part of a key, if it still has one, and returns it.
+    pub(in crate::tree) fn remove_outdated(
+        &mut self,
+        key: &[u8],
+        rules: &CleanupRules,
+    ) -> Result<Option<Outdated>, OperationError> {
+        let open = self.open(key)?;
+        let outdated = rules.outdated(&self.parts(open.place));
+        match outdated {
+            Some(Outdated::Value) => self.remove_contributions(key, open)?,
+            Some(Outdated::DeadlineOf(site)) => self.remove_own(open, Removes::DeadlineOf(site))?,
+            None => {}
+        }
+        Ok(outdated)
+    }
+
+    /// Repeats the removals of this site's totals in one hidden entry. The dependencies of that write tell the other
+    /// sites about every removal that this site has seen.
+    pub(in crate::tree) fn confirm_removals(&mut self, hidden_key: &[u8]) {
+        let now = self.version;
+        self.repeat_contributions(hidden_key, &|current| confirmation(current, now));
+    }
+}
+
+fn confirmation(current: &[u8], now: Version) -> Option<Vec<u8>> {
+    let mut record = vec![FORMAT_VERSION];
+    for total in contributions(current).filter(|it| it.site == now.origin && it.instance.is_some()) {
+        if let Some(removal) =
+            total.removal.filter(|removal| !total.is_live() && removal.by.origin != now.origin)
+        {
+            Contribution { removal: Some(Removal { by: now, ..removal }), ..total }.encode(&mut record);
+        }
+    }
+    (record.len() > 1).then_some(record)
+}

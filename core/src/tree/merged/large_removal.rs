@@ -1,0 +1,83 @@
+//! Removes a collection that does not fit into one write.
+//!
+//! If a step is too large because of such a collection, its round removes a part of the elements instead, and the step is
+//! decided again in the next round. The key keeps its deadline and at least one element, so the step gives the same answer
+//! when it finally fits.
+
+use bytes::Bytes;
+
+use super::error::OperationError;
+use super::overlay::{OpenKey, WriteSize};
+use super::transaction::Transaction;
+use crate::limits::MAX_BATCH_OPERATIONS;
+
+/// A removal fails after this many rounds in which other writers have added as many elements as it has removed.
+const MAX_STALLS: u32 = 64;
+
+/// A collection that a step removes, and that may be shrunk beforehand.
+#[derive(Clone, Debug)]
+pub(super) struct LargeRemoval {
+    pub(super) key: Bytes,
+    elements: usize,
+}
+
+/// The progress of the removal that the current step of a pipeline is waiting for.
+#[derive(Debug, Default)]
+pub(super) struct RemovalProgress {
+    last: Option<LargeRemoval>,
+    stalls: u32,
+}
+
+impl RemovalProgress {
+    pub(super) fn is_hopeless(&self) -> bool {
+        self.stalls >= MAX_STALLS
+    }
+
+    /// Records that a round has shrunk a collection.
+    pub(super) fn note(&mut self, removal: LargeRemoval) {
+        let has_stalled = |last: &LargeRemoval| last.key == removal.key && last.elements <= removal.elements;
+        self.stalls += u32::from(self.last.as_ref().is_some_and(has_stalled));
+        self.last = Some(removal);
+    }
+}
+
+impl Transaction<'_> {
+    /// Lets this transaction delete or replace collections that exceed the limits of a batch.
+    ///
+    /// Such a collection first shrinks in several writes, and the transaction is decided again after each of them.
+    /// Readers may see it shrink, and a crash or an error may leave a part of it. The transaction must therefore not depend
+    /// on the elements. An expired collection is always removed in this way.
+    pub fn allow_removal_in_steps(&mut self) {
+        if let Some(decision) = &mut self.decision {
+            decision.removes_in_steps = true;
+        }
+    }
+
+    /// Remembers the largest collection that the transaction removes, of those that may be shrunk beforehand.
+    pub(super) fn note_removal(&mut self, key: &[u8], open: OpenKey) {
+        let parts = self.parts(open.place);
+        let (elements, has_expired) = (parts.counts.iter().sum::<usize>(), parts.merged_until <= self.now_ms);
+        if let Some(decision) = &mut self.decision
+            && (has_expired || decision.removes_in_steps)
+            && elements > decision.shrinkable.as_ref().map_or(1, |largest| largest.elements)
+        {
+            decision.shrinkable = Some(LargeRemoval { key: Bytes::copy_from_slice(key), elements });
+        }
+    }
+
+    /// Removes as many elements of a key as fit into one write, except for the first visible one.
+    pub(super) fn shrink(&mut self, key: &[u8]) -> Result<(), OperationError> {
+        let open = self.open(key)?;
+        let collections: Vec<_> = self.parts(open.place).collections().collect();
+        for (at, (part, count)) in collections.into_iter().enumerate().rev() {
+            for rank in (usize::from(at == 0)..count).rev() {
+                let WriteSize { bytes, records } = self.overlay.size();
+                if records >= MAX_BATCH_OPERATIONS || bytes >= self.context.max_batch_bytes / 2 {
+                    return Ok(());
+                }
+                self.remove_at(open, part, rank)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! Reaps the removed contributions of merged values from a [`State`], a few entries per lock.
+//!
+//! A removed contribution goes at the same horizon as a tombstone. A removed total must also wait until its site has
+//! seen the removal. Until then that site may raise its total from 5 to 7, which would read as 7 instead of 2 without
+//! the removal point. Afterwards, each of its records repeats that point.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::State;
+use crate::id::OriginTag;
+use crate::record::Block;
+use crate::record::merged::{Contribution, FORMAT_VERSION, contributions, is_merged_key};
+use crate::tree::store::entry::NewEntry;
+
+/// The input and the findings of a scan for removed contributions.
+#[derive(Debug, Default)]
+pub(in crate::tree) struct ContributionScan {
+    /// The sites that may still write.
+    pub(in crate::tree) members: BTreeSet<OriginTag>,
+    /// The number of contributions that were reaped.
+    pub(in crate::tree) reaped: u64,
+    /// The other sites whose totals are kept only because they may not have seen the removal.
+    pub(in crate::tree) awaited: BTreeSet<OriginTag>,
+    /// A hidden key with a removed total for which the other sites are waiting on this one.
+    pub(in crate::tree) unconfirmed: Option<Bytes>,
+}
+
+impl State {
+    /// Remembers which writes the origin of a block had seen. Call this once the block is applied.
+    pub(super) fn note_dependencies(&mut self, block: &Block) {
+        // The dependencies prove nothing while earlier writes of the origin are missing.
+        if self.merged.is_some() && self.progress.frontier.get(block.origin()) >= block.last_hlc() {
+            self.dependencies.entry(block.origin()).or_default().join(&block.deps());
+        }
+    }
+
+    /// Reaps the eligible contributions in up to `most` slots, starting at `from`. Returns the next slot, or `None` at
+    /// the end.
+    pub(in crate::tree) fn reap_contributions(
+        &mut self,
+        from: usize,
+        most: usize,
+        scan: &mut ContributionScan,
+    ) -> Option<usize> {
+        let (end, mut kept) = (self.entries.len().min(from + most), Vec::new());
+        for slot in from..end {
+            let entry = self.entries.get(slot);
+            if entry.is_gone() || !is_merged_key(entry.key()) {
+                continue;
+            }
+            let all = contributions(entry.value().unwrap_or_default());
+            if all.clone().all(|contribution| contribution.is_live()) {
+                continue;
+            }
+            let (reaped_before, mut latest) = (scan.reaped, None);
+            kept.clear();
+            kept.push(FORMAT_VERSION);
+            for contribution in all {
+                if self.may_reap(entry.key(), &contribution, scan) {
+                    scan.reaped += 1;
+                } else {
+                    contribution.encode(&mut kept);
+                    latest = latest.max(Some(contribution.latest_version()));
+                }
+            }
+            match latest {
+                None => self.take_out(slot),
+                Some(version) if scan.reaped > reaped_before => {
+                    let (key, lsn) = (entry.key().to_vec(), entry.lsn);
+                    let slot = u32::try_from(slot).expect("slots are counted in 32 bits");
+                    self.replace(slot, &NewEntry::new(&key, Some(&kept), None, version, lsn));
+                }
+                Some(_) => {}
+            }
+        }
+        (end < self.entries.len()).then_some(end)
+    }
+
+    /// Returns whether a contribution may be reaped. If it has to wait for its site, notes that in `scan`.
+    fn may_reap(&self, key: &[u8], contribution: &Contribution<'_>, scan: &mut ContributionScan) -> bool {
+        let Some(removal) = contribution.removal.filter(|_| !contribution.is_live()) else { return false };
+        let (site, by) = (contribution.site, removal.by);
+        let is_old = contribution.latest_version().hlc <= self.progress.reaped;
+        if contribution.instance.is_none() || by.origin == site || !scan.members.contains(&site) {
+            return is_old;
+        }
+        let has_seen = self.dependencies.get(&site).is_some_and(|seen| seen.get(by.origin) >= by.hlc);
+        if site == self.origin {
+            let is_confirmed = has_seen || scan.members.len() == 1;
+            if !is_confirmed {
+                scan.unconfirmed.get_or_insert_with(|| Bytes::copy_from_slice(key));
+            }
+            return is_old && is_confirmed;
+        }
+        if is_old && !has_seen {
+            scan.awaited.insert(site);
+        }
+        // A dead letter may hold an increment from before the site saw the removal.
+        is_old && has_seen && self.parked.lowest_hlc().is_none()
+    }
+}
