@@ -5,10 +5,13 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// Most buffers that wait to be used again.
-const KEPT: usize = 4;
-/// Most bytes of all that wait. Buffers beyond that are freed.
-const KEPT_BYTES: usize = 8 * 1024 * 1024;
+/// The maximum number of unused buffers.
+const KEPT: usize = 32;
+/// The maximum total size of unused buffers.
+///
+/// One acknowledgement can release a shipper's whole window, so that much must fit. A buffer that does not fit is freed
+/// on a different thread than the one that allocated it, and mimalloc then keeps up to 100 of them for each thread.
+const KEPT_BYTES: usize = 16 * 1024 * 1024;
 
 type Shelf = Mutex<Vec<Vec<u8>>>;
 
@@ -24,6 +27,7 @@ impl ReadBuffers {
     pub(super) fn take(&self, length: usize) -> Buffer {
         let mut bytes = self.0.lock().pop().unwrap_or_default();
         if bytes.len() < length {
+            bytes.reserve_exact(length - bytes.len());
             bytes.resize(length, 0);
         }
         Buffer { bytes, length, home: Arc::downgrade(&self.0) }
@@ -86,7 +90,7 @@ mod tests {
         drop(held);
         assert!(home.upgrade().is_none());
         let many = ReadBuffers::default();
-        let taken: Vec<Buffer> = (0..9).map(|_| many.take(100)).collect();
+        let taken: Vec<Buffer> = (0..KEPT + 5).map(|_| many.take(100)).collect();
         drop(taken);
         assert_eq!(many.0.lock().len(), KEPT, "a bounded number waits");
         let large: Vec<Buffer> = (0..3).map(|_| many.take(KEPT_BYTES / 2)).collect();
