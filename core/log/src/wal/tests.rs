@@ -12,6 +12,7 @@ mod foreign;
 mod hanging;
 mod idle;
 mod in_doubt;
+mod jobs;
 mod leading;
 mod model;
 mod sources;

@@ -275,7 +275,6 @@ impl WriterState {
             }
             count += 1;
         }
-        self.is_held = count == 0;
         let writes = self.queue.take(count);
         let keys = writes.iter().flat_map(|queued| queued.write.keys().iter().cloned());
         let unapplied = Unapplied::of(&self.pending, keys.collect());
@@ -320,7 +319,8 @@ impl WriterState {
         if refusal.is_none() {
             self.push_output(output, &*shared.groups);
         }
-        self.is_held |= !left.is_empty();
+        // After a round that has made progress, other writes get their turn. Otherwise a backlog would starve them.
+        self.is_held = count == 0;
         self.queue.put_back(left);
         for (write, verdict) in verdicts {
             let group = |rests: bool| (rests && !self.pending.is_empty()).then(|| ticket.clone());

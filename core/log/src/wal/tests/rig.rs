@@ -1,5 +1,6 @@
 //! [`Rig`], a test fixture with a writer on an in-memory log with fault injection.
 
+use std::any::Any;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,11 +16,11 @@ use crate::id::{ClusterId, Hlc, Incarnation, Lsn, TreeName};
 use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::random::Random;
-use crate::record::{Group, Mutation};
+use crate::record::{Group, Mutation, RecordView};
 use crate::tasks::{Tasks, Threads};
 use crate::wal::{
-    CommitRunner, DurableGroups, FaultyStorage, LogState, MemStorage, WalFaults, WalMetrics, WalStorage,
-    Writer, WriterConfig, WriterStart,
+    CommitRunner, Decider, DurableGroups, FaultyStorage, JobProgress, LogState, Lookup, MemStorage,
+    OpenRound, WalFaults, WalMetrics, WalStorage, Writer, WriterConfig, WriterStart,
 };
 
 pub(super) const PARTITIONS: u16 = 4;
@@ -38,8 +39,27 @@ impl DurableGroups for Applied {
         self.1.lock().push(std::thread::current().id());
     }
 
+    fn show_with_decider(&self, read: &mut dyn FnMut(Lookup<'_>, &mut dyn Decider)) {
+        read(&|_| None, &mut ClosureDecider);
+    }
+
     fn is_followed(&self) -> bool {
         self.2.load(Ordering::Relaxed)
+    }
+}
+
+/// The work of a job in these tests.
+pub(super) type Work = Box<dyn FnMut(&mut OpenRound<'_>) -> JobProgress + Send>;
+
+/// Decides a job by calling its [`Work`].
+struct ClosureDecider;
+
+impl Decider for ClosureDecider {
+    fn absorb(&mut self, _record: &RecordView<'_>) {}
+
+    fn decide(&mut self, work: &mut (dyn Any + Send), round: &mut OpenRound<'_>) -> JobProgress {
+        let work: &mut Work = work.downcast_mut().expect("the work is a closure");
+        work(round)
     }
 }
 

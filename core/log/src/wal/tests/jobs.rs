@@ -1,0 +1,106 @@
+//! Tests of rounds with jobs: fairness towards other writes, and what may happen while a job is decided.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::join_all;
+use parking_lot::Mutex;
+
+use super::rig::{PARTITIONS, Rig, Work};
+use crate::causal::VersionVector;
+use crate::error::{Error, ErrorKind};
+use crate::id::{Hlc, Offset, PartitionId};
+use crate::limits::Limits;
+use crate::record::Mutation;
+use crate::wal::{Job, JobProgress, OpenRound};
+
+const LATENCY: Duration = Duration::from_millis(10);
+
+/// Returns a log whose groups have room for four records.
+async fn small_groups() -> Rig {
+    let rig = Rig::new(Limits { pending_records: 4, ..Limits::default() }, 1, Duration::ZERO, 1).await;
+    rig.faults.latency(LATENCY, LATENCY);
+    rig
+}
+
+/// Runs a job that writes this many records, and calls `meanwhile` with their HLC before its round ends.
+async fn run_job(rig: &Rig, records: usize, meanwhile: impl Fn(Hlc) + Send + 'static) -> Result<(), Error> {
+    let work: Work = Box::new(move |round: &mut OpenRound<'_>| {
+        if !round.fits(0, records) {
+            return JobProgress::Deferred;
+        }
+        let hlc = round.tick().expect("the clock has room");
+        let mutations = (0..records).map(|at| Mutation::set(format!("job{at}"), "v")).collect();
+        round.write(hlc, &mut std::iter::empty(), mutations);
+        meanwhile(hlc);
+        JobProgress::Returned
+    });
+    let job = Job { work: Box::new(work), keys: Vec::new(), reads_any_key: false, held: 0, may_lead: false };
+    rig.writer.submit(job).await.finish().await.1
+}
+
+fn position_of(rig: &Rig, key: &str) -> usize {
+    rig.readable_keys().iter().position(|found| found == key).expect("the key was written")
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_of_jobs_does_not_starve_other_writes() {
+    let rig = small_groups().await;
+    let put = async {
+        tokio::time::sleep(LATENCY / 2).await;
+        rig.put("plain").await
+    };
+    let (jobs, put) = tokio::join!(join_all((0..20).map(|_| run_job(&rig, 3, |_| {}))), put);
+    assert!(put.is_ok() && jobs.iter().all(Result::is_ok));
+    assert!(position_of(&rig, "plain") <= 6, "{:?}", rig.readable_keys());
+    rig.tasks.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_writes_do_not_starve_a_job_that_needs_a_whole_group() {
+    let rig = &small_groups().await;
+    // The writers alternate, so that one of them is always in the pending group.
+    let write_after = |delay: Duration| async move {
+        tokio::time::sleep(delay).await;
+        for _ in 0..20 {
+            rig.put("plain").await.expect("written");
+        }
+    };
+    let job = async {
+        tokio::time::sleep(LATENCY * 5 / 2).await;
+        run_job(rig, 4, |_| {}).await.expect("written");
+    };
+    tokio::join!(write_after(Duration::ZERO), write_after(LATENCY / 2), job);
+    assert!(position_of(rig, "job0") <= 6, "{:?}", rig.readable_keys());
+    rig.tasks.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_promises_nothing_about_a_round_that_is_being_decided() {
+    let rig = small_groups().await;
+    let before = rig.put("plain").await.expect("written");
+    let (writer, answers) = (rig.writer.clone(), Arc::new(Mutex::new(None)));
+    let noted = answers.clone();
+    let ask = move |hlc: Hlc| {
+        let resolved = writer.resolved().now_or_never().and_then(Result::ok);
+        let promise = writer.local_promise().now_or_never();
+        *noted.lock() = Some((resolved, promise, writer.has_applied(hlc), writer.has_applied(before)));
+    };
+    run_job(&rig, 1, ask).await.expect("written");
+    assert_eq!(*answers.lock(), Some((Some(None), Some(None), false, true)));
+    assert!(rig.writer.local_promise().await.is_some());
+    rig.tasks.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_round_writes_nothing_if_the_offsets_are_raised_while_it_is_decided() {
+    let rig = small_groups().await;
+    let (writer, offsets) = (rig.writer.clone(), [(PartitionId::of(b"job0", PARTITIONS), Offset::new(40))]);
+    let raise = move |_: Hlc| writer.step_above(&offsets, &VersionVector::default());
+    let error = run_job(&rig, 1, raise.clone()).await.expect_err("its HLC may be too low");
+    assert_eq!((error.kind(), rig.readable_keys().len()), (ErrorKind::Unavailable, 0));
+    run_job(&rig, 1, raise).await.expect("the offsets are already that high");
+    assert_eq!(rig.readable_keys(), ["job0"]);
+    rig.tasks.abort();
+}
