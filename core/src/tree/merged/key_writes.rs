@@ -151,18 +151,21 @@ impl Transaction<'_> {
             let open = self.overlay.open(self.state, key);
             return self.replace(key, open, (*kind == Kind::Set).then_some(&value[..]), *deadline_ms);
         };
-        self.state.walk_merged_keys(HiddenKey::first_of(key), |found| {
-            let is_inside = found < &end[..];
-            let parts = self.state.parts(found);
-            if is_inside && (parts.has_own || parts.has_elements()) {
-                self.overlay.open(self.state, found);
-            }
-            is_inside
-        });
         for found in self.overlay.open_keys_within(key, end) {
             let open = self.overlay.open(self.state, &found);
             self.remove_contributions(&found, open)?;
         }
+        // The walk ends as soon as the transaction is too large, however many keys the range has.
+        let (state, mut removed) = (self.state, Ok(()));
+        state.walk_merged_keys(HiddenKey::first_of(key), |found| {
+            let (is_inside, parts) = (found < &end[..], state.parts(found));
+            if is_inside && (parts.has_own || parts.has_elements()) {
+                let open = self.overlay.open(state, found);
+                removed = self.remove_contributions(found, open);
+            }
+            is_inside && removed.is_ok()
+        });
+        removed?;
         self.overlay.delete_plain_range(self.state, key, end, self.version);
         self.decision.iter_mut().for_each(|decision| decision.mutations.push(mutation.clone()));
         Ok(())
@@ -187,6 +190,8 @@ impl Transaction<'_> {
         if !self.state.interest().contains(key) {
             return Err(outside_interest(&self.context.identity, self.state.interest(), false));
         }
+        // The drafts of operations that fail or write nothing take memory too.
+        self.check_size(0)?;
         Ok(self.overlay.open(self.state, key))
     }
 

@@ -126,7 +126,8 @@ impl KeysRead {
     pub(super) const ANY: Self = Self { known: Vec::new(), any: true };
 }
 
-/// A pipeline that waits for its round. If this handle is dropped, any number of its first steps may take effect.
+/// A pipeline that waits for its round. If this handle is dropped, any number of its first steps may take effect, and
+/// later pipelines of its lane may overtake earlier ones that are not finished.
 #[derive(Debug)]
 #[must_use = "a pipeline that is paused continues only while `finish` is awaited"]
 pub struct Submitted<P> {

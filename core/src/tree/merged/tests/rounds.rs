@@ -147,6 +147,32 @@ async fn an_oversized_transaction_writes_nothing_and_a_failed_operation_changes_
 }
 
 #[tokio::test(start_paused = true)]
+async fn operations_that_write_nothing_cannot_use_unlimited_memory() {
+    let (_site, tree) = open("a", 1).await;
+    let deletes = tree.transact(|it| {
+        (0..1_000).try_for_each(|number| it.delete(format!("{number:4000}").as_bytes()).map(drop))?;
+        Ok(())
+    });
+    assert_eq!(deletes.await.expect_err("4 MB of keys").kind(), ErrorKind::TooLarge);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_range_delete_of_too_many_counters_stops_at_the_limit() {
+    static MEMORY: AtomicU64 = AtomicU64::new(0);
+    let (_site, tree) = open("a", 1).await;
+    let counted = (0..200).map(|number| tree.increment(format!("k{number:999}"), 1));
+    futures::future::try_join_all(counted).await.expect("counted");
+    let deleted = tree.transact(|it| {
+        let deleted = it.write_mutation(&crate::record::Mutation::delete_range("k", "l"));
+        MEMORY.store(it.overlay.bytes() as u64, Ordering::Relaxed);
+        Ok(deleted?)
+    });
+    assert_eq!(deleted.await.expect_err("only about 60 fit").kind(), ErrorKind::TooLarge);
+    assert!(MEMORY.load(Ordering::Relaxed) < 250_000, "it has used {MEMORY:?} bytes");
+    assert_eq!(tree.size().entries, 200);
+}
+
+#[tokio::test(start_paused = true)]
 async fn removals_and_deadlines_pass_while_memory_is_full() {
     static USED: AtomicU64 = AtomicU64::new(0);
     let mut site = Site::new("a", 1);
