@@ -8,10 +8,10 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::commands::{Access, Command, flags};
 use super::connection::multi::QueuedCommands;
-use super::data::{Client, Watches};
+use super::data::{Client, Handover, Watches};
 use super::error::CommandError;
 use super::metrics::CommandTally;
-use super::protocol::RequestLimits;
+use super::protocol::{Args, RequestLimits};
 use super::rights::Rights;
 use super::state::ServerState;
 use crate::frontend::accepted_tokens::{OpenRequest, OpenRequestGuard};
@@ -36,6 +36,7 @@ pub(crate) struct Session {
     /// Set between `MULTI` and `EXEC`.
     pub(crate) queued: Option<QueuedCommands>,
     pub(crate) watches: Option<Watches>,
+    pub(crate) handover: Handover,
     database: usize,
     /// The databases that the connection has written to, for `WAIT`.
     written: Vec<usize>,
@@ -63,6 +64,7 @@ impl Session {
             is_closing: false,
             queued: None,
             watches: None,
+            handover: Handover::default(),
             database: 0,
             written: Vec::new(),
             client: None,
@@ -173,7 +175,11 @@ impl Session {
     }
 
     /// Notes that the connection writes to the selected database.
-    pub(crate) fn note_write(&mut self) {
+    pub(crate) fn note_write(&mut self, command: &Command, args: Args<'_>) {
+        // A blocking pop would wait for those before it in any case.
+        if !command.has(flags::BLOCKING) {
+            self.handover.note(&self.server.pop_queues, self.database, command, args);
+        }
         if !self.written.contains(&self.database) {
             self.written.push(self.database);
         }

@@ -50,12 +50,16 @@ impl Executor {
             return None;
         }
         let found = commands::find(args);
+        if !self.session.handover.is_empty() {
+            Box::pin(self.hand_over(found)).await;
+        }
         let admitted = self.admit(found, args);
         if let Ok(command) = admitted
             && matches!(command.handler, Handler::Data(_))
             && command.has(flags::WRITE)
             && self.session.queued.is_none()
         {
+            self.session.note_write(command, args);
             let memory = &self.session.server.memory;
             let WriteBatch { commands, .. } = self.writes.get_or_insert_with(|| WriteBatch {
                 commands: CommandBatch::default(),
@@ -92,6 +96,20 @@ impl Executor {
         None
     }
 
+    /// Lets blocked clients take the elements that this connection has added, before its next command runs. Pipelined
+    /// pushes do not wait, because each would then need two syncs of its own.
+    async fn hand_over(&mut self, next: Option<&'static Command>) {
+        let is_push = next.is_some_and(|next| matches!(next.name, "lpush" | "rpush" | "zadd"));
+        if is_push && self.writes.as_ref().is_some_and(|batch| !batch.commands.is_empty()) {
+            return;
+        }
+        self.commit_writes().await;
+        let handover = std::mem::take(&mut self.session.handover);
+        if let Ok(client) = self.session.client() {
+            handover.finish(&client.server.pop_queues, &client.tree).await;
+        }
+    }
+
     /// Adds a command to the open transaction, if there is one. Returns whether it did.
     fn queue(&mut self, command: &'static Command, args: Args<'_>) -> Result<bool, CommandError> {
         let Some(queued) = self.session.queued.as_mut().filter(|_| QueuedCommands::takes(command)) else {
@@ -123,7 +141,7 @@ impl Executor {
         let Handler::Waiting(start, _) = command.handler else { return Err(commands::unknown(args)) };
         data::check_keys(command, args)?;
         if command.has(flags::WRITE) {
-            self.session.note_write();
+            self.session.note_write(command, args);
         }
         let give_up = CancellationToken::new();
         let reply = start(&mut self.session, args, ReplyWriter::new(self.reply.protocol), give_up.clone())?;
@@ -145,7 +163,6 @@ impl Executor {
     pub(super) async fn commit_writes(&mut self) {
         let Some(mut batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) else { return };
         batch.answers.reset(self.reply.protocol);
-        self.session.note_write();
         let outcomes = match self.session.client().cloned() {
             Ok(client) => {
                 let tree = client.tree.clone();

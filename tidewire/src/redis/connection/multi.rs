@@ -177,12 +177,17 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         reply.null_array();
         return Ok(());
     }
-    let writes = (0..commands.len()).any(|index| commands.get(index).0.has(WRITE));
+    let mut writes = false;
+    for (command, args) in (0..commands.len()).map(|index| commands.get(index)) {
+        if command.has(WRITE) {
+            session.note_write(command, args);
+            writes = true;
+        }
+    }
     let (tree, answers) = (client.tree.clone(), Answers::new(client.server.memory.share()));
     let mut execution =
         Execution { client, commands, watches, protocol: reply.protocol, answers, has_run: Ok(false) };
     if writes {
-        session.note_write();
         let finished = tree.run(execution).await;
         finished.outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
         execution = finished.pipeline;

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use tidewire_core::tree::{Transaction, Tree};
 
-pub(crate) use self::pop_queues::PopQueues;
+pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;
 pub(crate) use self::watches::{WatchRegistry, Watches};
 use super::commands::{Command, Handler};
