@@ -1,0 +1,121 @@
+//! Tests of the data commands where they meet the rest of a site. `scripts/redis` compares their replies with Redis.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+use futures::future::join_all;
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::TcpStream;
+
+use super::{Embedded, exchange, until};
+
+/// Sends commands, and returns the next `count` lines of the replies.
+async fn lines(client: &mut TcpStream, request: &str, count: usize) -> Vec<String> {
+    exchange(client, request, "").await;
+    let (mut reader, mut lines) = (BufReader::with_capacity(1, client).lines(), Vec::new());
+    for _ in 0..count {
+        lines.push(reader.next_line().await.expect("a reply").expect("an open connection"));
+    }
+    lines
+}
+
+#[tokio::test]
+async fn a_transaction_has_one_version_and_a_pipeline_has_one_for_each_write() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    let wrong_type = "-WRONGTYPE Operation against a key holding the wrong kind of value|";
+    exchange(&mut client, "SET a 1|SADD a m|SET b 2|GET a|", &format!("+OK|{wrong_type}+OK|$1|1|")).await;
+    let replies = format!("+OK|{}*4|+OK|{wrong_type}+PONG|+OK|", "+QUEUED|".repeat(4));
+    exchange(&mut client, "MULTI|SET c 1|LPUSH c x|PING|SET d 2|EXEC|", &replies).await;
+    let version = |key| tree.get(key).expect("written").version;
+    assert!(version("a") < version("b"));
+    assert_eq!(version("c"), version("d"));
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn a_command_that_fails_halfway_writes_nothing() {
+    let site = Embedded::start(|_| {}).await;
+    let (mut client, long) = (site.connect().await, "m".repeat(4096));
+    let replies =
+        lines(&mut client, &format!("SADD s first {long}|MULTI|HSET h f v {long} v|SET k v|EXEC|"), 7).await;
+    assert!(replies[0].starts_with("-ERR") && replies[5].starts_with("-ERR"), "{replies:?}");
+    exchange(&mut client, "KEYS *|", "*1|$1|k|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn clients_that_watch_a_key_lose_no_update() {
+    let site = Embedded::start(|_| {}).await;
+    exchange(&mut site.connect().await, "SET n 0|", "+OK|").await;
+    let add_five = async || {
+        let (mut client, mut added) = (site.connect().await, 0);
+        for _ in 0..200 {
+            let seen: u32 = lines(&mut client, "WATCH n|GET n|", 3).await[2].parse().expect("a number");
+            if lines(&mut client, &format!("MULTI|SET n {}|EXEC|", seen + 1), 3).await[2] == "*1" {
+                exchange(&mut client, "", "+OK|").await;
+                added += 1;
+            }
+            if added == 5 {
+                return;
+            }
+        }
+    };
+    join_all((0..4).map(|_| add_five())).await;
+    exchange(&mut site.connect().await, "GET n|", "$2|20|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn adding_a_present_member_hides_no_other_change_from_watch() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    exchange(&mut client, "SADD s a|WATCH s|SADD s a|MULTI|SET k v|EXEC|", ":1|+OK|:0|+OK|+QUEUED|*1|+OK|")
+        .await;
+    exchange(&mut client, "WATCH s|SADD s a|", "+OK|:0|").await;
+    tree.add("s", ["b"]).await.expect("added");
+    exchange(&mut client, "SADD s a|MULTI|SET k v|EXEC|", ":0|+OK|+QUEUED|*-1|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn blocked_clients_are_served_in_order_of_arrival_until_their_tree_is_deleted() {
+    let site = Embedded::start(|_| {}).await;
+    let mut clients = Vec::new();
+    for count in 1..=9 {
+        let mut client = site.connect().await;
+        exchange(&mut client, "BLPOP jobs 0|", "").await;
+        until("it blocks", || site.server.state.blocked_clients.load(Ordering::Relaxed) == count).await;
+        clients.push(client);
+    }
+    exchange(&mut site.connect().await, "RPUSH jobs 0 1 2 3 4 5 6 7|LPOP jobs|", ":8|$-1|").await;
+    for (item, client) in clients.iter_mut().take(8).enumerate() {
+        exchange(client, "", &format!("*2|$4|jobs|$1|{item}|")).await;
+    }
+    site.cluster.delete_tree("t", true).await.expect("deleted");
+    exchange(&mut clients[8], "", "-ERR tree t was deleted|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn a_scan_finds_every_key_and_flushdb_leaves_streams_alone() {
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    let mut batch = tidewire_core::tree::Batch::new();
+    batch.append("events", "item");
+    tree.commit(batch).await.expect("appended");
+    let writes: String = (0..40).map(|number| format!("SET plain{number} v|INCR counter{number}|")).collect();
+    exchange(&mut client, &writes, &"+OK|:1|".repeat(40)).await;
+    // The first cursor is from another run, and starts the scan over.
+    let (mut cursor, mut found) = ("77".to_owned(), BTreeSet::new());
+    while cursor != "0" {
+        let head = lines(&mut client, &format!("SCAN {cursor}|"), 4).await;
+        let count: usize = head[3][1..].parse().expect("a length");
+        found.extend(lines(&mut client, "", 2 * count).await.into_iter().skip(1).step_by(2));
+        cursor.clone_from(&head[2]);
+    }
+    assert_eq!(found.len(), 80, "{found:?}");
+    exchange(&mut client, "FLUSHDB|DBSIZE|", "+OK|:0|").await;
+    assert!(tree.stream("events").info().expect("readable").is_some());
+    site.stop().await;
+}
