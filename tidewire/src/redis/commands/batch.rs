@@ -58,6 +58,15 @@ impl CommandBatch {
         self.spans.clear();
     }
 
+    /// Removes the first `count` commands.
+    pub(crate) fn remove_first(&mut self, count: usize) {
+        if count >= self.len() {
+            self.clear();
+        } else {
+            self.entries.drain(..count);
+        }
+    }
+
     pub(crate) fn get(&self, index: usize) -> (&'static Command, Args<'_>) {
         let BatchEntry { command, bytes, spans } = &self.entries[index];
         (*command, Args { bytes: &self.bytes[bytes.clone()], spans: &self.spans[spans.clone()] })

@@ -161,33 +161,49 @@ impl Executor {
 
     /// Commits the collected writes in order, and appends their replies.
     pub(super) async fn commit_writes(&mut self) {
-        let Some(mut batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) else { return };
-        batch.answers.reset(self.reply.protocol);
-        let outcomes = match self.session.client().cloned() {
-            Ok(client) => {
-                let tree = client.tree.clone();
-                let finished = tree.run(SubmittedWrites { client, batch }).await;
-                batch = finished.pipeline.batch;
-                Ok(finished.outcomes)
+        while let Some(batch) = self.writes.take_if(|batch| !batch.commands.is_empty()) {
+            let mut batch = self.commit(batch).await;
+            batch.answers.reset(self.reply.protocol);
+            self.writes = Some(batch);
+        }
+    }
+
+    /// Runs the commands of a batch up to the first that needs several writes. Returns the batch with the rest.
+    async fn commit(&mut self, mut batch: WriteBatch) -> WriteBatch {
+        let client = match self.session.client().cloned() {
+            Ok(client) => client,
+            Err(error) => {
+                for index in 0..batch.commands.len() {
+                    self.reply.begin();
+                    self.finish(Some(batch.commands.get(index).0), Err(error.clone()));
+                }
+                batch.commands.clear();
+                return batch;
             }
-            Err(error) => Err(error),
         };
-        for index in 0..batch.commands.len() {
+        batch.answers.reset(self.reply.protocol);
+        let tree = client.tree.clone();
+        let finished = tree.run(SubmittedWrites { client, batch, unfinished: None }).await;
+        let SubmittedWrites { mut batch, mut unfinished, .. } = finished.pipeline;
+        let count = unfinished.as_ref().map_or(batch.commands.len(), |(index, _)| index + 1);
+        for (index, outcome) in finished.outcomes.into_iter().take(count).enumerate() {
             let (command, _) = batch.commands.get(index);
             self.reply.begin();
-            match outcomes.as_ref().map(|outcomes| &outcomes[index]) {
-                Ok(Ok(_)) => {
+            match (outcome, unfinished.take_if(|(at, _)| *at == index)) {
+                (Err(error), _) => self.finish(Some(command), Err(error.into())),
+                (Ok(_), Some((_, removal))) => {
+                    let result = Box::pin(removal.finish(&tree, &mut self.reply)).await;
+                    self.finish(Some(command), result);
+                }
+                (Ok(_), None) => {
                     let is_ok = batch.answers.copy_to(index, &mut self.reply);
                     let is_ok = self.reply.finish(command.name, Ok(())) && is_ok;
                     self.session.count(Some(command), is_ok);
                 }
-                Ok(Err(error)) => self.finish(Some(command), Err(error.clone().into())),
-                Err(error) => self.finish(Some(command), Err(error.clone())),
             }
         }
-        batch.commands.clear();
-        batch.answers.reset(self.reply.protocol);
-        self.writes = Some(batch);
+        batch.commands.remove_first(count);
+        batch
     }
 
     pub(super) fn finish_blocked(&mut self, command: &Command, result: Result<ReplyWriter, CommandError>) {

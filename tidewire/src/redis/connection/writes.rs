@@ -4,7 +4,7 @@ use tidewire_core::error::Error;
 use tidewire_core::tree::{Pipeline, Transaction};
 
 use crate::redis::commands::CommandBatch;
-use crate::redis::data::{self, Client, Keyspace};
+use crate::redis::data::{self, Client, Keyspace, RangeRemoval};
 use crate::redis::error::CommandError;
 use crate::redis::memory::MemoryShare;
 use crate::redis::protocol::{Protocol, ReplyWriter};
@@ -86,6 +86,8 @@ pub(super) struct WriteBatch {
 pub(super) struct SubmittedWrites {
     pub(super) client: Client,
     pub(super) batch: WriteBatch,
+    /// A command that needs several writes, with its index. The commands after it are not run.
+    pub(super) unfinished: Option<(usize, RangeRemoval)>,
 }
 
 impl Pipeline for SubmittedWrites {
@@ -99,8 +101,17 @@ impl Pipeline for SubmittedWrites {
 
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
         let (WriteBatch { commands, answers }, client) = (&mut self.batch, &self.client);
-        // The error of a command is its answer.
-        let _answered = answers.decide(&mut Keyspace { client, transaction }, commands, step);
+        let (mut keyspace, (command, args)) = (Keyspace { client, transaction }, commands.get(step));
+        if self.unfinished.is_none() {
+            self.unfinished = RangeRemoval::plan(&keyspace, command, args).map(|removal| (step, removal));
+        }
+        if self.unfinished.is_none() {
+            if data::removes_whole_keys(command) {
+                keyspace.allow_removal_in_steps();
+            }
+            // The error of a command is its answer.
+            let _answered = answers.decide(&mut keyspace, commands, step);
+        }
         Ok(())
     }
 }

@@ -122,6 +122,7 @@ impl Pipeline for Deletions {
     }
 
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        transaction.allow_removal_in_steps();
         transaction.delete(self.0.get(step))?;
         Ok(())
     }

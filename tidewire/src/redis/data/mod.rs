@@ -9,6 +9,7 @@ mod counters;
 mod expiry;
 mod hashes;
 mod keys;
+mod large_ranges;
 mod lists;
 mod pop_queues;
 mod replicas;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 use tidewire_core::tree::{Transaction, Tree};
 
+pub(crate) use self::large_ranges::RangeRemoval;
 pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;
 pub(crate) use self::watches::{WatchRegistry, Watches};
@@ -115,6 +117,14 @@ pub(crate) fn call(
         }
         _ => Err(CommandError::new("This Redis command is not allowed from script")),
     }
+}
+
+/// Whether a command deletes or replaces keys without reading their elements, so that they may be removed in steps.
+pub(crate) fn removes_whole_keys(command: &Command) -> bool {
+    matches!(
+        command.name,
+        "set" | "del" | "unlink" | "setex" | "psetex" | "expire" | "pexpire" | "expireat" | "pexpireat"
+    )
 }
 
 /// Refuses keys that are empty or too long.

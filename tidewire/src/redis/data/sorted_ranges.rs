@@ -29,11 +29,21 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// What the two ends of a range are compared with.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Order {
+pub(super) enum Order {
     Rank,
     Score,
     /// Meaningful only if all members have the same score.
     Name,
+}
+
+/// Returns the order of a command that removes a range, and `None` for any other command.
+pub(super) fn removal_order(command: &str) -> Option<Order> {
+    match command {
+        "zremrangebyrank" => Some(Rank),
+        "zremrangebyscore" => Some(Score),
+        "zremrangebylex" => Some(Name),
+        _ => None,
+    }
 }
 
 /// An end of a range of names.
@@ -82,7 +92,7 @@ fn score_bound(text: &[u8]) -> Result<Bound<f64>, CommandError> {
 }
 
 /// Returns a sorted set with the ranks from `min` to `max`. The range is checked before the type of the key.
-fn select<'t>(
+pub(super) fn select<'t>(
     keyspace: &'t Keyspace<'_, '_>,
     key: &'t [u8],
     order: Order,
