@@ -71,6 +71,17 @@ def large_removal(server):
     return refused and server("DEL", "set") == 1 and server("EXISTS", "set") == 0
 
 
+def watch(server):
+    fill_set(server, 513)
+    server("WATCH", "set")
+    server("SADD", "set", 1)
+    return server.pipeline([["MULTI"], ["PING"], ["EXEC"]])[-1].value is None
+
+
+def explains_users(command, expected, actual):
+    return command[0].upper() == b"AUTH" and len(command) == 3 and expected.value.startswith(b"WRONGPASS") and actual == OK
+
+
 def identity(server):
     lines = server("INFO").decode().split()
     wanted = {"redis_version:7.0.0", "redis_mode:standalone", "role:master", "loading:0"}
@@ -143,7 +154,7 @@ DIFFERENCES = {
                            and server("CONFIG", "GET", "maxmemory-policy")[1] == b"noeviction"),
     "settings": Difference(settings),
     "identity": Difference(identity, explains_identity),
-    "users": Difference(lambda server: server.call("AUTH", "anyone", PASSWORD) == OK),
+    "users": Difference(lambda server: server.call("AUTH", "anyone", PASSWORD) == OK, explains_users),
     # Redis specifies no order either, so pair.py never compares it.
     "order": Difference(None),
     "rounding": Difference(rounding, explains_rounding, changes_data=True),
@@ -158,6 +169,8 @@ DIFFERENCES = {
     "large-removal": Difference(large_removal),
     "flush": Difference(None),
     "select-in-transaction": Difference(lambda server: transaction_fails(server, ["SELECT", 1])),
+    "watch": Difference(watch),
+    "blocking": Difference(None),
     "script-keys": Difference(refuses(["EVAL", "return redis.call('GET', 'undeclared')", 0])),
     "script-limits": Difference(script_limits),
     "script-libraries": Difference(refuses(*(["EVAL", f"return {call}", 0] for call in (

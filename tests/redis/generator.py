@@ -64,22 +64,26 @@ TEMPLATES = {
     "strings": [
         "SET key value", f"SET key value [NX|XX] [GET] [KEEPTTL|{EXPIRY}]", f"SET key value {{NX|XX|GET|KEEPTTL|{EXPIRY}}}",
         "GET key", "MGET {key}", "SETEX key seconds value", "PSETEX key millis value", "SETNX key value", "MSET {key value}",
+        "MSETNX {key value}",
         "GETSET key value", f"GETEX key [PERSIST|{EXPIRY}|{{PERSIST|{EXPIRY}}}]", "GETDEL key", "STRLEN key", "INCR key",
         "DECR key", "INCRBY key integer", "DECRBY key integer", "INCRBYFLOAT key float"],
     "keys": [
         f"EXPIRE key seconds {CONDITION}", f"PEXPIRE key millis {CONDITION}", f"EXPIREAT key at {CONDITION}",
         f"PEXPIREAT key atms {CONDITION}", "DEL {key}", "UNLINK {key}", "EXISTS {key}", "TYPE key", "PERSIST key", "TTL key",
-        "PTTL key", f"SCAN cursor {SCAN_OPTIONS} [TYPE type]", "KEYS pattern", "DBSIZE", "FLUSHDB [SYNC|ASYNC]", "RENAME key key"],
+        "PTTL key", f"SCAN cursor {SCAN_OPTIONS} [TYPE type]", "KEYS pattern", "DBSIZE", "FLUSHDB [SYNC|ASYNC]", "RENAME key key",
+        "RENAMENX key key", "TOUCH {key}"],
     "transactions": ["WATCH {key}", "UNWATCH", "EXEC", "DISCARD"],
     "hashes": [
         "HSET key {member value}", "HMSET key {member value}", "HSETNX key member value", "HGET key member", "HMGET key {member}",
-        "HGETALL key", "HKEYS key", "HVALS key", "HEXISTS key member", "HLEN key", "HDEL key {member}",
+        "HGETALL key", "HKEYS key", "HVALS key", "HEXISTS key member", "HLEN key",
+        "HSTRLEN key member", "HDEL key {member}",
         "HINCRBY key member integer", "HINCRBYFLOAT key member float", f"HSCAN key cursor {SCAN_OPTIONS}"],
     "sets": [
         "SADD key {member}", "SREM key {member}", "SISMEMBER key member", "SMISMEMBER key {member}", "SMEMBERS key", "SCARD key",
         "SPOP key [count]", "SRANDMEMBER key [signed]", f"SSCAN key cursor {SCAN_OPTIONS}"],
     "sorted-sets": [
-        "ZADD key {score member}", "ZADD key {NX|XX|GT|LT|CH} {score member}", "ZINCRBY key score member", "ZREM key {member}",
+        "ZADD key {score member}", "ZADD key {NX|XX|GT|LT|CH|INCR} {score member}",
+        "ZMSCORE key {member}", "(BZPOPMIN|BZPOPMAX) {key} timeout", "ZINCRBY key score member", "ZREM key {member}",
         "ZSCORE key member", "ZCARD key", "ZCOUNT key low high", "ZRANK key member", "ZREVRANK key member",
         "ZRANGE key index index [REV] [WITHSCORES]", f"ZRANGE key (low high BYSCORE|high low BYSCORE REV|index index) {LIMITED}",
         "ZREVRANGE key index index [WITHSCORES]", f"ZRANGEBYSCORE key low high {LIMITED}",
@@ -88,7 +92,8 @@ TEMPLATES = {
     "lists": [
         "(LPUSH|RPUSH) key {member}", "LPOP key [count]", "RPOP key [count]", "BLPOP {key} timeout", "BRPOP {key} timeout",
         "LMOVE key key (LEFT|RIGHT) (LEFT|RIGHT)", "LLEN key", "LINDEX key index", "LRANGE key index index",
-        "LTRIM key index index", "LREM key signed member"],
+        "LTRIM key index index", "LREM key signed member", "(LPUSHX|RPUSHX) key {member}", "RPOPLPUSH key key",
+        "BRPOPLPUSH key key timeout", "BLMOVE key key (LEFT|RIGHT) (LEFT|RIGHT) timeout"],
     "scripts": [],
 }
 GROUPS = list(TEMPLATES)
@@ -211,7 +216,7 @@ class Generator:
     @staticmethod
     def keys_stay_declared(command):
         """An argument after the timeout of a blocking pop turns the timeout into a key."""
-        return command[0].upper() not in (b"BLPOP", b"BRPOP") or set(command[1:-1]) <= {*KEYS, JUNK}
+        return command[0].upper() not in (b"BLPOP", b"BRPOP", b"BZPOPMIN", b"BZPOPMAX") or set(command[1:-1]) <= {*KEYS, JUNK}
 
     def commands(self, groups):
         """Returns a command, with the others that are needed to check it."""
