@@ -49,6 +49,8 @@ fn writes_on_both_sides_of_a_cut_are_merged() {
         let request = request.header("Tidewire-Token", result["token"].as_str().expect("a token"));
         request.config().proxy(None).build().call().expect("the site has caught up");
     }
+    let unchanged = r#"{"ops":[{"op":"pop","key":"absent"}]}"#;
+    assert_eq!(a.api().post("/v1/trees/t/batch", &[("Tidewire-Replicas", "2")], unchanged).0, 200);
     for site in [&a, &b] {
         assert_eq!(run(site, "get t views"), "8");
         assert_eq!(run(site, "elements list t views"), "a\t11\nb\t-3");

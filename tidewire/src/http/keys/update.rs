@@ -4,7 +4,9 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
-use tidewire_core::tree::{Batch, Committed, Tree};
+use tidewire_core::error::Error;
+use tidewire_core::id::Version;
+use tidewire_core::tree::{Batch, MergeAnswer, MergeOperation, Tree};
 
 use super::batch::OperationJson;
 use super::batch::merges::{result_json, result_name};
@@ -34,25 +36,35 @@ impl Api {
             self.tasks.blocking(move || OperationJson::parse_merge(&bytes)).await??
         };
         let (name, wanted) = (result_name(&operation), self.replica_wait(tree, headers)?);
-        let commit = async {
-            let mut batch = Batch::new();
-            if let Some(condition) = condition_of(headers, tagged_version(tree, &key)).await? {
-                batch.require(key.clone(), condition);
-            }
-            batch.merge(key.clone(), operation);
-            tree.commit(batch).await
-        };
-        let Committed { version, answers, .. } = match commit.await {
-            Ok(committed) => committed,
+        let (version, answer) = match apply(tree, &key, headers, operation).await {
+            Ok(applied) => applied,
             Err(error) => return Err(failed_write(tree, &key, error).await),
         };
         // Release the budget for bodies before waiting.
         drop(received);
-        let mut result = result_json(name, answers.first().expect("each operation has an answer"));
+        let mut result = result_json(name, &answer);
         result["version"] = version_text(tree, version).into();
         result["token"] = tree.token(version).to_string().into();
         let mut response = json_answer(&result);
         response.headers_mut().extend(std::mem::take(written(tree, version).0.headers_mut()));
         Ok(self.confirm(wanted, (tree, version), response).await)
     }
+}
+
+/// Applies an operation, under the condition in the headers if there is one.
+async fn apply(
+    tree: &Tree,
+    key: &Bytes,
+    headers: &HeaderMap,
+    operation: MergeOperation,
+) -> Result<(Version, MergeAnswer), Error> {
+    let Some(condition) = condition_of(headers, tagged_version(tree, key)).await? else {
+        // Unlike a batch, this can remove a collection of any size.
+        let decided = tree.merge(key.clone(), operation).await?;
+        return Ok((decided.version.unwrap_or_else(|| tree.last_local_version()), decided.value));
+    };
+    let mut batch = Batch::new();
+    batch.require(key.clone(), condition).merge(key.clone(), operation);
+    let mut committed = tree.commit(batch).await?;
+    Ok((committed.version, committed.answers.pop().expect("each operation has an answer")))
 }
