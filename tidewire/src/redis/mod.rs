@@ -15,6 +15,8 @@ mod memory;
 mod metrics;
 mod protocol;
 mod rights;
+#[cfg(feature = "lua")]
+mod scripts;
 mod server;
 mod session;
 mod state;

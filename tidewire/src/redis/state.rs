@@ -40,6 +40,8 @@ pub(crate) struct ServerState {
     pub(crate) pop_queues: Arc<PopQueues>,
     pub(crate) watches: WatchRegistry,
     pub(crate) cursor_tag: CursorTag,
+    #[cfg(feature = "lua")]
+    pub(crate) scripts: super::scripts::Scripts,
     /// The number of connections so far, which is also the last client ID.
     pub(crate) accepted: AtomicU64,
     pub(crate) has_logged_web_request: AtomicBool,
@@ -59,6 +61,8 @@ impl ServerState {
             pop_queues: Arc::default(),
             watches: WatchRegistry::default(),
             cursor_tag: CursorTag::random(),
+            #[cfg(feature = "lua")]
+            scripts: super::scripts::Scripts::default(),
             accepted: AtomicU64::new(0),
             has_logged_web_request: AtomicBool::new(false),
             started: Instant::now(),

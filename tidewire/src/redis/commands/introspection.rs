@@ -107,7 +107,7 @@ fn list(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), 
 }
 
 /// The `HELP` subcommand of any command, which lists its subcommands.
-pub(super) fn help(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
+pub(crate) fn help(_: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {
     let parent = named(&args[0]).ok_or(CommandError::SYNTAX)?;
     reply.array(1 + subcommands(parent).count());
     reply.status(format!("{} supports these subcommands:", parent.name.to_uppercase()));

@@ -12,6 +12,8 @@ mod unsupported;
 
 pub(crate) use batch::CommandBatch;
 pub(crate) use definition::{Access, BlockedReply, Command, Handler, flags};
+#[cfg(feature = "lua")]
+pub(crate) use introspection::help;
 pub(crate) use table::{all, find, unknown};
 
 /// The version that `HELLO` and `INFO` report. Libraries choose their commands by it.

@@ -12,6 +12,8 @@ const FAMILIES: &[&[Command]] = &[
     info::COMMANDS,
     introspection::COMMANDS,
     crate::redis::connection::multi::COMMANDS,
+    #[cfg(feature = "lua")]
+    crate::redis::scripts::COMMANDS,
 ];
 
 /// The size of the hash table, which is several times the number of commands so that searches are short.

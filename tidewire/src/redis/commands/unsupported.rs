@@ -35,6 +35,8 @@ const REASONS: &[(&str, &str)] = &[
     ),
     ("flushall", "use FLUSHDB in each database"),
     ("move swapdb", "each database is a separate tree"),
+    #[cfg(not(feature = "lua"))]
+    ("eval evalsha eval_ro evalsha_ro script", "this build lacks the cargo feature `lua`"),
     ("function fcall fcall_ro module", "use EVAL instead"),
     ("config|set config|rewrite config|resetstat", "settings are changed in Tidewire's configuration file"),
     (

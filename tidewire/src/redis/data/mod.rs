@@ -75,7 +75,7 @@ impl Keyspace<'_, '_> {
     }
 
     /// Returns a number that differs between transactions.
-    #[allow(dead_code, reason = "only scripts use it")]
+    #[cfg(feature = "lua")]
     pub(crate) fn seed(&self) -> u64 {
         self.transaction.version().hlc.get()
     }
