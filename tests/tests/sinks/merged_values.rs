@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidewire::{Change, ClusterId, Kind, SinkOptions, Tree, ValueType};
+use tidewire_core::id::SeedNumber;
 use tidewire_core::limits::Limits;
 use tidewire_core::random::Random;
 use tidewire_core::sink::{MemDestination, TransactionalDestination};
-use tidewire_core::tree::{Event, ReadPosition, Start};
-use tidewire_tests::{World, forgetful, seeds, virtual_time};
+use tidewire_core::tree::{ChangeView, Event, ReadPosition, Start};
+use tidewire_tests::{World, enough_seeds, forgetful, seeds, virtual_time};
 use tokio::time::{Instant, sleep, timeout};
 
 const TREE: &str = "t";
@@ -170,7 +171,9 @@ async fn write_many(tree: &Tree, random: &Random) {
 
 #[test]
 fn sinks_and_readers_follow_merged_values_through_a_seed_expiry_and_reaping() {
-    for seed in seeds(2) {
+    const SEEDS: u64 = 2;
+    let mut seeded = 0;
+    for seed in seeds(SEEDS) {
         virtual_time(async {
             let mut world = World::with_limits(seed, 2, &forgetful());
             world.sites[0].limit(|limits| limits.wal_retention = Duration::from_secs(20));
@@ -201,6 +204,9 @@ fn sinks_and_readers_follow_merged_values_through_a_seed_expiry_and_reaping() {
             world.network.heal_all();
             world.demand_convergence(Duration::from_secs(120)).await;
             assert!(early.changes().iter().all(|change| change.key.is_ascii()), "seed {seed}: a hidden key");
+            for key in ["brief/set", "brief/counter"] {
+                assert!(giver.expire(key, Duration::from_secs(2)).await.expect("written").value);
+            }
             sleep(Duration::from_secs(150)).await;
 
             let cluster = world.sites[1].cluster().expect("it runs");
@@ -208,11 +214,12 @@ fn sinks_and_readers_follow_merged_values_through_a_seed_expiry_and_reaping() {
             sleep(Duration::from_secs(5)).await;
             read_all(&tree, position, &mut read).await;
             let contents = contents_of(&tree).await;
+            assert!(!contents.keys().any(|key| key.starts_with(b"brief/")), "seed {seed}: not expired");
             let is_row = |change: &Change| change.dot.is_none() && change.key.starts_with(b"filler\x1f");
-            assert!(
-                early.changes().iter().any(|change| is_row(change) && change.merged.is_some()),
-                "seed {seed}: no seed"
-            );
+            let has_rows = early.changes().iter().any(|change| is_row(change) && change.merged.is_some());
+            // With some seeds, the site catches up from the log.
+            assert_eq!(has_rows, tree.seeded() > SeedNumber::ZERO, "seed {seed}: the rows of the seed");
+            seeded += usize::from(has_rows);
             for (name, changes) in [("early", early.changes()), ("late", late.changes()), ("reader", read)] {
                 let delivered = applied(changes.clone());
                 let mut keys = contents.keys().chain(delivered.keys());
@@ -226,4 +233,5 @@ fn sinks_and_readers_follow_merged_values_through_a_seed_expiry_and_reaping() {
             }
         });
     }
+    assert!(!enough_seeds(SEEDS) || seeded > 0, "no site was seeded");
 }

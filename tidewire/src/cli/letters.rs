@@ -158,6 +158,12 @@ fn list(args: &ListArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
 /// Describes the keys of a dead letter. It holds several records if the rest of a block could not be read.
 fn keys(letter: &Value) -> Option<String> {
     let first = text(letter, "key").or_else(|| Some(format!("base64:{}", text(letter, "key_base64")?)));
+    let element =
+        text(letter, "element").or_else(|| Some(format!("base64:{}", text(letter, "element_base64")?)));
+    let first = match (first, element) {
+        (Some(key), Some(element)) => Some(format!("{key} (element {element})")),
+        (key, _) => key,
+    };
     match (first, letter["records"].as_u64()) {
         (Some(first), Some(records @ 2..)) => Some(format!("{first} and {} more", records - 1)),
         (None, Some(records @ 2..)) => Some(format!("{records} unreadable records")),

@@ -1,5 +1,7 @@
 //! Counters and collections survive `dump` and `load`, and the change feed of a tree can be loaded into another one.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use serde_json::{Value, json};
 
 use super::TREE;
@@ -49,6 +51,38 @@ fn elements() -> Vec<Value> {
     );
     lines.iter_mut().for_each(|line| line["op"] = "set".into());
     lines
+}
+
+#[test]
+fn a_dump_during_writes_loads_as_a_state_that_the_tree_has_had() {
+    let mut server = Server::new("a");
+    server.configure(&[], "[[trees]]\nname = \"dumped\"\n");
+    server.start();
+    run(&server, &["load", TREE, &write_file(&server, &elements())]);
+    let file = server.dir().join("dump.jsonl").to_string_lossy().into_owned();
+    let (api, is_dumped) = (server.api(), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            for number in (0..5_000).take_while(|_| !is_dumped.load(Ordering::Relaxed)) {
+                let line =
+                    json!({"op": "set", "key": "busy", "type": "set", "element": format!("{number:04}")});
+                let (status, body) =
+                    api.post(&format!("/v1/trees/{TREE}/import"), &[], &json!({"ops": [line]}).to_string());
+                assert_eq!(status, 200, "{body}");
+            }
+        });
+        let (code, output) = server.tidewire(&["dump", TREE, &file]);
+        is_dumped.store(true, Ordering::Relaxed);
+        assert_eq!(code, Some(0), "{output}");
+    });
+    run(&server, &["load", "dumped", &file]);
+    let (busy, rest): (Vec<_>, Vec<_>) =
+        dump(&server, "dumped").into_iter().partition(|line| line["key"] == "busy");
+    assert_eq!(rest, elements());
+    assert!(
+        busy.iter().enumerate().all(|(number, line)| line["element"] == format!("{number:04}")),
+        "{busy:?}"
+    );
 }
 
 #[test]

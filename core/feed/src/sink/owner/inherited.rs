@@ -103,10 +103,10 @@ impl Inherited {
     /// Removes the changes of `batch` that must not be delivered.
     pub(super) fn filter(&self, batch: &Batch, changes: &mut Vec<Change>) {
         if batch.snapshot().is_some() {
-            // A delete that came with a seed can have the version of the covered value that it removes.
             // The version of a merged value says nothing about its other contributions.
             let is_delivered =
                 |row: &Change| row.merged.is_none() && self.progress.covers_version(row.version);
+            // A delete that came with a seed can have the version of the covered value that it removes.
             changes.retain(|row| row.kind != Kind::Set || !is_delivered(row));
         } else if batch.start().lsn < self.until && batch.rows().is_empty() {
             changes.retain_mut(|change| !self.is_covered(change) || self.repeat_as_row(change));
