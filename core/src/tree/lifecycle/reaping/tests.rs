@@ -249,8 +249,9 @@ async fn entries_are_looked_at_again_when_more_may_go_or_a_deadline_has_passed_a
     tree.0.applied.write().overwrite(&grave);
     assert_eq!(tree.reap(&held).await.expect("reaped").gone, Graves::default(), "nothing has changed");
     tokio::time::sleep(Duration::from_millis(50)).await;
-    let both = Graves { tombstones: 1, expired: 1, ranges: 0 };
-    assert_eq!(tree.reap(&held).await.expect("reaped").gone, both, "a deadline has passed");
+    let found = Graves { tombstones: 1, ..Graves::default() };
+    assert_eq!(tree.reap(&held).await.expect("reaped").gone, found, "a deadline has passed");
+    assert_eq!(reap(&tree).await, Graves { expired: 1, ..Graves::default() }, "nobody can extend it now");
     tree.delete("short").await.expect("deleted");
     assert_eq!(reap(&tree).await.tombstones, 1, "more may go");
 }
