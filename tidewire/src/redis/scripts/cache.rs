@@ -9,6 +9,8 @@ use crate::redis::error::{CommandError, MAX_QUOTED_BYTES, excerpt};
 
 /// The length of a SHA-1 in hexadecimal.
 pub(super) const HASH_BYTES: usize = 40;
+/// Lua's compiler cannot be interrupted, and takes quadratic time for a long chain of conditions.
+const MAX_SCRIPT_BYTES: usize = 128 * 1024;
 const MAX_SCRIPTS: usize = 1000;
 const MAX_SOURCE_BYTES: usize = 32 * 1024 * 1024;
 
@@ -28,6 +30,12 @@ pub(super) struct Script {
 
 impl Script {
     pub(super) fn parse(hash: String, source: &[u8]) -> Result<Self, CommandError> {
+        if source.len() > MAX_SCRIPT_BYTES {
+            return Err(CommandError::new(format_args!(
+                "the script is larger than {} KiB; pass its data in ARGV",
+                MAX_SCRIPT_BYTES >> 10
+            )));
+        }
         if !source.starts_with(b"#!") {
             return Ok(Self { hash, code: source.into(), may_write: None });
         }

@@ -218,7 +218,10 @@ local function run(script, keys, arguments, call, protected_call)
   globals.KEYS, globals.ARGV = nil, nil
   if ok then return result end
   result = caught(result)
-  if type(result) ~= "table" then return "ERR " .. tostring(result), error_line end
+  if type(result) ~= "table" then
+    -- A position in this file would mean nothing to the script's author.
+    return "ERR " .. substitute(tostring(result), "^library:%d+:", "user_script:" .. error_line .. ":"), error_line
+  end
   result = rawget(result, "err")
   return type(result) == "string" and result or "ERR unknown error", error_line
 end

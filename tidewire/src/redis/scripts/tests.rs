@@ -38,16 +38,22 @@ impl Fixture {
         let server = RedisServer::start_loading(config).await.expect("a free port");
         server.attach(Arc::new(cluster.clone()), cluster.tasks());
         let client = TcpStream::connect(server.address()).await.expect("it listens");
+        client.set_nodelay(true).expect("a TCP socket");
         let mut fixture = Self { cluster, client, _server: server, _dir: dir };
         assert_eq!(fixture.send(&["AUTH", "writer"]).await, "+OK|");
         fixture
     }
 
-    /// Returns the reply to a command, with `|` for each line break.
-    async fn send(&mut self, command: &[&str]) -> String {
+    async fn write(&mut self, command: &[&str]) {
         let arguments: Vec<_> = command.iter().map(|text| format!("${}\r\n{text}\r\n", text.len())).collect();
-        let request = format!("*{}\r\n{}ECHO end\r\n", command.len(), arguments.concat());
+        let request = format!("*{}\r\n{}", command.len(), arguments.concat());
         self.client.write_all(request.as_bytes()).await.expect("sent");
+    }
+
+    /// Sends a command and returns all unread replies, with `|` for each line break.
+    async fn send(&mut self, command: &[&str]) -> String {
+        self.write(command).await;
+        self.write(&["ECHO", "end"]).await;
         let mut received = Vec::new();
         loop {
             assert_ne!(self.client.read_buf(&mut received).await.expect("a reply"), 0);
@@ -93,8 +99,6 @@ async fn a_script_cannot_outlast_its_instructions() {
         "local function spin() while true do end end xpcall(spin, spin)",
         "xpcall(error, function() while true do end end)",
         "while true do coroutine.resume(coroutine.create(function() while true do end end)) end",
-        "local function fork() for i = 1, 5 do pcall(coroutine.wrap(fork)) end end fork()",
-        "local function dive() while true do xpcall(dive, dive) end end dive()",
         "table.insert({}, -2e9, 1)",
     ];
     site.check_stopped("limit of 1000000 instructions", &bodies).await;
@@ -126,9 +130,23 @@ async fn slow_library_calls_and_instructions_are_stopped() {
         "pcall(string.find, ('a'):rep(100), ('a*'):rep(20) .. 'b')",
         "local t = {} for i = 1, 60 do t = {t, t} end return t",
         "local t = {} for i = 1, 60 do t = {t, t} end pcall(cjson.encode, t)",
+        "local function fork() for i = 1, 5 do pcall(coroutine.wrap(fork)) end end fork()",
+        "local function dive() while true do xpcall(dive, dive) end end dive()",
         "local a = ('x'):rep(2e6) local b = a .. 'y' while a < b do end",
     ];
     site.check_stopped("exceeded its limit", &bodies).await;
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn a_script_that_is_stopped_in_a_transaction_drops_only_its_own_writes() {
+    let mut site = Fixture::start().await;
+    let script = "redis.call('INCR', 'k') while true do end";
+    for command in [&["MULTI"][..], &["SET", "k", "1"], &["EVAL", script, "1", "k"], &["INCR", "k"]] {
+        site.write(command).await;
+    }
+    let stopped = "-ERR the script exceeded its limit of 1000000 instructions, and wrote nothing";
+    assert_eq!(site.send(&["EXEC"]).await, format!("+OK|+QUEUED|+QUEUED|+QUEUED|*3|+OK|{stopped}|:2|"));
     site.stop().await;
 }
 
@@ -148,6 +166,7 @@ async fn deep_nesting_is_an_error_and_does_not_overflow_the_stack() {
             "error handling",
         ),
         (format!("return {}", "(".repeat(1000)).as_str(), "too many syntax levels"),
+        (format!("return {}1", "a or ".repeat(30_000)).as_str(), "larger than 128 KiB"),
         ("return unpack({}, -2e9, 2e9)", "too many results"),
         ("return #string.rep('', 2e9)", ":0|"),
     ])
