@@ -2,6 +2,7 @@
 
 mod large_removals;
 mod model;
+mod pages;
 mod rounds;
 mod sites;
 

@@ -13,6 +13,8 @@ use crate::tree::store::key_table::KeyTag;
 
 /// A walk passes over this many hidden entries of one key before it searches for the next key instead.
 const PASSED_ENTRIES: usize = 32;
+/// A scan visits this many plain entries before it looks for the merged values among them.
+const STRETCH_ENTRIES: usize = 128;
 
 /// The rows of a scan, up to a number and a size.
 struct LimitedRows {
@@ -93,23 +95,38 @@ impl State {
             let (Value { value, version, deadline_ms }, _) = self.visible(key, || now)?;
             Some(Row { key: Bytes::copy_from_slice(key), value, version, deadline_ms })
         };
-        // First the keys that have a plain value, then the others. The second walk need not go beyond the first.
-        let (mut plain, mut end) = (LimitedRows::new(limits), None);
-        self.walk_outside_streams(
-            |key| key < prefix || after.is_some_and(|after| key <= after),
-            |entry| {
-                end = Some(entry.key());
-                entry.key().starts_with(prefix) && (!entry.is_live() || plain.push(row(entry.key())))
-            },
-        );
-        let (mut merged, end) = (LimitedRows::new(limits), end.filter(|_| plain.is_full()));
-        let from = HiddenKey::first_of(prefix).max(after.map(HiddenKey::after).unwrap_or_default());
-        self.walk_merged_keys(from, |key| {
-            let has_plain = || self.find(key).is_some_and(|entry| entry.is_live());
-            key.starts_with(prefix)
-                && end.is_none_or(|end| key < end)
-                && (has_plain() || merged.push(row(key)))
-        });
+        // Each stretch takes first the keys that have a plain value, then the others. Stretches are short, so that
+        // neither walk goes far beyond the end of the page.
+        let (mut plain, mut merged) = (LimitedRows::new(limits), LimitedRows::new(limits));
+        let mut start: Option<&[u8]> = after;
+        loop {
+            let (mut end, mut visited) = (None, 0);
+            self.walk_outside_streams(
+                |key| key < prefix || start.is_some_and(|start| key <= start),
+                |entry| {
+                    if !entry.key().starts_with(prefix) {
+                        return false;
+                    }
+                    #[cfg(test)]
+                    super::SCANNED.set(super::SCANNED.get() + 1);
+                    visited += 1;
+                    let has_room = !entry.is_live() || plain.push(row(entry.key()));
+                    end = (!has_room || visited >= STRETCH_ENTRIES).then_some(entry.key());
+                    end.is_none()
+                },
+            );
+            let from = HiddenKey::first_of(prefix).max(start.map(HiddenKey::after).unwrap_or_default());
+            self.walk_merged_keys(from, |key| {
+                let has_plain = || self.find(key).is_some_and(|entry| entry.is_live());
+                key.starts_with(prefix)
+                    && end.is_none_or(|end| key <= end)
+                    && (has_plain() || merged.push(row(key)))
+            });
+            if end.is_none() || plain.is_full() || merged.is_full() {
+                break;
+            }
+            start = end;
+        }
         let more = plain.more || merged.more;
         plain.rows.append(&mut merged.rows);
         plain.rows.sort_by(|left, right| left.key.cmp(&right.key));
