@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
+use socket2::{SockRef, TcpKeepalive};
 use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
@@ -34,6 +35,9 @@ const TLS_REQUIRED: &[u8] = b"-ERR this port requires TLS; use rediss:// in URLs
 const SPARE_CONNECTIONS: usize = 32;
 /// How long a client may take for each 64 KiB of replies that wait for it.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Idle connections stay open, so only these probes free the connections of a machine that has vanished.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(10));
 
 /// A running Redis server for one site.
 ///
@@ -195,7 +199,7 @@ async fn open_socket(
     slot: &ConnectionSlot,
     state: &ServerState,
 ) -> io::Result<Box<dyn Socket>> {
-    stream.set_nodelay(true)?;
+    set_options(&stream)?;
     let unsent = slot.unsent();
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = move |stream: TcpStream| WriteTimeout::new(stream, WRITE_TIMEOUT, unsent);
@@ -205,8 +209,28 @@ async fn open_socket(
     Ok(Box::new(secured))
 }
 
+fn set_options(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    SockRef::from(stream).set_tcp_keepalive(&KEEPALIVE)
+}
+
 fn log_failure(ended: io::Result<()>) {
     if let Err(error) = ended {
         tracing::debug!(%error, "redis connection failed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_idle_connection_is_probed() {
+        let listener = bind(PROTOCOL, ([127, 0, 0, 1], 0).into()).await.expect("a free port");
+        let stream = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+        set_options(&stream).expect("supported");
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().expect("readable"));
+        assert_eq!(socket.tcp_keepalive_time().expect("readable"), Duration::from_secs(60));
     }
 }
