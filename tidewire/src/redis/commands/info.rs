@@ -129,11 +129,10 @@ fn config_get(session: &mut Session, args: Args<'_>, reply: &mut ReplyWriter) ->
     let mut found: Vec<(&[u8], &str)> = Vec::new();
     for pattern in args.skip(2).iter() {
         let lowercase = pattern.to_ascii_lowercase();
+        let parsed = glob::Pattern::new(&lowercase);
         for (name, value) in &settings {
             let name = name.as_bytes();
-            if glob::matches(&lowercase, name)
-                && !found.iter().any(|(other, _)| other.eq_ignore_ascii_case(name))
-            {
+            if parsed.matches(name) && !found.iter().any(|(other, _)| other.eq_ignore_ascii_case(name)) {
                 // Redis repeats an exact name in the client's spelling.
                 found.push((if lowercase == name { pattern } else { name }, value.as_str()));
             }

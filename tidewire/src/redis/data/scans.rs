@@ -7,7 +7,8 @@ use tokio_util::sync::CancellationToken;
 use super::keys::type_name;
 use super::{Keyspace, Replied};
 use crate::redis::commands::flags::READONLY;
-use crate::redis::commands::{BlockedReply, Command, Handler, glob};
+use crate::redis::commands::glob::Pattern;
+use crate::redis::commands::{BlockedReply, Command, Handler};
 use crate::redis::error::{CommandError, excerpt};
 use crate::redis::memory::MemoryShare;
 use crate::redis::protocol::{Args, MAX_REPLY_BYTES, ReplyWriter, format_double};
@@ -134,19 +135,31 @@ impl<'a> ScanOptions<'a> {
     }
 }
 
-/// In Redis, an empty name matches only the empty pattern and a single star.
-fn matches(pattern: &[u8], name: &[u8]) -> bool {
-    pattern == b"*" || if name.is_empty() { pattern.is_empty() } else { glob::matches(pattern, name) }
+/// The pattern of `MATCH` or `KEYS`.
+struct NameFilter {
+    pattern: Pattern,
+    /// In Redis, an empty name matches only the empty pattern and a single star.
+    matches_empty: bool,
+}
+
+impl NameFilter {
+    fn new(pattern: &[u8]) -> Self {
+        Self { pattern: Pattern::new(pattern), matches_empty: matches!(pattern, b"" | b"*") }
+    }
+
+    fn matches(&self, name: &[u8]) -> bool {
+        if name.is_empty() { self.matches_empty } else { self.pattern.matches(name) }
+    }
 }
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`
 fn scan(keyspace: &mut Keyspace<'_, '_>, args: Args<'_>, reply: &mut ReplyWriter) -> Replied {
     let tag = keyspace.client.server.cursor_tag;
     let (cursor, options) = (tag.parse(&args[1])?, ScanOptions::parse(args.skip(2), true)?);
-    let mut keys = KeyList::default();
+    let (filter, mut keys) = (NameFilter::new(options.pattern), KeyList::default());
     let next = keyspace.scan_keys(cursor, options.count, &mut |key, info| {
         let is_type = |name: &[u8]| name.eq_ignore_ascii_case(type_name(info.value_type).as_bytes());
-        if options.type_name.is_none_or(is_type) && matches(options.pattern, key) {
+        if options.type_name.is_none_or(is_type) && filter.matches(key) {
             keys.push(key);
         }
     });
@@ -175,7 +188,8 @@ fn scan_elements(
         } else {
             next = collection.scan(cursor, options.count, &mut |element| page.push(element));
         }
-        page.retain(|element| matches(options.pattern, element.name()));
+        let filter = NameFilter::new(options.pattern);
+        page.retain(|element| filter.matches(element.name()));
     }
     tag.reply(next, reply);
     reply.array(page.len() * if value_type == ValueType::Set { 1 } else { 2 });
@@ -201,7 +215,7 @@ fn scanned_score(score: f64, is_compact: bool) -> String {
 
 /// The progress of `KEYS`.
 struct KeySearch {
-    pattern: Vec<u8>,
+    filter: NameFilter,
     cursor: u64,
     found: KeyList,
     share: MemoryShare,
@@ -209,13 +223,13 @@ struct KeySearch {
 
 impl KeySearch {
     fn new(pattern: &[u8], share: MemoryShare) -> Self {
-        Self { pattern: pattern.to_vec(), cursor: 0, found: KeyList::default(), share }
+        Self { filter: NameFilter::new(pattern), cursor: 0, found: KeyList::default(), share }
     }
 
     /// Visits some more keys, and returns whether the search is over.
     fn step(&mut self, view: &Transaction<'_>) -> Result<bool, CommandError> {
         self.cursor = view.scan_keys(self.cursor, STEP_KEYS, &mut |key, _| {
-            if matches(&self.pattern, key) {
+            if self.filter.matches(key) {
                 self.found.push(key);
             }
         });
