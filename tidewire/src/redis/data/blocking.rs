@@ -74,6 +74,10 @@ impl<'a> PopRequest<'a> {
         view.info(key).is_some_and(|info| info.value_type == self.value_type)
     }
 
+    fn has_any_elements(self, view: &Transaction<'_>) -> bool {
+        self.sources().any(|key| self.has_elements(view, key))
+    }
+
     /// Returns the first source that exists, and fails if that has another type.
     fn first_source(self, view: &Transaction<'_>) -> Result<Option<&'a [u8]>, CommandError> {
         match self.sources().find(|key| view.info(key).is_some()) {
@@ -199,14 +203,17 @@ impl BlockedPop {
         let watch = tree.watch_keys(keys);
         let mut is_new = true;
         loop {
-            let (has_elements, is_next) = tree.view(|view| {
-                (request.sources().any(|key| request.has_elements(view, key)), self.available(view).is_some())
-            });
+            let (has_elements, is_next) =
+                tree.view(|view| (request.has_any_elements(view), self.available(view).is_some()));
             // Clients that arrive together try in the same round, where each is served before the next is decided.
             if is_next || (is_new && has_elements) {
-                let pop = self.clone();
-                let decided =
-                    tree.transact(move |transaction| Ok::<_, Error>(pop.decide(transaction))).await?;
+                let (pop, give_up) = (self.clone(), give_up.clone());
+                let decide = move |transaction: &mut Transaction<'_>| {
+                    // A blocked client may leave while its pop waits for a round, and the element would be lost.
+                    let has_left = !is_new && give_up.is_cancelled();
+                    Ok::<_, Error>(if has_left { Ok(None) } else { pop.decide(transaction) })
+                };
+                let decided = tree.transact(decide).await?;
                 if let Some(reply) = decided.value? {
                     return Ok(Some(reply));
                 }
@@ -218,10 +225,11 @@ impl BlockedPop {
             tokio::select! { biased;
                 () = give_up.cancelled() => return Ok(None),
                 error = tree.gone() => return Err(error.into()),
-                () = watch.changed() => {}
+                // Otherwise each push would wake all clients of the key.
+                () = watch.changed(), if self.place.is_next_anywhere() => {}
                 () = self.place.moved_up() => {}
                 () = reach(deadline) => {
-                    if !has_elements {
+                    if !tree.view(|view| request.has_any_elements(view)) {
                         return Ok(None);
                     }
                 }

@@ -71,6 +71,11 @@ impl Place {
         by_name.get(&self.names[index]).and_then(next_in).is_some_and(|next| Arc::ptr_eq(next, &self.waiter))
     }
 
+    /// Whether the client may pop from any of its keys.
+    pub(super) fn is_next_anywhere(&self) -> bool {
+        (0..self.names.len()).any(|index| self.is_next(index))
+    }
+
     /// Waits until the client may have become the next one for a key. Cancel-safe.
     pub(super) async fn moved_up(&self) {
         self.waiter.turn.notified().await;

@@ -98,6 +98,28 @@ async fn blocked_clients_are_served_in_order_of_arrival_until_their_tree_is_dele
 }
 
 #[tokio::test]
+async fn a_blocked_client_moves_up_when_earlier_ones_leave_or_are_served() {
+    let site = Embedded::start(|_| {}).await;
+    let blocked = || site.server.state.blocked_clients.load(Ordering::Relaxed);
+    let mut clients = Vec::new();
+    for (earlier, request) in (0..).zip(["BLPOP a 0|", "BLPOP a b 0|", "BLPOP a 0|", "BLPOP b a 0|"]) {
+        let mut client = site.connect().await;
+        exchange(&mut client, request, "").await;
+        until("it blocks", || blocked() == earlier + 1).await;
+        clients.push(client);
+    }
+    drop(clients.remove(0));
+    until("the disconnect is noticed", || blocked() == 3).await;
+    let mut pusher = site.connect().await;
+    exchange(&mut pusher, "BLPOP a 0.01|", "*-1|").await;
+    for (client, key) in clients.iter_mut().zip(["b", "a", "a"]) {
+        exchange(&mut pusher, &format!("RPUSH {key} x|"), ":1|").await;
+        exchange(client, "", &format!("*2|$1|{key}|$1|x|")).await;
+    }
+    site.stop().await;
+}
+
+#[tokio::test]
 async fn a_scan_finds_every_key_and_flushdb_leaves_streams_alone() {
     let site = Embedded::start(|_| {}).await;
     let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
