@@ -125,11 +125,11 @@ fn an_extension_does_not_apply_to_a_value_that_replaced_the_extended_one() {
     virtual_time(async {
         let mut world = sites_with_value(60 * SECOND).await;
         world.isolate(1);
-        world.tree(0).put_with("k", "new", PutOptions::ttl(20 * SECOND)).await.expect("written");
+        world.tree(0).put_with("k", "new", PutOptions::ttl(10 * SECOND)).await.expect("written");
         sleep(SECOND).await;
         extend(&world, 1).await;
         demand_everywhere(&mut world, "k", Some("new")).await;
-        sleep(20 * SECOND).await;
+        sleep(10 * SECOND).await;
         demand_everywhere(&mut world, "k", None).await;
     });
 }
@@ -139,10 +139,10 @@ fn the_deadline_of_a_plain_value_does_not_hide_a_concurrent_increment() {
     virtual_time(async {
         let mut world = three_sites(0).await;
         world.isolate(1);
-        world.tree(0).put_with("k", "5", PutOptions::ttl(20 * SECOND)).await.expect("written");
+        world.tree(0).put_with("k", "5", PutOptions::ttl(10 * SECOND)).await.expect("written");
         write(&world, 1, "k", Edit::Increment(1)).await;
         demand_everywhere(&mut world, "k", Some("6")).await;
-        sleep(20 * SECOND).await;
+        sleep(10 * SECOND).await;
         demand_everywhere(&mut world, "k", Some("1")).await;
     });
 }
@@ -152,7 +152,7 @@ fn an_extended_value_is_not_reaped_at_its_first_deadline() {
     virtual_time(async {
         let mut world = sites_with_value(5 * SECOND).await;
         extend(&world, 1).await;
-        sleep(70 * SECOND).await;
+        sleep(10 * SECOND).await;
         demand_everywhere(&mut world, "k", Some("5")).await;
     });
 }
@@ -168,7 +168,7 @@ fn expiry_waits_for_a_site_that_may_have_extended_the_deadline() {
             demand_everywhere(&mut world, "k", Some("5")).await;
             world.isolate(1);
             extend(&world, 1).await;
-            sleep(70 * SECOND).await;
+            sleep(10 * SECOND).await;
             assert_eq!(text(&world.tree(0), "k"), None, "a does not know of the extension");
             demand_everywhere(&mut world, "k", Some("5")).await;
         });

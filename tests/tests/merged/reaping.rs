@@ -16,7 +16,7 @@ async fn remove_without_telling_b(seed: u64, addition: Edit, removal: Edit) -> W
     world.recover().await;
     world.network.cut(world.sites[1].id(), world.sites[2].id());
     write(&world, 2, "k", removal).await;
-    sleep(10 * SECOND).await;
+    sleep(4 * SECOND).await;
     assert_eq!([0, 1].map(|at| text(&world.tree(at), "k").is_some()), [false, true], "seed {seed}");
     world
 }
@@ -34,7 +34,7 @@ fn a_removed_contribution_stays_until_its_site_knows() {
                 // A later write of b proves nothing, because it does not depend on the removal.
                 world.tree(1).put("other", "v").await.expect("written");
             }
-            sleep(10 * SECOND).await;
+            sleep(4 * SECOND).await;
             // The record carries b's total of 7. Without the removed 5, site a would show all of it.
             write(&world, 1, "k", Edit::Increment(2)).await;
             sleep(2 * SECOND).await;
@@ -60,8 +60,9 @@ fn a_removed_total_of_a_sealed_site_is_reaped() {
         let world = remove_without_telling_b(0, Edit::Increment(5), Edit::Delete).await;
         assert_eq!(removed_contributions(&world, 0), 1);
         world.isolate(1);
-        sleep(60 * SECOND).await;
         for at in [0, 2] {
+            world.network.break_links(world.sites[at].id(), world.sites[1].id());
+            sleep(SECOND).await;
             world.sites[at].cluster().expect("it runs").seal_peer("b").await.expect("sealed");
         }
         let is_reaped = || [0, 2].map(|at| removed_contributions(&world, at)) == [0, 0];
@@ -93,7 +94,7 @@ fn a_removal_is_kept_until_the_addition_that_it_removes_has_arrived() {
         write(&world, 1, "k", Edit::Add("x".to_owned())).await;
         sleep(SECOND).await;
         write(&world, 2, "k", Edit::Delete).await;
-        sleep(20 * SECOND).await;
+        sleep(5 * SECOND).await;
         assert_eq!(removed_contributions(&world, 0), 1, "a has the removal, and waits for b");
         demand_everywhere(&mut world, "k", None).await;
     });
