@@ -78,6 +78,12 @@ def watch(server):
     return server.pipeline([["MULTI"], ["PING"], ["EXEC"]])[-1].value is None
 
 
+def explains_empty_key(command, expected, actual):
+    """Random sequences have no empty keys, except where an added argument turns a pop's empty timeout into one."""
+    return (command[0].upper() in (b"BLPOP", b"BRPOP", b"BZPOPMIN", b"BZPOPMAX") and b"" in command[1:-1] and expected.is_error
+            and actual.value == b"ERR a key must have at least one byte")
+
+
 def explains_users(command, expected, actual):
     return command[0].upper() == b"AUTH" and len(command) == 3 and expected.value.startswith(b"WRONGPASS") and actual == OK
 
@@ -158,7 +164,7 @@ DIFFERENCES = {
     # Redis specifies no order either, so pair.py never compares it.
     "order": Difference(None),
     "rounding": Difference(rounding, explains_rounding, changes_data=True),
-    "empty-key": Difference(refuses(["SET", "", "v"], ["SADD", "", "m"])),
+    "empty-key": Difference(refuses(["SET", "", "v"], ["SADD", "", "m"]), explains_empty_key),
     "long-key": Difference(lambda server: server.call("SET", "k" * 4096, "v") == OK and refuses(["SET", "k" * 4097, "v"])(server)),
     "long-element": Difference(lambda server: server("SADD", "s", "m" * 4000) == 1 and refuses(
         ["SADD", "s", "m" * 4096], ["HSET", "h", "f" * 4096, "v"], ["ZADD", "z", 1, "m" * 4096])(server)),
