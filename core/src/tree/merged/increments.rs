@@ -178,12 +178,14 @@ impl Transaction<'_> {
     /// Returns this site's newest total of a kind, if increments may continue it.
     ///
     /// A removed total is continued too. Otherwise a counter that is reset all the time would collect one removed total
-    /// for each reset, until they are reaped.
+    /// for each reset, until they are reaped. That ends at the reaping horizon: this site may have reaped a later state
+    /// of such a total, which a late removal has since brought back at an earlier one.
     fn own_total<'c>(&self, current: &'c [u8], kind: ContributionKind) -> Option<Contribution<'c>> {
         let floor = self.decision.as_ref()?.instance_floor;
         let own =
             contributions(current).filter(|total| total.kind == kind && total.site == self.version.origin);
-        own.last().filter(|total| total.instance > Some(floor))
+        let reaped = self.state.progress().reaped;
+        own.last().filter(|total| total.instance > Some(floor) && (total.is_live() || total.hlc > reaped))
     }
 
     /// Returns the amount that this transaction has already added to a total.

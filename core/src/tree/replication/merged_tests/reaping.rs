@@ -57,6 +57,26 @@ async fn an_idle_site_confirms_the_removal_of_all_its_totals_with_one_record() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_site_does_not_continue_a_reaped_total_that_a_late_removal_mentions() {
+    let [a, b, c] = three_nodes().await;
+    b.increment("n", 3).await;
+    exchange(&[&a, &b, &c]).await;
+    b.increment("n", 2).await;
+    b.tree.delete("n").await.expect("deleted");
+    exchange(&[&a, &b]).await;
+    c.tree.0.clock.observe(b.tree.local_closed().await);
+    c.send_to(&b).await;
+    // This removes the total at 3, and reaches b after b has reaped it at 5.
+    c.tree.delete("n").await.expect("deleted");
+    b.send_to(&c).await;
+    assert_eq!(b.reap().await, 0);
+    c.send_to(&b).await;
+    b.increment("n", 1).await;
+    exchange(&[&a, &b, &c]).await;
+    assert_eq!([&a, &b, &c].map(|node| node.text("n")), ["1"; 3]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn reaping_leaves_the_live_contributions_of_an_entry() {
     let [a, b, c] = three_nodes().await;
     a.add("s", "x").await;
