@@ -8,7 +8,8 @@
 //! - No reader is scanning the entries ([`ReapGuard`]). Such a reader later replays writes that are older than some of
 //!   the entries, and needs the tombstones to reject them.
 //!
-//! An expired value also waits until that HLC has passed its deadline, because a member may extend it until then.
+//! An expired value also waits until that HLC has passed its deadline, because a member may extend it until then. The
+//! exception is a tree without merged values while memory is full.
 //!
 //! Recovery needs no extra rule. A snapshot records the HLC up to which its entries were reaped, and its frontier
 //! covers that HLC. The records replayed after the snapshot are either newer than every removed tombstone or are the

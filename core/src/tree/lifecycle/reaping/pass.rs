@@ -49,6 +49,7 @@ struct LastScan {
     expired_by: u64,
     /// The seed epoch. A seed may add older tombstones.
     epoch: u64,
+    is_early: bool,
 }
 
 impl Tree {
@@ -159,10 +160,13 @@ impl Tree {
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         let expired_by = self.oldest_kept();
+        // A full site refuses its peers' writes, so the horizon cannot reach the deadlines until memory is freed.
+        let is_early = !self.has_merge_feature() && self.check_memory(0).is_err();
         let last = *self.0.reaper.scanned.lock();
         let (graves, scan, same) = {
             let state = self.0.applied.read();
-            let scan = LastScan { reaped: state.progress().reaped, expired_by, epoch: self.0.seeds.epoch() };
+            let (reaped, epoch) = (state.progress().reaped, self.0.seeds.epoch());
+            let scan = LastScan { reaped, expired_by, epoch, is_early };
             let same = last.is_some_and(|last| {
                 LastScan { expired_by, ..last } == scan && !state.expires_between(last.expired_by, expired_by)
             });
@@ -178,6 +182,9 @@ impl Tree {
                     let mut state = tree.0.applied.write();
                     if !tree.is_known_to_sinks(filled) {
                         return (None, went, false);
+                    }
+                    if is_early {
+                        went.expired += state.reap_expired_early(at, most, expired_by);
                     }
                     let (after, more) = state.reap_slots(at, most, expired_by);
                     next = after;

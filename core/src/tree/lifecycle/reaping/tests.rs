@@ -1,12 +1,14 @@
 //! Tests which entries reaping removes, and that none of them returns after a crash.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::{Graves, ReapHold, ReapTerms};
 use crate::dead_letters::{Fate, Letter, Parked, Stretch};
 use crate::disk::MemDisk;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, PartitionId, Version};
+use crate::limits::MemoryBound;
 use crate::random::Random;
 use crate::tree::store::NewEntry;
 use crate::tree::tests::{Site, ready_groups};
@@ -177,6 +179,27 @@ async fn f22_f62_what_has_expired_waits_like_a_tombstone() {
     tree.apply(late).await.expect("applied");
     assert_eq!(tree.get("k"), None, "an older write does not bring it back");
     tree.advance(b.tag(), Hlc::from_millis(2_000_000_000));
+    assert_eq!(reap(&tree).await, Graves { expired: 1, ..Graves::default() });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_site_frees_expired_values_while_it_refuses_the_writes_of_a_peer() {
+    static USED: AtomicU64 = AtomicU64::new(0);
+    let (mut here, mut there) = (site(12), Site::new("b", 13));
+    here.limits.memory = Arc::new(MemoryBound::new(1_000, || Some(USED.load(Ordering::Relaxed))));
+    let tree = here.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let other = there.open(Arc::new(MemDisk::new())).await.expect("opens");
+    let b = ClusterId::new("b").expect("a name");
+    tree.declare_members(Members { joined: [b.clone()].into(), ..Members::default() });
+    tree.enroll(&b, other.identity().incarnation).await.expect("enrolled");
+    let written = tree.put_with("k", "v", PutOptions::ttl(Duration::from_secs(60))).await.expect("written");
+    tree.advance(b.tag(), written.hlc);
+    tokio::time::sleep(Duration::from_secs(120)).await;
+    other.put("new", "v").await.expect("written");
+    assert_eq!(reap(&tree).await, Graves::default(), "b may have extended it");
+    USED.store(1_000, Ordering::Relaxed);
+    here.limits.memory.look();
+    assert!(tree.apply(ready_groups(&other).await).await.is_err_and(|error| error.is_memory_full()));
     assert_eq!(reap(&tree).await, Graves { expired: 1, ..Graves::default() });
 }
 

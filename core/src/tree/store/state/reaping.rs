@@ -117,6 +117,26 @@ impl State {
         self.merged.is_some() && self.parts(key).is_extended
     }
 
+    /// Reaps the expired values in up to `most` slots, starting at `from`, without waiting for extensions of their
+    /// deadlines. Returns their number. Does nothing in a state with merged values.
+    pub(in crate::tree) fn reap_expired_early(&mut self, from: usize, most: usize, expired_by: u64) -> u64 {
+        if self.merged.is_some() {
+            return 0;
+        }
+        let (end, mut count) = (self.entries.len().min(from + most), 0);
+        for slot in from..end {
+            let entry = self.entries.get(slot);
+            if !entry.is_gone()
+                && entry.version.hlc <= self.progress.reaped
+                && entry.deadline_ms().is_some_and(|deadline| deadline <= expired_by)
+            {
+                self.take_out(slot);
+                count += 1;
+            }
+        }
+        count
+    }
+
     /// Removes the keys outside the interest from up to `most` slots, starting at `from`. This is safe during a walk,
     /// because readers do not see these keys either. Returns the next slot, or `None` at the end, and the number of
     /// removed keys.
