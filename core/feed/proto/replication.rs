@@ -119,8 +119,7 @@ pub struct Hello {
     /// - "append_parts": the caller accepts an AppendRequest in several parts.
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "reports": the caller sends and accepts Reports.
-    /// - "merge": the caller supports merged values. A site that does not list it gets neither pages nor snapshots of a
-    ///    tree that uses them.
+    /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The other origins whose records the caller offers to forward on this link, never including the applier. If it is

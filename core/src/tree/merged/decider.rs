@@ -3,7 +3,7 @@
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use super::feature::MergeContext;
+use super::context::MergeContext;
 use super::large_removal::{LargeRemoval, RemovalProgress};
 use super::overlay::{Overlay, WriteSize};
 use super::pipeline::{Pause, Run};

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::feature::MergeContext;
+use super::context::MergeContext;
 use crate::record::Group;
 use crate::record::merged::visible_key;
 use crate::tree::Tree;

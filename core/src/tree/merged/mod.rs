@@ -6,11 +6,11 @@
 
 mod cleanup;
 mod collection;
+mod context;
 mod decider;
 mod edit;
 mod element_writes;
 mod error;
-mod feature;
 mod increments;
 mod key_watch;
 mod key_writes;
@@ -28,10 +28,10 @@ mod tests;
 
 pub(super) use cleanup::{CleanupRules, Outdated};
 pub use collection::{Collection, Element, ElementRef};
+pub(super) use context::MergeContext;
 pub(super) use decider::RoundDecider;
 pub use element_writes::ListEnd;
 pub use error::OperationError;
-pub(super) use feature::MergeContext;
 pub use key_watch::KeyWatch;
 pub use key_writes::Expiry;
 pub use operation::{MergeAnswer, MergeOperation};

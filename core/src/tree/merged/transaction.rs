@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::context::MergeContext;
 use super::error::{OperationError, unknown_kind};
-use super::feature::MergeContext;
 use super::large_removal::LargeRemoval;
 use super::overlay::{KeyPlace, Overlay};
 use crate::contract::stream_keys::is_stream_key;

@@ -21,12 +21,8 @@ impl State {
         self.merged.as_ref().map(|index| index.contributions).unwrap_or_default()
     }
 
-    /// Joins contributions into the entry of a hidden key. Returns whether the entry changed.
-    pub(crate) fn join_entry(&mut self, key: &[u8], contributions: &[u8], lsn: Lsn) -> bool {
-        self.join_sought(key, contributions, (KeyTag::of(key), None), lsn)
-    }
-
-    /// Like [`join_entry`](Self::join_entry), for an entry whose slot may already be known.
+    /// Joins contributions into the entry of a hidden key, whose slot may already be known. Returns whether the entry
+    /// changed.
     pub(super) fn join_sought(
         &mut self,
         key: &[u8],
