@@ -1,4 +1,5 @@
 //! Counters and collections survive `dump` and `load`, and the change feed of a tree can be loaded into another one.
+#![expect(clippy::disallowed_methods, reason = "sets up files beside a real process")]
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
