@@ -5,7 +5,9 @@ use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::edits::{Edit, contents, text};
-use super::{SECOND, demand_everywhere, reseed, started, three_sites, wait_until, write};
+use super::{
+    SECOND, demand_everywhere, removed_contributions, reseed, started, three_sites, wait_until, write,
+};
 
 #[test]
 fn the_increments_of_an_older_copy_and_those_that_it_lost_each_count_once() {
@@ -116,5 +118,25 @@ fn a_site_that_has_parked_the_removal_of_its_total_does_not_bring_the_total_back
             world.tree(2).replay_letter(letter.dot()).await.expect("replayed");
         }
         demand_everywhere(&mut world, &key, Some("2")).await;
+    });
+}
+
+#[test]
+fn a_restart_does_not_bring_back_a_replayed_addition_whose_removal_was_reaped() {
+    virtual_time(async {
+        let (mut world, key) = sites_and_long_key().await;
+        park(&world, &key, Edit::Add("x".to_owned())).await;
+        raise_limit(&mut world).await;
+        write(&world, 0, &key, Edit::Delete).await;
+        wait_until(&world, "the removal arrives", || removed_contributions(&world, 2) == 1).await;
+        let tree = world.tree(2);
+        for letter in tree.dead_letters() {
+            tree.replay_letter(letter.dot()).await.expect("replayed");
+        }
+        wait_until(&world, "the removal is reaped", || removed_contributions(&world, 2) == 0).await;
+        tree.put("other", "v").await.expect("written");
+        tree.snapshot().await.expect("written");
+        world.kill_and_start(2).await;
+        assert_eq!(text(&world.tree(2), &key), None);
     });
 }

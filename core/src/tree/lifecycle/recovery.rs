@@ -277,7 +277,7 @@ impl TreeRecovery {
             Error::new(ErrorKind::Corrupt, said)
         })?;
         for letter in std::mem::take(&mut replayed.letters) {
-            replayed.state.apply_letter(&letter);
+            replayed.state.reapply_letter(&letter);
         }
         Ok((opened, replayed.state, replayed.observed))
     }

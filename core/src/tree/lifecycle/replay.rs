@@ -49,7 +49,7 @@ impl Replayed {
         // A record that lost against a dead letter must lose again, or readers would receive it after the newer value.
         while self.letters.front().is_some_and(|letter| replayed_at(letter) <= group.first_lsn()) {
             if let Some(letter) = self.letters.pop_front() {
-                self.state.apply_letter(&letter);
+                self.state.reapply_letter(&letter);
             }
         }
         let known = &self.known;

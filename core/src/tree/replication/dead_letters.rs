@@ -21,23 +21,24 @@ impl State {
         Progress { frontier: self.parked().claimed(&progress.frontier), ..progress }
     }
 
+    /// Returns whether a record sets a key or a contribution whose tombstone may have been removed.
+    pub(super) fn may_undo_delete(&self, record: &RecordView<'_>) -> bool {
+        if record.kind != Kind::Set || record.hlc > self.progress().reaped {
+            return false;
+        }
+        // If the key or the contribution is in the state, its version decides.
+        let entry = self.find(record.key);
+        if !is_merged_key(record.key) {
+            return entry.is_none();
+        }
+        let stored = entry.and_then(|entry| entry.value()).unwrap_or_default();
+        unknown_versions(stored, record.value).next().is_some()
+    }
+
     /// Returns the reason why a dead letter with valid records must not be replayed, if it might restore a key whose
     /// tombstone has been removed.
     pub(super) fn too_late(&self, letter: &Letter) -> Option<String> {
-        let reaped = self.progress().reaped;
-        // If the key or the contribution is in the state, its version decides.
-        let is_unknown = |record: &RecordView<'_>| {
-            let entry = self.find(record.key);
-            if !is_merged_key(record.key) {
-                return entry.is_none();
-            }
-            let stored = entry.and_then(|entry| entry.value()).unwrap_or_default();
-            unknown_versions(stored, record.value).next().is_some()
-        };
-        let mut stale = letter
-            .parsed()
-            .filter(|record| record.kind == Kind::Set && record.hlc <= reaped && is_unknown(record));
-        stale.next().map(|_| {
+        letter.parsed().find(|record| self.may_undo_delete(record)).map(|_| {
             "the dead letter is stale: tombstones of its age have been removed, so it might restore a deleted key. \
              It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has it, or write \
              the key again. Then drop the dead letter."

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::dead_letters::check_letter;
 use crate::causal::VersionVector;
+use crate::contract::stream_keys::is_stream_key;
 use crate::dead_letters::{Fate, Letter, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
@@ -28,6 +29,21 @@ impl State {
             self.apply_record(record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default())
         };
         letter.parsed().filter(wins).collect()
+    }
+
+    /// Applies a replayed dead letter again while the tree opens.
+    ///
+    /// The snapshot may be newer than the replay, and may have been taken after a later delete was reaped. Such a
+    /// record is skipped, because it would bring the deleted value back.
+    pub(crate) fn reapply_letter(&mut self, letter: &Letter) {
+        for record in letter.parsed() {
+            // The records of streams are replayed whatever their age.
+            let is_of_stream = is_stream_key(record.key) && !is_merged_key(record.key);
+            if is_of_stream || !self.may_undo_delete(&record) {
+                let version = Version { hlc: record.hlc, origin: letter.origin };
+                self.apply_record(&record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default());
+            }
+        }
     }
 }
 
