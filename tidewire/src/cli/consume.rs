@@ -77,7 +77,7 @@ struct Item {
 pub(crate) fn consume(args: &ConsumeArgs) -> Result<(), CommandFailure> {
     let (client, group) = (Client::new(&args.place.connection)?, Arc::new(CommandGroup::new()));
     let running = group.clone();
-    let leave = Leave::listen(move || running.kill())?;
+    let leave = Leave::listen(move || running.kill_before_exit())?;
     let path = |action: &str| consumers::path_of(&args.place, &args.name, action);
     let mut wanted = json!({"type": "pull-wake", "from": args.from, "lease_ttl_ms": LEASE_MILLIS});
     if args.shared {

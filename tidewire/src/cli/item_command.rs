@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 use std::thread::JoinHandle;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use serde_json::value::RawValue;
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
@@ -38,21 +38,34 @@ impl CommandGroup {
         Self { running: Mutex::default(), watchdog }
     }
 
-    /// Kills the running command and its children, if there is one.
-    pub(super) fn kill(&self) {
-        if let Some(group) = *self.running.lock() {
-            // This fails only if none of the processes is left.
-            _ = kill_process_group(group, Signal::KILL);
-        }
+    /// Kills the running command and its children. Call this just before the process exits: it keeps the lock, so that
+    /// no other command can start meanwhile.
+    pub(super) fn kill_before_exit(&self) {
+        kill_group(*MutexGuard::leak(self.running.lock()));
     }
 
-    fn set(&self, group: Option<Pid>) {
-        *self.running.lock() = group;
+    /// Starts a command in a new process group. The lock makes a signal wait until the group is known.
+    fn spawn(&self, command: &mut Command) -> io::Result<Child> {
+        let mut running = self.running.lock();
+        let child = command.process_group(0).spawn()?;
+        self.set(&mut running, Some(Pid::from_child(&child)));
+        Ok(child)
+    }
+
+    fn set(&self, running: &mut Option<Pid>, group: Option<Pid>) {
+        *running = group;
         if let Some(mut pipe) = self.watchdog.as_ref().and_then(|watchdog| watchdog.stdin.as_ref()) {
             let number = group.map_or_else(String::new, |group| group.as_raw_nonzero().to_string());
             // Commands still run if the watchdog was killed.
             _ = pipe.write_all(format!("{number}\n").as_bytes());
         }
+    }
+}
+
+fn kill_group(group: Option<Pid>) {
+    if let Some(group) = group {
+        // This fails only if none of the processes is left.
+        _ = kill_process_group(group, Signal::KILL);
     }
 }
 
@@ -80,8 +93,7 @@ pub(super) enum CommandEnd {
 impl<'a> ItemCommand<'a> {
     /// Starts `command` in a new process group, with `input` on its standard input.
     pub(super) fn start(mut command: Command, input: Vec<u8>, group: &'a CommandGroup) -> io::Result<Self> {
-        let mut child = command.stdin(Stdio::piped()).process_group(0).spawn()?;
-        group.set(Some(Pid::from_child(&child)));
+        let mut child = group.spawn(command.stdin(Stdio::piped()))?;
         // Use threads for the pipes, so that the lease is renewed while the command reads slowly or writes a lot. The
         // command does not have to read its item, so nothing waits for the thread that feeds it.
         let stdin = child.stdin.take();
@@ -118,11 +130,11 @@ impl<'a> ItemCommand<'a> {
     fn reap(&mut self) -> io::Result<ExitStatus> {
         if !self.has_succeeded {
             // The item will be delivered again, so nothing may continue to work on it.
-            self.group.kill();
+            kill_group(*self.group.running.lock());
             // The command itself may have moved to another group.
             self.child.kill()?;
         }
-        self.group.set(None);
+        self.group.set(&mut self.group.running.lock(), None);
         self.child.wait()
     }
 }

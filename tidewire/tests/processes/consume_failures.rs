@@ -70,7 +70,9 @@ fn a_stopped_command_takes_its_children_with_it() {
     run(&server, &["streams", "append", "in", "item"]);
     for name in ["removed", "killed", "interrupted", "failed"] {
         let rest = if name == "failed" { "exit 1" } else { "wait" };
-        let script = format!("(sleep 40; echo survived) & echo started; {rest}");
+        // SIGKILL is covered once the watchdog knows the command, which is before the command gets its item.
+        let first = if name == "killed" { "cat >/dev/null;" } else { "" };
+        let script = format!("{first} (sleep 40; echo survived) & echo started; {rest}");
         let mut worker = worker(&server, &["in", "--as", name], &script);
         let (mut output, mut printed) = (BufReader::new(worker.stdout.take().expect("piped")), String::new());
         output.read_line(&mut printed).expect("the command starts");
