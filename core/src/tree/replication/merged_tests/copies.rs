@@ -98,3 +98,37 @@ async fn a_total_is_continued_after_a_restart_only_once_all_peers_have_answered(
     }
     assert_eq!(a.text("n"), "5");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_does_not_repeat_removed_writes_that_were_sent_after_it_was_taken() {
+    for has_plain_proof in [false, true] {
+        let [mut a, b, c] = three_nodes().await;
+        a.crash().await;
+        a.tree.record_start().await.expect("recorded");
+        a.increment("n", 5).await;
+        // This write survives on the peer, and shows that the peer has received the writes of this run.
+        if has_plain_proof {
+            a.tree.put("kept", "v").await.expect("written");
+        } else {
+            a.increment("kept", 1).await;
+        }
+        a.tree.put("plain", "v").await.expect("written");
+        let copy = a.disk.copy();
+        if !has_plain_proof {
+            a.increment("kept", 1).await;
+        }
+        exchange(&[&a, &b, &c]).await;
+        b.tree.delete_range("n", "q").await.expect("deleted");
+        b.send_to(&a).await;
+        for number in 0..60 {
+            a.tree.put(format!("lost/{number}"), "v").await.expect("written");
+        }
+        exchange(&[&a, &b, &c]).await;
+        assert_eq!(b.reap().await, 0);
+        a.reopen(copy).await;
+        a.tree.record_start().await.expect("recorded");
+        let rewritten = seed(&a.tree, &b.tree).await.expect("seeded").rewritten;
+        assert_eq!((a.text("n"), a.text("plain"), rewritten), (String::new(), String::new(), 0));
+        assert_same(&[&a, &b]);
+    }
+}

@@ -135,3 +135,73 @@ async fn a_sealed_site_that_continued_a_reaped_total_repeats_the_removal_when_it
     assert_eq!([&a, &b, &c].map(|node| node.text("n")), ["2"; 3]);
     assert_same(&[&a, &b, &c]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_letter_whose_removal_came_with_a_seed_is_stale_and_can_be_dropped() {
+    let [a, b, c] = three_nodes().await;
+    a.add("s", "x").await;
+    let dot = park(&a, &b).await;
+    a.remove("s", "x").await;
+    exchange(&[&a, &b, &c]).await;
+    assert_eq!((c.reap().await, b.reap().await), (0, 1));
+    seed(&b.tree, &c.tree).await.expect("seeded");
+    assert_eq!(b.reap().await, 0);
+    let refused = b.tree.replay_letter(dot).await.expect_err("it would restore the member");
+    assert!(refused.kind() == ErrorKind::Conflict && refused.to_string().contains("stale"), "{refused}");
+    b.tree.drop_letter(dot).await.expect("dropped");
+    assert_same(&[&a, &b, &c]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_does_not_restore_or_keep_a_dropped_increment_that_was_removed_since() {
+    for is_receiver in [true, false] {
+        let [a, b, c] = three_nodes().await;
+        a.increment("n", 5).await;
+        a.send_to(&c).await;
+        let dot = park(&a, &b).await;
+        b.tree.drop_letter(dot).await.expect("dropped");
+        a.increment("n", 2).await;
+        a.tree.delete("n").await.expect("deleted");
+        exchange(&[&a, &b]).await;
+        exchange(&[&b, &c]).await;
+        b.reap().await;
+        let (to, from) = if is_receiver { (&b, &c) } else { (&c, &b) };
+        seed(&to.tree, &from.tree).await.expect("seeded");
+        assert_eq!(to.text("n"), "");
+        seed(&b.tree, &a.tree).await.expect("seeded");
+        assert_eq!(b.reap().await, 0, "the write is no longer listed as dropped");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sealed_site_also_repeats_a_late_removal_after_a_seed_or_a_crash() {
+    for crashes in [false, true] {
+        let [a, mut b, c] = three_nodes().await;
+        b.increment("n", 5).await;
+        exchange(&[&a, &b, &c]).await;
+        b.reap().await;
+        let sealed = [&b, &c].map(|node| node.tree.identity().cluster.clone()).into();
+        a.tree.declare_members(Members { sealed, ..Members::default() });
+        a.tree.delete("n").await.expect("deleted");
+        a.send_to(&c).await;
+        assert_eq!(a.reap().await, 0);
+        b.tree.0.clock.observe(a.tree.local_closed().await);
+        b.increment("n", 2).await;
+        a.tree.declare_members(Members::default());
+        if crashes {
+            // The site crashes as soon as the removal is in its log.
+            let handed = b.tree.0.writer.hand_over(a.groups_for(&b).await, None).await.expect("accepted");
+            handed.applied().await.expect("applied");
+            b.crash().await;
+        } else {
+            seed(&b.tree, &c.tree).await.expect("seeded");
+        }
+        b.reap().await;
+        exchange(&[&a, &b, &c]).await;
+        assert_eq!([&a, &b, &c].map(|node| node.text("n")), ["2"; 3]);
+        assert_same(&[&a, &b, &c]);
+        b.crash().await;
+        b.reap().await;
+        assert!(b.groups_for(&a).await.is_empty(), "a removal is repeated only once");
+    }
+}

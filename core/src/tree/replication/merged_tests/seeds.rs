@@ -109,3 +109,32 @@ async fn a_tree_gains_the_feature_from_a_record_or_a_seed() {
     seed(&c.tree, &a.tree).await.expect("seeded");
     assert!([&a, &b, &c].iter().all(|node| node.tree.features() == ["merge"]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_site_does_not_continue_a_total_whose_removal_was_in_a_seed_that_failed() {
+    for crashes in [true, false] {
+        let [a, mut b, c] = three_nodes().await;
+        b.increment("n", 5).await;
+        exchange(&[&a, &b, &c]).await;
+        c.tree.delete("n").await.expect("deleted");
+        // An import from c gets this far and fails. The next write tells the others that the removal has arrived.
+        let closed = c.tree.local_closed().await;
+        b.tree.0.clock.observe(closed);
+        b.tree.0.writer.step_above(&[], &[(c.tree.identity().origin(), closed)].into_iter().collect());
+        b.tree.put("later", "v").await.expect("written");
+        if crashes {
+            b.crash().await;
+            let peers = [&a, &c].map(|node| node.tree.identity().cluster.clone());
+            peers.iter().for_each(|peer| b.tree.meet(peer, true));
+            b.tree.declare_receivers(peers.into());
+        } else {
+            seed(&b.tree, &a.tree).await.expect("seeded by a site that lacks the removal");
+        }
+        exchange(&[&a, &c]).await;
+        b.send_to(&a).await;
+        assert_eq!(a.reap().await, 0);
+        b.increment("n", 2).await;
+        seed(&b.tree, &a.tree).await.expect("seeded");
+        assert_eq!(b.text("n"), "2", "crashes: {crashes}");
+    }
+}
