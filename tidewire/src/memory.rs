@@ -9,13 +9,27 @@ use tidewire_core::metrics::Metrics;
 /// known.
 #[cfg(any(test, all(feature = "server", feature = "grpc")))]
 pub(crate) fn share_of_what_there_is() -> Option<u64> {
+    Some(available_bytes()? / 10 * 9)
+}
+
+/// Returns a limit of `most` bytes for this process, where zero means no limit.
+pub(crate) fn process_bound(most: u64) -> MemoryBound {
+    let available = if most == 0 { None } else { available_bytes() };
+    MemoryBound::new(most, used_bytes).with_ceiling(ceiling(most, available))
+}
+
+/// Returns the usage up to which a site that is full of expired values applies the writes of its peers. Twice the limit
+/// fits the backlog of a peer with the same limit, but waiting is better than being killed by the operating system.
+fn ceiling(most: u64, available: Option<u64>) -> u64 {
+    available.map_or(most, |available| most.saturating_mul(2).min(available / 20 * 19))
+}
+
+fn available_bytes() -> Option<u64> {
     let group = group_limit(&read("/proc/self/cgroup").unwrap_or_default(), |file| read(file));
-    let most = group.into_iter().chain(field("/proc/meminfo", "MemTotal:")).min()?;
-    Some(most / 10 * 9)
+    group.into_iter().chain(field("/proc/meminfo", "MemTotal:")).min()
 }
 
 /// Returns the lowest memory limit of the control groups in `groups`, which is the text of `/proc/self/cgroup`.
-#[cfg(any(test, all(feature = "server", feature = "grpc")))]
 fn group_limit(groups: &str, read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let files = groups.lines().filter_map(limit_files).flat_map(|(root, group, names)| {
         // A group is also limited by its ancestors. In a container, the process's own group is the root.
@@ -27,7 +41,6 @@ fn group_limit(groups: &str, read: impl Fn(&Path) -> Option<String>) -> Option<u
 }
 
 /// Parses a memory line of `/proc/self/cgroup` into the mount point, the group, and the names of its limit files.
-#[cfg(any(test, all(feature = "server", feature = "grpc")))]
 fn limit_files(line: &str) -> Option<(&'static str, &str, &'static [&'static str])> {
     let mut fields = line.splitn(3, ':').skip(1);
     let (controllers, group) = (fields.next()?, fields.next()?);
@@ -82,6 +95,12 @@ mod tests {
         let after = used_bytes().unwrap();
         // Other tests may give some back meanwhile.
         assert!(after >= used + (128 << 20), "{used}, then {after} with {} more", more.len());
+    }
+
+    #[test]
+    fn the_ceiling_stays_below_the_available_memory() {
+        assert_eq!([300, 900].map(|most| ceiling(most, Some(1_000))), [600, 950]);
+        assert_eq!(ceiling(300, None), 300);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use tidewire_core::error::{Error, ErrorKind};
-use tidewire_core::limits::{Limits, MemoryBound};
+use tidewire_core::limits::Limits;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::cli::CommandFailure;
@@ -18,7 +18,7 @@ use crate::frontend::token_files::{read_tokens, reread_tokens};
 use crate::http::{HttpConfig, HttpServer, StartupListener};
 use crate::local::runtime;
 use crate::log_lines;
-use crate::memory::{share_of_what_there_is, used_bytes};
+use crate::memory::{process_bound, share_of_what_there_is};
 use crate::redis::{RedisConfig, RedisServer};
 
 /// The arguments of `serve`.
@@ -68,7 +68,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
     let mut limits = config.limits();
     if config.limits.max_memory_bytes.is_none() {
-        limits.memory = Arc::new(MemoryBound::new(share_of_what_there_is().unwrap_or_default(), used_bytes));
+        limits.memory = Arc::new(process_bound(share_of_what_there_is().unwrap_or_default()));
     }
     let redis = match redis_config(&config, &limits, &http)? {
         Some(redis) => Some(RedisServer::start_loading(redis).await?),

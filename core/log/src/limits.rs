@@ -243,6 +243,7 @@ const MEMORY_LOOK_BYTES: u64 = 1024 * 1024;
 #[derive(Debug, Default)]
 pub struct MemoryBound {
     most: u64,
+    ceiling: u64,
     usage: Option<fn() -> Option<u64>>,
     used: AtomicU64,
     /// The number of record bytes since the last measurement.
@@ -259,6 +260,16 @@ impl MemoryBound {
         Self { most, usage: Some(usage), ..Self::default() }
     }
 
+    /// Lets the writes of peers raise the usage above the limit by the size of the expired values, up to a total of
+    /// `ceiling` bytes.
+    ///
+    /// A site frees an expired value only after it has applied its peers' writes up to the deadline. Without a ceiling
+    /// above the limit, a site that is full of expired values can therefore stay full.
+    #[must_use]
+    pub fn with_ceiling(self, ceiling: u64) -> Self {
+        Self { ceiling, ..self }
+    }
+
     /// Returns the limit in bytes, or zero if there is no limit.
     pub fn most(&self) -> u64 {
         self.most
@@ -272,11 +283,27 @@ impl MemoryBound {
         used
     }
 
-    /// Sets `bytes` aside if they fit below the limit, and returns whether they do. They count as used until they are
-    /// [released](Self::release).
+    /// Returns the limit plus `allowance`, as far as the ceiling permits.
+    fn raised_by(&self, allowance: u64) -> u64 {
+        self.most.saturating_add(allowance).min(self.ceiling).max(self.most)
+    }
+
+    /// Measures the usage, and returns how many bytes are left below the limit plus `allowance`.
     #[doc(hidden)]
-    pub fn reserve(&self, bytes: u64) -> bool {
-        let room = if self.most == 0 { u64::MAX } else { self.most.saturating_sub(self.look()) };
+    pub fn room_with(&self, allowance: u64) -> u64 {
+        if self.most == 0 {
+            return u64::MAX;
+        }
+        let used = self.look().saturating_add(self.reserved.load(Ordering::Relaxed));
+        self.raised_by(allowance).saturating_sub(used)
+    }
+
+    /// Sets `bytes` aside if they fit below the limit plus `allowance`, and returns whether they do. They count as used
+    /// until they are [released](Self::release).
+    #[doc(hidden)]
+    pub fn reserve(&self, bytes: u64, allowance: u64) -> bool {
+        let limit = self.raised_by(allowance);
+        let room = if self.most == 0 { u64::MAX } else { limit.saturating_sub(self.look()) };
         let add = |reserved: u64| reserved.checked_add(bytes).filter(|all| bytes == 0 || *all <= room);
         self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
     }

@@ -71,6 +71,7 @@ impl Keeper {
         let bound = bounds.wal_max_bytes;
         let urgent = self.pressure.look(self.tree.bounds().retained_bytes, bound);
         let options = PassOptions { dry_run: false, may_snapshot: urgent, wal_retention: bounds.age() };
+        let is_full = self.tree.wants_memory_allowance();
         let report = match collect(&self.tree, &self.registry, options).await {
             Ok(report) => report,
             Err(error) => {
@@ -85,7 +86,8 @@ impl Keeper {
         }
         let waits = matches!(report.holder, Holder::Consumer(_)) && report.held_bytes > 0;
         let (gone, left) = (report.reaping.gone.total(), report.reaping.left.total());
-        PassOutcome { trimmed: report.trimmed_records > 0 || gone > 0, blocked: urgent || waits || left > 0 }
+        let blocked = urgent || waits || left > 0 || is_full;
+        PassOutcome { trimmed: report.trimmed_records > 0 || gone > 0, blocked }
     }
 }
 

@@ -10,7 +10,8 @@ use crate::random::Random;
 pub struct PassOutcome {
     /// Whether the pass removed any records or tombstones.
     pub trimmed: bool,
-    /// Whether another pass should follow soon, because a consumer prevents trimming or the log exceeds its size limit.
+    /// Whether another pass should follow soon, for example because a consumer prevents trimming, the log exceeds its
+    /// size limit, or memory is full.
     pub blocked: bool,
 }
 

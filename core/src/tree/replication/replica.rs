@@ -133,6 +133,7 @@ impl ApplyTarget for Tree {
             && blocks_of(&groups)
                 .flat_map(|(block, _)| block.records().flatten())
                 .any(|record| self.needs_memory(&record))
+            && !self.admits_above_limit(bytes)
         {
             return Err(full);
         }

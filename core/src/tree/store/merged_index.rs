@@ -13,7 +13,7 @@ use crate::id::{Lsn, Version};
 use crate::record::merged::{HiddenKey, NEVER, Part, contributions, sort_key};
 
 /// The memory that a key takes in the index, in addition to its bytes.
-const KEY_OVERHEAD: u64 = 160;
+pub(super) const KEY_OVERHEAD: u64 = 160;
 /// The average memory that a live element takes in the index.
 const ELEMENT_OVERHEAD: u64 = 16;
 

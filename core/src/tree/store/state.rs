@@ -11,6 +11,7 @@ pub(super) mod image;
 mod joined_rows;
 mod merging;
 mod reaping;
+mod reclaimable;
 mod removed_contributions;
 mod totals;
 mod visible;

@@ -8,14 +8,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tidewire_core::limits::{Limits, MemoryBound};
+use tidewire_core::limits::Limits;
 
 use crate::config::declaration::settings;
 use crate::config::{
     LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, StreamRuleConfig,
     StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
-use crate::memory::used_bytes;
+use crate::memory::process_bound;
 
 /// All settings of one site. Each field corresponds to a section of the configuration file.
 ///
@@ -120,10 +120,7 @@ impl ClusterConfig {
             wal_max_bytes: self.log.wal_max_bytes.get(),
             stream_bytes: self.streams.max_bytes.get(),
             stream_rules: self.stream_rules.iter().map(StreamRuleConfig::rule).collect(),
-            memory: Arc::new(MemoryBound::new(
-                self.limits.max_memory_bytes.unwrap_or_default().get(),
-                used_bytes,
-            )),
+            memory: Arc::new(process_bound(self.limits.max_memory_bytes.unwrap_or_default().get())),
             ..Limits::default()
         }
     }

@@ -9,12 +9,14 @@
 //!   the entries, and needs the tombstones to reject them.
 //!
 //! An expired value also waits until that HLC has passed its deadline, because a member may extend it until then. The
-//! exception is a tree without merged values while memory is full.
+//! exception is a tree without merged values while memory is full. For the expired values that remain, a full site
+//! applies its peers' writes above the limit (see `allowance`).
 //!
 //! Recovery needs no extra rule. A snapshot records the HLC up to which its entries were reaped, and its frontier
 //! covers that HLC. The records replayed after the snapshot are either newer than every removed tombstone or are the
 //! deletes themselves.
 
+mod allowance;
 mod horizon;
 mod merged;
 mod pass;

@@ -2,6 +2,7 @@
 
 use parking_lot::Mutex;
 
+use super::allowance::MemoryAllowance;
 use super::horizon::Horizon;
 use super::merged::MergedOutcome;
 use super::report::{Graves, ReapHold, ReapReport};
@@ -40,6 +41,7 @@ pub(crate) struct Reaper {
     horizon: tokio::sync::Mutex<Horizon>,
     scanned: Mutex<Option<LastScan>>,
     last: Mutex<Option<ReapReport>>,
+    pub(super) allowance: MemoryAllowance,
 }
 
 /// The inputs of the last full scan. Another scan would find nothing unless one of them has changed.
@@ -65,11 +67,16 @@ impl Tree {
         // Get the promise before reading the frontier. Any later write has a higher HLC.
         let closed = self.local_closed().await;
         let (held_by, complete) = self.raise_reaped(&mut horizon, terms, closed);
+        // Read before the removal, so that the allowance does not count values that the next pass frees anyway.
+        let expired_by = self.oldest_kept();
         let may_go = !terms.dry_run && self.forget_outlived().await;
         let mut gone = if may_go { self.take_out_dead(terms.filled).await? } else { Graves::default() };
         let merged = if may_go { self.reap_merged(terms).await? } else { MergedOutcome::default() };
         gone += Graves { tombstones: merged.reaped_contributions, expired: merged.expired_gone, ranges: 0 };
         self.0.gauges.reaped(gone);
+        if !terms.dry_run {
+            self.renew_memory_allowance(expired_by).await?;
+        }
         let now = self.0.clock.wall_millis();
         let report = {
             let state = self.0.applied.read();
@@ -160,7 +167,7 @@ impl Tree {
         let mut gone = Graves::default();
         let now = self.0.clock.wall_millis();
         let expired_by = self.oldest_kept();
-        // A full site refuses its peers' writes, so the horizon cannot reach the deadlines until memory is freed.
+        // A full site frees what it can without exceeding its limit, unless deadlines are known to be extended.
         let is_early = !self.has_merge_feature() && self.check_memory(0).is_err();
         let last = *self.0.reaper.scanned.lock();
         let (graves, scan, same) = {

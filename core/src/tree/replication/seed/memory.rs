@@ -102,7 +102,7 @@ impl Tree {
         let (wait, memory) = (*self.0.seeds.memory_wait.lock(), &self.0.limits.memory);
         match wait {
             Some(MemoryWait { growth, until })
-                if Instant::now() < until && memory.look().saturating_add(growth) > memory.most() =>
+                if Instant::now() < until && growth > memory.room_with(self.memory_allowance()) =>
             {
                 Err(Error::memory_full(self.shortage(growth)))
             }
@@ -122,7 +122,7 @@ impl Tree {
             if memory.most() == 0 { MemoryChange::default() } else { self.dry_run(file, rules).await? };
         let growth = change.added.saturating_sub(change.freed);
         for (bytes, frees_first) in [(change.added, false), (growth, true)] {
-            if memory.reserve(bytes) {
+            if memory.reserve(bytes, self.memory_allowance()) {
                 *self.0.seeds.memory_wait.lock() = None;
                 return Ok(SeedReservation { memory: memory.clone(), bytes, frees_first });
             }

@@ -1,0 +1,69 @@
+//! [`MemoryAllowance`]: lets a full site apply the writes of its peers, so that it can free its expired values.
+//!
+//! An expired value stays until the writes of all members have been applied up to its deadline. A site that refused
+//! those writes because it is full would wait forever. The memory that reaping will free therefore does not count against
+//! the limit for them, up to the ceiling of the [`MemoryBound`](crate::limits::MemoryBound).
+//!
+//! A peer's backlog may be larger than the allowance. The expired values in it count towards the allowance of the next
+//! pass, so the site continues until its other data reaches the limit, or the total reaches the ceiling.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use super::pass::SLICES_PER_STEP;
+use crate::error::Error;
+use crate::tree::Tree;
+
+/// The memory that a tree may use above the limit for the writes of its peers.
+#[derive(Debug, Default)]
+pub(super) struct MemoryAllowance {
+    /// Whether values from a peer have found memory full since the last pass.
+    is_wanted: AtomicBool,
+    bytes: AtomicU64,
+}
+
+impl Tree {
+    /// Returns the bytes by which writes and seeds from peers may exceed the memory limit.
+    pub(in crate::tree) fn memory_allowance(&self) -> u64 {
+        self.0.reaper.allowance.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether `bytes` of values from a peer may be applied although memory is full.
+    pub(in crate::tree) fn admits_above_limit(&self, bytes: u64) -> bool {
+        self.0.reaper.allowance.is_wanted.store(true, Ordering::Relaxed);
+        let allowance = self.memory_allowance();
+        allowance > 0 && bytes <= self.0.limits.memory.room_with(allowance)
+    }
+
+    /// Returns whether writes or a seed from a peer depend on the allowance that the next pass computes.
+    pub(crate) fn wants_memory_allowance(&self) -> bool {
+        self.0.reaper.allowance.is_wanted.load(Ordering::Relaxed) || self.seed_memory_shortage().is_some()
+    }
+
+    /// Sets the allowance to the memory of what a pass had to leave behind. Scans the entries only if it is wanted.
+    pub(super) async fn renew_memory_allowance(&self, expired_by: u64) -> Result<(), Error> {
+        let allowance = &self.0.reaper.allowance;
+        let is_wanted = self.wants_memory_allowance();
+        allowance.is_wanted.store(false, Ordering::Relaxed);
+        let may_find = is_wanted && {
+            let state = self.0.applied.read();
+            state.has_merged_values() || state.expires_between(0, expired_by)
+        };
+        let (mut from, mut total) = (may_find.then_some(0), 0);
+        while from.is_some() {
+            let (applied, most) = (self.0.applied.clone(), self.0.limits.reap_slots);
+            let step = self.0.tasks.blocking(move || {
+                let (mut next, mut sum) = (from, total);
+                for _ in 0..SLICES_PER_STEP {
+                    let Some(at) = next else { break };
+                    let (after, bytes) = applied.read().reclaimable_bytes(at, most, expired_by);
+                    (next, sum) = (after, sum + bytes);
+                }
+                (next, sum)
+            });
+            (from, total) = step.await?;
+            tokio::task::yield_now().await;
+        }
+        allowance.bytes.store(total, Ordering::Relaxed);
+        Ok(())
+    }
+}

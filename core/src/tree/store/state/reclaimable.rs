@@ -1,0 +1,38 @@
+//! Estimates the memory that a [`State`] will free once the writes of all members have arrived.
+
+use super::State;
+use crate::record::merged::{HiddenKey, Part, contributions};
+use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
+use crate::tree::store::merged_index::KEY_OVERHEAD;
+
+impl State {
+    /// Adds up the memory of the removed contributions, and of the values that had expired at `expired_by`, in up to
+    /// `most` slots starting at `from`. Returns the next slot, or `None` at the end, and the bytes.
+    pub(in crate::tree) fn reclaimable_bytes(
+        &self,
+        from: usize,
+        most: usize,
+        expired_by: u64,
+    ) -> (Option<usize>, u64) {
+        let end = self.entries.len().min(from + most);
+        let entries = (from..end).map(|slot| self.entries.get(slot));
+        let bytes = entries.filter_map(|entry| self.reclaimable(entry, expired_by)).sum();
+        ((end < self.entries.len()).then_some(end), bytes)
+    }
+
+    fn reclaimable(&self, entry: Entry<'_>, expired_by: u64) -> Option<u64> {
+        if entry.is_gone() {
+            return None;
+        }
+        let (value, bytes) = (entry.value()?, entry.bytes() as u64 + ENTRY_OVERHEAD);
+        let Some(hidden) = HiddenKey::parse(entry.key()) else {
+            let has_expired =
+                entry.deadline_ms()? <= expired_by && self.parts(entry.key()).plain_until <= expired_by;
+            return has_expired.then_some(bytes);
+        };
+        // For a counter, the index takes more memory than the entry.
+        let indexed = if hidden.part == Part::Own { KEY_OVERHEAD + hidden.key.len() as u64 } else { 0 };
+        let is_removed = contributions(value).live().next().is_none();
+        (is_removed || self.parts(&hidden.key).merged_until <= expired_by).then_some(bytes + indexed)
+    }
+}
