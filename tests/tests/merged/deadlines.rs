@@ -202,3 +202,28 @@ fn an_expired_collection_is_removed_from_every_site() {
         world.demand_stillness().await;
     });
 }
+
+#[test]
+fn an_expired_value_is_removed_although_the_author_of_its_deadline_has_dropped_the_key() {
+    virtual_time(async {
+        let mut world = three_sites(0).await;
+        write(&world, 1, "k", Edit::Increment(5)).await;
+        write(&world, 1, "set", Edit::Add("x".to_owned())).await;
+        world.recover().await;
+        for key in ["k", "set"] {
+            assert!(expire(&world.tree(0), key, 5 * SECOND).await.expect("written"));
+        }
+        world.recover().await;
+        world.hold_now(0, &["other/"]).await.expect("narrowed");
+        sleep(15 * SECOND).await;
+        assert_eq!(world.counters("tidewire_contributions"), [0, 4, 4], "a has two hours to remove them");
+        // Stopped sites make the two hours cheap to simulate.
+        for site in &mut world.sites {
+            site.crash().await;
+        }
+        sleep(2 * HOUR).await;
+        world.heal().await;
+        let names = ["tidewire_contributions", "tidewire_removed_contributions"];
+        wait_until(&world, "nothing is left", || names.map(|name| world.counters(name)) == [[0; 3]; 2]).await;
+    });
+}

@@ -13,12 +13,16 @@ use crate::id::{Hlc, OriginTag, Version};
 use crate::record::merged::{Contribution, Deadline, FORMAT_VERSION, NEVER, Removal, contributions};
 use crate::tree::store::KeyParts;
 
+/// How long a deadline is left to the site that wrote it, which may have dropped the key from its interest. This is longer
+/// than the longest interval between that site's collections, so that normally only one site writes the removal.
+const TAKE_OVER_AFTER_MS: u64 = 2 * 60 * 60 * 1_000;
+
 /// The part of a key that is no longer needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::tree) enum Outdated {
     /// All contributions, because the value has expired.
     Value,
-    /// The deadline that this site wrote, because it applies to nothing.
+    /// The deadline that a site wrote, because it applies to nothing.
     DeadlineOf(OriginTag),
 }
 
@@ -40,18 +44,22 @@ impl CleanupRules {
         if deadlines().any(|(live, _)| live.hlc > self.horizon) {
             return None;
         }
-        let mut ours =
-            deadlines().filter(|(live, _)| live.site == self.own || !self.members.contains(&live.site));
-        ours.find_map(|(live, Deadline { at_ms, extends })| {
+        deadlines().find_map(|(live, Deadline { at_ms, extends })| {
             let is_unused = match extends {
                 Some(named) => parts.plain.is_none_or(|plain| plain.version != named),
                 None => at_ms == NEVER && !parts.has_totals && !parts.has_elements(),
             };
             if is_unused {
-                return Some(Outdated::DeadlineOf(live.site));
+                return self.is_due(live.site, live.hlc.millis()).then_some(Outdated::DeadlineOf(live.site));
             }
-            (at_ms == parts.merged_until && at_ms <= self.horizon.millis()).then_some(Outdated::Value)
+            (at_ms == parts.merged_until && self.is_due(live.site, at_ms)).then_some(Outdated::Value)
         })
+    }
+
+    /// Returns whether this site has to act on a deadline of `author` that is outdated from `since_ms` on.
+    fn is_due(&self, author: OriginTag, since_ms: u64) -> bool {
+        let is_ours = author == self.own || !self.members.contains(&author);
+        since_ms.saturating_add(if is_ours { 0 } else { TAKE_OVER_AFTER_MS }) <= self.horizon.millis()
     }
 }
 
