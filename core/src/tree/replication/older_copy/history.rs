@@ -61,10 +61,10 @@ impl RunHistory {
     }
 
     /// Returns the first unsent write if the timestamps of a peer's writes may overlap with the unsent ones. They do
-    /// not if the peer's last write is in a gap.
-    pub(super) fn overlap_from(&self, held: &OriginMarks) -> Option<Hlc> {
+    /// not if the peer's last write is in a gap. The runs up to the write at `shared`, which the peer had, count as sent.
+    pub(super) fn overlap_from(&self, held: &OriginMarks, shared: Hlc) -> Option<Hlc> {
         let last_sent = newest(self.unsent_from.as_ref().filter(|_| !self.is_in_gap(newest(held)))?);
-        self.gaps.iter().map(|gap| gap.before).find(|first| *first > last_sent)
+        self.gaps.iter().map(|gap| gap.before).find(|first| *first > last_sent.max(shared))
     }
 
     /// Returns whether a peer's last write is from a gap, and writes after that gap may have been sent to other peers.
@@ -159,8 +159,9 @@ mod tests {
     fn no_peer_has_an_unsent_write_or_a_write_from_a_gap() {
         let mut history = two_runs();
         assert!(!contradicts(&history, 5, 50) && contradicts(&history, 6, 100));
-        assert_eq!(history.overlap_from(&marks(7, 110)), Some(Hlc::new(100)));
-        assert_eq!(history.overlap_from(&marks(7, 70)), None);
+        assert_eq!(history.overlap_from(&marks(7, 110), Hlc::ZERO), Some(Hlc::new(100)));
+        assert_eq!(history.overlap_from(&marks(7, 110), Hlc::new(100)), None);
+        assert_eq!(history.overlap_from(&marks(7, 70), Hlc::ZERO), None);
         assert!(!history.has_sent_after(&marks(7, 70)));
         history.unsent_from = None;
         assert!(history.has_sent_after(&marks(7, 70)) && !history.has_sent_after(&marks(7, 110)));

@@ -103,13 +103,14 @@ impl Tree {
     }
 
     /// Returns a timestamp from which a peer cannot have had the writes in this log, although it has newer writes from
-    /// this site.
+    /// this site. The peer is known to have had this log's write at `shared`.
     pub(in crate::tree) async fn unsent_since(
         &self,
         held: Option<&OriginMarks>,
+        shared: Hlc,
     ) -> Result<Option<Hlc>, Error> {
         self.record_first_write().await?;
-        Ok(held.and_then(|held| self.0.runs.history.read().overlap_from(held)))
+        Ok(held.and_then(|held| self.0.runs.history.read().overlap_from(held, shared)))
     }
 
     /// Returns whether this site has lost writes that a peer has, and may have sent newer ones to other peers.

@@ -19,9 +19,9 @@ use super::floors::Floors;
 use super::join::{Join, JoinedKey, stand};
 use super::memory::{MemoryChange, SeedReservation};
 use super::record::SeedRecord;
+use super::rescue::tick;
 use super::rules::{KeyStatus, MergeChoice, MergeRules, joined};
 use super::survey::SeedSummary;
-use crate::clock::HybridClock;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Lsn, PartitionId};
@@ -53,7 +53,7 @@ impl Tree {
         let theirs = Arc::new(theirs);
         let one = self.0.snapshots.writing.lock().await;
         let _reading = self.0.applied.read().begin_reading();
-        let rules = Arc::new(self.rules(&theirs, dropped).await?);
+        let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
         if theirs.has_merged_values {
@@ -99,7 +99,12 @@ impl Tree {
         )
     }
 
-    async fn rules(&self, theirs: &SeedSummary, dropped_there: DroppedWrites) -> Result<MergeRules, Error> {
+    async fn rules(
+        &self,
+        file: &Arc<SnapshotFile>,
+        theirs: &SeedSummary,
+        dropped_there: DroppedWrites,
+    ) -> Result<MergeRules, Error> {
         let own = self.0.identity.origin();
         let mine = self.0.applied.read().claimed();
         let held = theirs.progress.watermarks.origin(own);
@@ -122,7 +127,7 @@ impl Tree {
         }
         // The sender has deleted only writes that it had, whatever the timestamps of the unsent ones are.
         let mut progress = theirs.progress.clone();
-        if let Some(first) = self.unsent_since(held).await? {
+        if let Some(first) = self.first_unshared_write(file, held).await? {
             progress.reaped = progress.reaped.min(Hlc::new(first.get().saturating_sub(1)));
         }
         let mut ranges = theirs.cuts.clone();
@@ -434,15 +439,4 @@ fn add(writer: &mut SnapshotWriter, rules: &MergeRules, pair: &JoinedKey) {
     let Some(&EntryImage { ref value, version, lsn, deadline_ms, .. }) = image else { return };
     writer.chunk().push(&EntryView { key: &pair.key, value: value.as_deref(), version, lsn, deadline_ms });
     writer.settle();
-}
-
-/// Returns a new timestamp, waiting until the clock can issue one.
-async fn tick(clock: &HybridClock) -> Result<Hlc, Error> {
-    loop {
-        clock.ready().await?;
-        if let Ok(hlc) = clock.tick() {
-            return Ok(hlc);
-        }
-        tokio::time::sleep(LOOK).await;
-    }
 }

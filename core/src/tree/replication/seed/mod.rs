@@ -21,6 +21,7 @@ mod lacking;
 mod late;
 mod memory;
 mod merged_rescue;
+mod overlap;
 mod record;
 mod rescue;
 mod rules;

@@ -20,6 +20,7 @@ use super::join::{Join, JoinedKey, stand};
 use super::merged_rescue::{extension_of, repeating_record, to_repeat};
 use super::rules::{MergeChoice, MergeRules};
 use crate::causal::Watermark;
+use crate::clock::HybridClock;
 use crate::contract::stream_keys::is_stream_key;
 use crate::error::{Error, ErrorDetail};
 use crate::id::{Hlc, PartitionId, Version};
@@ -175,6 +176,17 @@ impl Tree {
                 && !had.contains(&version)
         });
         LostRanges(lost.collect())
+    }
+}
+
+/// Returns a new timestamp, waiting until the clock can issue one.
+pub(super) async fn tick(clock: &HybridClock) -> Result<Hlc, Error> {
+    loop {
+        clock.ready().await?;
+        if let Ok(hlc) = clock.tick() {
+            return Ok(hlc);
+        }
+        tokio::time::sleep(LOOK).await;
     }
 }
 
