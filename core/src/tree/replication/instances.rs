@@ -29,7 +29,8 @@ pub(in crate::tree) struct InstanceFloors {
     confirming: Mutex<()>,
     /// Stays in force after the dead letter is settled, because it may have been dropped.
     parked: AtomicU64,
-    /// Applies until a seed has been merged.
+    /// Stays in force after the seed is merged, because the dependencies may still be ahead of the state. The rows of a
+    /// seed can be newer than its position, and an earlier seed that failed can have been newer than this one.
     seeding: AtomicU64,
 }
 
@@ -52,13 +53,9 @@ impl InstanceFloors {
         Hlc::new(floors.into_iter().fold(0, u64::max))
     }
 
-    /// Ends the instances that began up to `now`, until a seed has been merged.
+    /// Ends the instances that began up to `now`, because a seed may remove them.
     pub(super) fn await_seed(&self, now: Hlc) {
         self.seeding.fetch_max(now.get(), Ordering::SeqCst);
-    }
-
-    pub(super) fn seed_merged(&self) {
-        self.seeding.store(0, Ordering::SeqCst);
     }
 }
 
@@ -77,13 +74,26 @@ impl Tree {
     /// Restores the floors that were in force before the tree was opened.
     pub(in crate::tree) fn restore_instance_floors(&self) {
         let floors = &self.0.merging.instances;
-        if self.0.seeds.wish().is_some() {
+        if self.0.seeds.wish().is_some() || self.depends_on_missing_writes() {
             floors.await_seed(floors.opened);
         }
         if self.0.letters.as_ref().is_some_and(|letters| !letters.dropped().get().is_empty()) {
             floors.parked.fetch_max(floors.opened.get(), Ordering::SeqCst);
         }
         self.end_instances_removed_by(&self.dead_letters());
+    }
+
+    /// Returns whether this site's dependencies have covered writes that it lacks, as they do after an interrupted seed.
+    fn depends_on_missing_writes(&self) -> bool {
+        let (own, mut dependencies) = (self.0.identity.origin(), self.0.writer.observed());
+        let state = self.0.applied.read();
+        dependencies.join(&state.own_dependencies());
+        let progress = state.progress();
+        dependencies.iter().filter(|(origin, _)| *origin != own).any(|(origin, hlc)| {
+            let marks = progress.watermarks.origin(origin);
+            hlc > progress.frontier.get(origin)
+                && marks.is_none_or(|marks| marks.iter().all(|(_, mark)| mark.hlc < hlc))
+        })
     }
 
     /// Ends the current instances if one of `letters` may remove a total of this site.

@@ -335,7 +335,6 @@ impl Tree {
         }
         changed += self.merge_keys(file, rules, |_| true, &mut reservation).await?;
         self.finish_joining(theirs, rules.partitions);
-        self.0.merging.instances.seed_merged();
         self.0.consumers.wake_all();
         self.0.merging.watchers.wake_all();
         Ok(changed)

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::State;
+use crate::causal::VersionVector;
 use crate::id::OriginTag;
 use crate::record::Block;
 use crate::record::merged::{Contribution, FORMAT_VERSION, contributions, is_merged_key};
@@ -34,6 +35,11 @@ impl State {
         if self.merged.is_some() && self.progress.frontier.get(block.origin()) >= block.last_hlc() {
             self.dependencies.entry(block.origin()).or_default().join(&block.deps());
         }
+    }
+
+    /// Returns the writes that this site had seen, according to the local blocks that were applied since the opening.
+    pub(in crate::tree) fn own_dependencies(&self) -> VersionVector {
+        self.dependencies.get(&self.origin).cloned().unwrap_or_default()
     }
 
     /// Reaps the eligible contributions in up to `most` slots, starting at `from`. Returns the next slot, or `None` at
