@@ -91,6 +91,11 @@ impl DroppedWrites {
         }
     }
 
+    /// Returns the individually listed writes with their keys.
+    pub fn writes(&self) -> impl Iterator<Item = &(Version, Bytes)> {
+        self.writes.iter()
+    }
+
     /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.writes.len() + self.spans.len()

@@ -5,6 +5,10 @@
 //! contains the newer one. It must leave the list before a newer tombstone is removed, because nothing records the
 //! delete after that.
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
 use super::contribution_pairs::has_newer_value;
 use super::dead_letters::check_letter;
 use crate::dead_letters::{Dropped, DroppedWrites, Fate, Letter};
@@ -129,6 +133,16 @@ impl Tree {
             held && state.lacks(dropped)
         });
         list
+    }
+
+    /// Returns the versions of the dropped writes to each hidden key.
+    pub(in crate::tree) fn dropped_contributions(&self) -> BTreeMap<Bytes, Vec<Version>> {
+        let list = self.0.letters.as_ref().map(|letters| letters.dropped().get()).unwrap_or_default();
+        let mut by_key = BTreeMap::<Bytes, Vec<Version>>::new();
+        for (version, key) in list.writes().filter(|(_, key)| is_merged_key(key)) {
+            by_key.entry(key.clone()).or_default().push(*version);
+        }
+        by_key
     }
 
     /// Removes superseded writes from the list of dropped writes. Returns `false` if the list cannot be stored, in

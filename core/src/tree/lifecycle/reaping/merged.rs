@@ -83,7 +83,11 @@ impl Tree {
         members: BTreeSet<OriginTag>,
         filled: Option<SeedNumber>,
     ) -> Result<ContributionScan, Error> {
-        let mut scan = ContributionScan { members, ..ContributionScan::default() };
+        let mut scan = ContributionScan {
+            members,
+            dropped: self.dropped_contributions(),
+            ..ContributionScan::default()
+        };
         let mut from = (self.0.applied.read().contribution_counts().removed > 0).then_some(0);
         while from.is_some() {
             let (tree, most) = (self.clone(), self.0.limits.reap_slots);

@@ -4,13 +4,13 @@
 //! seen the removal. Until then that site may raise its total from 5 to 7, which would read as 7 instead of 2 without
 //! the removal point. Afterwards, each of its records repeats that point.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use super::State;
 use crate::causal::VersionVector;
-use crate::id::OriginTag;
+use crate::id::{OriginTag, Version};
 use crate::record::Block;
 use crate::record::merged::{Contribution, FORMAT_VERSION, contributions, is_merged_key};
 use crate::tree::store::entry::NewEntry;
@@ -20,12 +20,24 @@ use crate::tree::store::entry::NewEntry;
 pub(in crate::tree) struct ContributionScan {
     /// The sites that may still write.
     pub(in crate::tree) members: BTreeSet<OriginTag>,
+    /// The writes to each hidden key that are listed as dropped.
+    pub(in crate::tree) dropped: BTreeMap<Bytes, Vec<Version>>,
     /// The number of contributions that were reaped.
     pub(in crate::tree) reaped: u64,
     /// The other sites whose totals are kept only because they may not have seen the removal.
     pub(in crate::tree) awaited: BTreeSet<OriginTag>,
     /// A hidden key with a removed total for which the other sites are waiting on this one.
     pub(in crate::tree) unconfirmed: Option<Bytes>,
+}
+
+impl ContributionScan {
+    /// Returns whether a dropped write may belong to a removed contribution. A seed takes such a write for missing
+    /// instead of removed, so only the removal point keeps it from coming back.
+    fn may_have_dropped(&self, key: &[u8], removed: &Contribution<'_>) -> bool {
+        let span = removed.instance.unwrap_or_default()..=removed.hlc;
+        let mut writes = self.dropped.get(key).into_iter().flatten();
+        writes.any(|write| write.origin == removed.site && span.contains(&write.hlc))
+    }
 }
 
 impl State {
@@ -87,6 +99,9 @@ impl State {
     /// Returns whether a contribution may be reaped. If it has to wait for its site, notes that in `scan`.
     fn may_reap(&self, key: &[u8], contribution: &Contribution<'_>, scan: &mut ContributionScan) -> bool {
         let Some(removal) = contribution.removal.filter(|_| !contribution.is_live()) else { return false };
+        if scan.may_have_dropped(key, contribution) {
+            return false;
+        }
         let (site, by) = (contribution.site, removal.by);
         let is_old = contribution.latest_version().hlc <= self.progress.reaped;
         if contribution.instance.is_none() || by.origin == site || !scan.members.contains(&site) {
