@@ -61,7 +61,7 @@ impl<'a> Entry<'a> {
     }
 
     /// Whether it was reaped.
-    pub(super) fn is_gone(&self) -> bool {
+    pub(crate) fn is_gone(&self) -> bool {
         self.flags & GONE != 0
     }
 

@@ -65,6 +65,7 @@ impl Tree {
         if !may_write {
             return Ok(outcome);
         }
+        self.repeat_missed_removals().await;
         self.clean_up(members, &mut outcome).await;
         if let Some(key) = scan.unconfirmed {
             let confirmed = self.transact(move |transaction| {
