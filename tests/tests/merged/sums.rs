@@ -1,8 +1,10 @@
 //! Counters and collections equal what was acknowledged, whatever happens to the sites and their links.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use tidewire::ErrorKind;
 use tidewire::config::Consistency;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaChange, MetaStore};
@@ -35,6 +37,8 @@ struct Run {
     large_share: f64,
     /// Whether reseeds are among the faults.
     asks_for_seeds: bool,
+    /// The sites for which a reseed was requested.
+    reseeded: BTreeSet<usize>,
 }
 
 impl Run {
@@ -52,6 +56,7 @@ impl Run {
             writes: JoinSet::new(),
             large_share: 0.0,
             asks_for_seeds: true,
+            reseeded: BTreeSet::new(),
         }
     }
 
@@ -106,6 +111,7 @@ impl Run {
                 (6, Some(cluster)) if self.asks_for_seeds && sends_to(world, other, at) => {
                     // The request fails if the disk has a fault.
                     _ = cluster.reseed(world.sites[other].id().as_str(), None).await;
+                    self.reseeded.insert(at);
                 }
                 _ => world.fault().await,
             }
@@ -212,7 +218,13 @@ fn a_counter_is_the_sum_of_what_was_applied_when_dead_letters_are_replayed_in_an
         while !letters.is_empty() {
             run.write_for_a_while().await;
             let letter = letters.swap_remove(pick(&run.world.random, letters.len()));
-            tree.replay_letter(letter.dot()).await.expect("replayed");
+            if let Err(error) = tree.replay_letter(letter.dot()).await {
+                // A seed may have covered the write after its removal was reaped. The manual says to drop such a dead
+                // letter, and the final check shows that this loses nothing.
+                let is_stale = error.kind() == ErrorKind::Conflict && error.to_string().contains("stale");
+                assert!(is_stale && run.reseeded.contains(&2), "seed {seed}: {error}");
+                tree.drop_letter(letter.dot()).await.expect("dropped");
+            }
         }
         run.end(coverage).await;
     });
