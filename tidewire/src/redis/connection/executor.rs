@@ -183,7 +183,7 @@ impl Executor {
         };
         batch.answers.reset(self.reply.protocol);
         let tree = client.tree.clone();
-        let finished = tree.run(SubmittedWrites { client, batch, unfinished: None }).await;
+        let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
         let SubmittedWrites { mut batch, mut unfinished, .. } = finished.pipeline;
         let count = unfinished.as_ref().map_or(batch.commands.len(), |(index, _)| index + 1);
         for (index, outcome) in finished.outcomes.into_iter().take(count).enumerate() {

@@ -3,7 +3,7 @@
 use tidewire_core::error::Error;
 use tidewire_core::tree::{Pipeline, Transaction};
 
-use super::writes::Answers;
+use super::writes::{Answers, SMALL_REPLY_BYTES};
 use crate::config::Role;
 use crate::redis::commands::flags::{FAST, LOADING, NOSCRIPT, WRITE};
 use crate::redis::commands::{self, Access, Command, CommandBatch, Handler};
@@ -194,18 +194,28 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
     } else {
         execution.has_run = tree.view(|view| execution.run(view));
     }
-    if !execution.has_run? {
+    if !execution.has_run.clone()? {
         reply.null_array();
         return Ok(());
     }
+    write_replies(session, &execution, reply);
+    Ok(())
+}
+
+/// Writes the replies of a transaction that has run, and runs the commands that need the connection. The writes have
+/// happened by now, so only those commands can still fail for the size of their replies.
+fn write_replies(session: &mut Session, execution: &Execution, reply: &mut ReplyWriter) {
+    let mut room = MAX_REPLY_BYTES.saturating_sub(execution.answers.bytes());
     reply.array(execution.commands.len());
     for index in 0..execution.commands.len() {
         let (command, args) = execution.commands.get(index);
         let is_ok = if let Handler::Immediate(run) = command.handler {
             let mut own = ReplyWriter::new(reply.protocol);
             let result = run(session, args, &mut own);
-            let is_ok = own.finish(command.name, result);
-            reply.append(&own);
+            let fits = own.current_len() <= room.max(SMALL_REPLY_BYTES);
+            let is_ok = own.finish(command.name, if fits { result } else { Err(too_large("exec")) });
+            room = room.saturating_sub(own.as_bytes().len());
+            reply.append_committed(own.as_bytes());
             reply.protocol = own.protocol;
             is_ok
         } else {
@@ -213,5 +223,4 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         };
         session.count(Some(command), is_ok);
     }
-    Ok(())
 }

@@ -7,10 +7,12 @@ use crate::redis::commands::CommandBatch;
 use crate::redis::data::{self, Client, Keyspace, RangeRemoval};
 use crate::redis::error::CommandError;
 use crate::redis::memory::MemoryShare;
-use crate::redis::protocol::{Protocol, ReplyWriter};
+use crate::redis::protocol::{MAX_REPLY_BYTES, Protocol, ReplyWriter};
 
 /// A reply of up to this size is never refused for lack of memory.
-const SMALL_REPLY_BYTES: usize = 256;
+pub(super) const SMALL_REPLY_BYTES: usize = 256;
+/// A write with a large reply is refused if the connection would have more than this to send.
+const MAX_UNSENT_BYTES: usize = 2 * MAX_REPLY_BYTES;
 /// The most answers that an empty list keeps room for.
 const KEPT_ANSWERS: usize = 64;
 
@@ -20,11 +22,13 @@ pub(super) struct Answers {
     /// Where each reply ends, and whether its command succeeded.
     ends: Vec<(usize, bool)>,
     share: MemoryShare,
+    /// The size of the connection's earlier replies that have not been sent yet.
+    earlier_bytes: usize,
 }
 
 impl Answers {
     pub(super) fn new(share: MemoryShare) -> Self {
-        Self { replies: ReplyWriter::default(), ends: Vec::new(), share }
+        Self { replies: ReplyWriter::default(), ends: Vec::new(), share, earlier_bytes: 0 }
     }
 
     pub(super) fn reset(&mut self, protocol: Protocol) {
@@ -55,12 +59,13 @@ impl Answers {
         self.ends.truncate(index);
         self.ends.resize(index, (start, false));
         self.replies.truncate(start);
-        let (replies, share) = (&mut self.replies, &mut self.share);
+        let (replies, share, earlier_bytes) = (&mut self.replies, &mut self.share, self.earlier_bytes);
         let result = keyspace.transaction.atomically(|transaction| {
             data::call(&mut Keyspace { client, transaction }, command, args, replies)?;
             replies.check_size(command.name)?;
-            let fits =
-                replies.current_len() <= SMALL_REPLY_BYTES || share.try_resize(replies.as_bytes().len());
+            let bytes = replies.as_bytes().len();
+            let fits = replies.current_len() <= SMALL_REPLY_BYTES
+                || (earlier_bytes + bytes <= MAX_UNSENT_BYTES && share.try_resize(bytes));
             if fits { Ok(()) } else { Err(CommandError::BUFFERS_FULL) }
         });
         let is_ok = self.replies.finish(command.name, result.clone());
@@ -71,7 +76,7 @@ impl Answers {
     /// Appends the reply of a command that was decided, and returns whether the command succeeded.
     pub(super) fn copy_to(&self, index: usize, reply: &mut ReplyWriter) -> bool {
         let (end, is_ok) = self.ends[index];
-        reply.raw(&self.replies.as_bytes()[self.start_of(index)..end]);
+        reply.append_committed(&self.replies.as_bytes()[self.start_of(index)..end]);
         is_ok
     }
 }
@@ -88,6 +93,14 @@ pub(super) struct SubmittedWrites {
     pub(super) batch: WriteBatch,
     /// A command that needs several writes, with its index. The commands after it are not run.
     pub(super) unfinished: Option<(usize, RangeRemoval)>,
+}
+
+impl SubmittedWrites {
+    /// Prepares a batch whose replies will follow those in `reply`.
+    pub(super) fn new(client: Client, mut batch: WriteBatch, reply: &ReplyWriter) -> Self {
+        batch.answers.earlier_bytes = reply.as_bytes().len();
+        Self { client, batch, unfinished: None }
+    }
 }
 
 impl Pipeline for SubmittedWrites {

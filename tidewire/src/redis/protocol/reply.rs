@@ -5,8 +5,6 @@ use crate::redis::error::CommandError;
 
 /// The maximum size of one reply.
 pub(crate) const MAX_REPLY_BYTES: usize = 64 * 1024 * 1024;
-/// The maximum size of all replies in a buffer. Only writes that are committed together can reach it.
-const MAX_BUFFER_BYTES: usize = 2 * MAX_REPLY_BYTES;
 /// The most capacity that an empty buffer keeps.
 const KEPT_BYTES: usize = 16 * 1024;
 
@@ -182,9 +180,14 @@ impl ReplyWriter {
         self.raw(&other.bytes);
     }
 
+    /// Appends the encoded reply of a command that has taken effect. No limit applies, because an error would tell the
+    /// client that nothing happened. The caller must have checked the size beforehand.
+    pub(crate) fn append_committed(&mut self, encoded: &[u8]) {
+        self.bytes.extend_from_slice(encoded);
+    }
+
     fn has_room(&mut self, bytes: usize) -> bool {
-        self.is_too_large |=
-            self.current_len() + bytes > MAX_REPLY_BYTES || self.bytes.len() + bytes > MAX_BUFFER_BYTES;
+        self.is_too_large |= self.current_len() + bytes > MAX_REPLY_BYTES;
         !self.is_too_large
     }
 

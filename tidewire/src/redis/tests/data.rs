@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use futures::future::join_all;
-use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
-use super::{Embedded, exchange, until};
+use super::{Embedded, PATIENCE, exchange, until};
 
 /// Sends commands, and returns the next `count` lines of the replies.
 async fn lines(client: &mut TcpStream, request: &str, count: usize) -> Vec<String> {
@@ -17,6 +18,39 @@ async fn lines(client: &mut TcpStream, request: &str, count: usize) -> Vec<Strin
         lines.push(reader.next_line().await.expect("a reply").expect("an open connection"));
     }
     lines
+}
+
+/// Discards the next bytes of the replies.
+async fn skip(client: &mut TcpStream, bytes: u64) {
+    let skipped = timeout(PATIENCE, tokio::io::copy(&mut client.take(bytes), &mut tokio::io::sink())).await;
+    assert_eq!(skipped.expect("in time").expect("an open connection"), bytes);
+}
+
+#[tokio::test]
+async fn a_write_is_refused_for_the_size_of_the_replies_only_before_it_happens() {
+    /// The size of the reply with the value of `k`, of which 11 bytes are framing.
+    const REPLY: u64 = 512 * 1024;
+    let site = Embedded::start(|_| {}).await;
+    let (tree, mut client) = (site.cluster.tree("t").await.expect("open"), site.connect().await);
+    tree.put("k", "v".repeat(512 * 1024 - 11)).await.expect("written");
+
+    // This enlarges the input buffer, so that the next pipeline is read at once.
+    let padding = "p".repeat(8_000);
+    exchange(&mut client, &format!("ECHO {padding}|"), &format!("$8000|{padding}|")).await;
+    // Without the reply to PING, that of GETDEL would just fit.
+    exchange(&mut client, &format!("PING|{}GETDEL k|INCR n|", "GETEX k|".repeat(255)), "+PONG|").await;
+    skip(&mut client, 255 * REPLY).await;
+    let refused = "-ERR too many large requests and replies are in progress; retry in a moment|";
+    exchange(&mut client, "EXISTS k|", &format!("{refused}:1|:1|")).await;
+
+    // COMMAND runs after the commit, and its reply is the one that does not fit.
+    let describe = format!("*10002|$7|COMMAND|$4|INFO|{}", "$3|get|".repeat(10_000));
+    let request = format!("MULTI|{}{describe}INCR n|EXEC|", "GET k|".repeat(127));
+    exchange(&mut client, &request, &format!("+OK|{}*129|", "+QUEUED|".repeat(129))).await;
+    skip(&mut client, 127 * REPLY).await;
+    exchange(&mut client, "", "-ERR the reply would be larger than 64 MiB; request fewer values at once|:2|")
+        .await;
+    site.stop().await;
 }
 
 #[tokio::test]
