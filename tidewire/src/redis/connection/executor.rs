@@ -168,7 +168,7 @@ impl Executor {
         }
     }
 
-    /// Runs the commands of a batch up to the first that needs several writes. Returns the batch with the rest.
+    /// Runs a batch until a command needs several writes or its scripts have run for long. Returns the batch with the rest.
     async fn commit(&mut self, mut batch: WriteBatch) -> WriteBatch {
         let client = match self.session.client().cloned() {
             Ok(client) => client,
@@ -184,8 +184,11 @@ impl Executor {
         batch.answers.reset(self.reply.protocol);
         let tree = client.tree.clone();
         let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
-        let SubmittedWrites { mut batch, mut unfinished, .. } = finished.pipeline;
-        let count = unfinished.as_ref().map_or(batch.commands.len(), |(index, _)| index + 1);
+        let SubmittedWrites { mut batch, mut unfinished, count, script_time, .. } = finished.pipeline;
+        if !script_time.is_zero() {
+            // Scripts that write nothing never wait for the disk, and would keep this thread from other connections.
+            tokio::task::yield_now().await;
+        }
         for (index, outcome) in finished.outcomes.into_iter().take(count).enumerate() {
             let (command, _) = batch.commands.get(index);
             self.reply.begin();

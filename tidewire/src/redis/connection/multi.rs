@@ -1,11 +1,14 @@
 //! `MULTI`, `EXEC` and `WATCH`. All commands of a transaction are decided together and share one version.
 
+use std::time::Duration;
+
 use tidewire_core::error::Error;
 use tidewire_core::tree::{Pipeline, Transaction};
+use tokio::time::Instant;
 
 use super::writes::{Answers, SMALL_REPLY_BYTES};
 use crate::config::Role;
-use crate::redis::commands::flags::{FAST, LOADING, NOSCRIPT, WRITE};
+use crate::redis::commands::flags::{FAST, LOADING, NOSCRIPT, RUNS_SCRIPT, WRITE};
 use crate::redis::commands::{self, Access, Command, CommandBatch, Handler};
 use crate::redis::data::{self, Client, Keyspace, Watches};
 use crate::redis::error::CommandError;
@@ -14,6 +17,10 @@ use crate::redis::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter, too_l
 use crate::redis::session::Session;
 
 const FLAGS: u16 = NOSCRIPT | LOADING | FAST;
+/// A transaction starts no further script once its scripts have run for this long, because other writers wait for it.
+const MAX_SCRIPT_TIME: Duration = Duration::from_secs(1);
+const SLOW_SCRIPTS: CommandError =
+    CommandError::fixed("ERR its scripts ran for more than a second; split the transaction");
 
 pub(crate) const COMMANDS: &[Command] = &[
     Command::new("multi", 1, FLAGS, Handler::Immediate(multi)),
@@ -133,9 +140,15 @@ impl Execution {
             return Ok(false);
         }
         let mut keyspace = Keyspace { client: &self.client, transaction };
+        let mut script_time = Duration::ZERO;
         for index in 0..self.commands.len() {
-            if matches!(self.commands.get(index).0.handler, Handler::Immediate(_)) {
+            let (command, _) = self.commands.get(index);
+            if matches!(command.handler, Handler::Immediate(_)) {
                 continue;
+            }
+            let started = command.has(RUNS_SCRIPT).then(Instant::now);
+            if started.is_some() && script_time > MAX_SCRIPT_TIME {
+                return Err(discarded(&SLOW_SCRIPTS));
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
             if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
@@ -143,6 +156,7 @@ impl Execution {
             {
                 return Err(discarded(&error));
             }
+            script_time += started.map_or(Duration::ZERO, |started| started.elapsed());
             if self.answers.bytes() > MAX_REPLY_BYTES - 1024 {
                 return Err(discarded(&too_large("exec")));
             }
@@ -172,6 +186,10 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
     let commands = queued
         .commands
         .ok_or(CommandError::fixed("EXECABORT Transaction discarded because of previous errors."))?;
+    if (0..commands.len()).any(|index| commands.get(index).0.has(RUNS_SCRIPT)) {
+        // A pipeline of transactions that only read would otherwise keep this thread from other connections.
+        tokio::task::yield_now().await;
+    }
     let client = session.client()?.clone();
     if watches.as_ref().is_some_and(|watches| !watches.are_intact_outside(client.database)) {
         reply.null_array();

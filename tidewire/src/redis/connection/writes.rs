@@ -1,9 +1,13 @@
 //! [`WriteBatch`]: the consecutive writes of a connection, which are submitted together so that they share a sync.
 
+use std::time::Duration;
+
 use tidewire_core::error::Error;
 use tidewire_core::tree::{Pipeline, Transaction};
+use tokio::time::Instant;
 
 use crate::redis::commands::CommandBatch;
+use crate::redis::commands::flags::RUNS_SCRIPT;
 use crate::redis::data::{self, Client, Keyspace, RangeRemoval};
 use crate::redis::error::CommandError;
 use crate::redis::memory::MemoryShare;
@@ -13,6 +17,8 @@ use crate::redis::protocol::{MAX_REPLY_BYTES, Protocol, ReplyWriter};
 pub(super) const SMALL_REPLY_BYTES: usize = 256;
 /// A write with a large reply is refused if the connection would have more than this to send.
 const MAX_UNSENT_BYTES: usize = 2 * MAX_REPLY_BYTES;
+/// Once the scripts of a batch have run for this long, the rest of the batch queues again behind the other writers.
+const SCRIPT_SLICE: Duration = Duration::from_millis(10);
 /// The most answers that an empty list keeps room for.
 const KEPT_ANSWERS: usize = 64;
 
@@ -91,15 +97,18 @@ pub(super) struct WriteBatch {
 pub(super) struct SubmittedWrites {
     pub(super) client: Client,
     pub(super) batch: WriteBatch,
-    /// A command that needs several writes, with its index. The commands after it are not run.
+    /// The number of commands that run. The others must be submitted again.
+    pub(super) count: usize,
+    /// A command that needs several writes, with its index. It is the last one that runs.
     pub(super) unfinished: Option<(usize, RangeRemoval)>,
+    pub(super) script_time: Duration,
 }
 
 impl SubmittedWrites {
     /// Prepares a batch whose replies will follow those in `reply`.
     pub(super) fn new(client: Client, mut batch: WriteBatch, reply: &ReplyWriter) -> Self {
         batch.answers.earlier_bytes = reply.as_bytes().len();
-        Self { client, batch, unfinished: None }
+        Self { client, count: batch.commands.len(), batch, unfinished: None, script_time: Duration::ZERO }
     }
 }
 
@@ -113,17 +122,26 @@ impl Pipeline for SubmittedWrites {
     }
 
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
+        if step >= self.count || self.unfinished.is_some() {
+            return Ok(());
+        }
         let (WriteBatch { commands, answers }, client) = (&mut self.batch, &self.client);
         let (mut keyspace, (command, args)) = (Keyspace { client, transaction }, commands.get(step));
-        if self.unfinished.is_none() {
-            self.unfinished = RangeRemoval::plan(&keyspace, command, args).map(|removal| (step, removal));
+        if let Some(removal) = RangeRemoval::plan(&keyspace, command, args) {
+            (self.unfinished, self.count) = (Some((step, removal)), step + 1);
+            return Ok(());
         }
-        if self.unfinished.is_none() {
-            if data::removes_whole_keys(command) {
-                keyspace.allow_removal_in_steps();
+        if data::removes_whole_keys(command) {
+            keyspace.allow_removal_in_steps();
+        }
+        let started = command.has(RUNS_SCRIPT).then(Instant::now);
+        // The error of a command is its answer.
+        let _answered = answers.decide(&mut keyspace, commands, step);
+        if let Some(started) = started {
+            self.script_time += started.elapsed();
+            if self.script_time >= SCRIPT_SLICE {
+                self.count = step + 1;
             }
-            // The error of a command is its answer.
-            let _answered = answers.decide(&mut keyspace, commands, step);
         }
         Ok(())
     }

@@ -22,14 +22,16 @@ mod tests;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 
 use self::cache::{HASH_BYTES, Script, ScriptCache};
 use self::interpreter::{Interpreter, Invocation};
-use super::commands::flags::{NOSCRIPT, READONLY, WRITE};
-use super::commands::{self, Access, Command, Handler};
+use super::commands::flags::{NOSCRIPT, READONLY, RUNS_SCRIPT, WRITE};
+use super::commands::{self, Access, BlockedReply, Command, CommandBatch, Handler};
 use super::data::Keyspace;
 use super::error::CommandError;
 use super::protocol::{Args, ReplyWriter};
+use super::session::Session;
 use super::state::ServerState;
 use crate::config::Role;
 
@@ -38,12 +40,13 @@ const MAX_IDLE_INTERPRETERS: usize = 8;
 const NO_SCRIPT: CommandError = CommandError::fixed("NOSCRIPT No matching script. Please use EVAL.");
 /// A token that may only read can run any script, because each command in it is checked.
 const READER: Access = Access::Tree(Role::Read);
+const EVAL_FLAGS: u16 = NOSCRIPT | RUNS_SCRIPT;
 
 pub(crate) const COMMANDS: &[Command] = &[
-    Command::new("eval", -3, WRITE | NOSCRIPT, Handler::Data(eval)).with_access(READER),
-    Command::new("evalsha", -3, WRITE | NOSCRIPT, Handler::Data(eval)).with_access(READER),
-    Command::new("eval_ro", -3, READONLY | NOSCRIPT, Handler::Data(eval)),
-    Command::new("evalsha_ro", -3, READONLY | NOSCRIPT, Handler::Data(eval)),
+    Command::new("eval", -3, WRITE | EVAL_FLAGS, Handler::Data(eval)).with_access(READER),
+    Command::new("evalsha", -3, WRITE | EVAL_FLAGS, Handler::Data(eval)).with_access(READER),
+    Command::new("eval_ro", -3, READONLY | EVAL_FLAGS, Handler::Waiting(eval_in_turn, eval)),
+    Command::new("evalsha_ro", -3, READONLY | EVAL_FLAGS, Handler::Waiting(eval_in_turn, eval)),
     Command::new("script", -2, NOSCRIPT, Handler::Subcommands),
     Command::new("script|load", 3, NOSCRIPT, Handler::Shared(load)),
     Command::new("script|exists", -3, NOSCRIPT, Handler::Shared(exists)),
@@ -123,6 +126,29 @@ fn eval(
         may_write: script.may_write.unwrap_or(!is_read_only),
     };
     scripts.with_interpreter(|interpreter| interpreter.run(&invocation, keyspace, reply))
+}
+
+/// Runs a read-only script after other tasks have had their turn. Such a script never waits for the disk, so a pipeline
+/// of them would otherwise keep its thread from other connections.
+fn eval_in_turn(
+    session: &mut Session,
+    args: Args<'_>,
+    mut reply: ReplyWriter,
+    _: CancellationToken,
+) -> Result<BlockedReply, CommandError> {
+    let (client, mut command) = (session.client()?.clone(), CommandBatch::default());
+    command.push(commands::find(args).ok_or(CommandError::SYNTAX)?, args);
+    let mut share = client.server.memory.share();
+    if !share.try_resize(command.memory()) {
+        return Err(CommandError::BUFFERS_FULL);
+    }
+    Ok(Box::pin(async move {
+        let _share = share;
+        tokio::task::yield_now().await;
+        let (client, (_, args)) = (&client, command.get(0));
+        client.tree.view(|transaction| eval(&mut Keyspace { client, transaction }, args, &mut reply))?;
+        Ok(reply)
+    }))
 }
 
 fn load(server: &ServerState, args: Args<'_>, reply: &mut ReplyWriter) -> Result<(), CommandError> {

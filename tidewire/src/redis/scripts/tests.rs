@@ -1,6 +1,7 @@
 //! Tests of the limits and the sandbox of scripts. `tests/redis` compares their replies with those of Redis.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tempfile::TempDir;
 use tidewire_core::limits::Limits;
@@ -147,6 +148,41 @@ async fn a_script_that_is_stopped_in_a_transaction_drops_only_its_own_writes() {
     }
     let stopped = "-ERR the script exceeded its limit of 1000000 instructions, and wrote nothing";
     assert_eq!(site.send(&["EXEC"]).await, format!("+OK|+QUEUED|+QUEUED|+QUEUED|*3|+OK|{stopped}|:2|"));
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn a_transaction_whose_scripts_run_for_too_long_is_discarded() {
+    let mut site = Fixture::start().await;
+    let script = "EVAL 'for i=1,9e5 do end' 0\r\n";
+    let request = format!("MULTI\r\nSET k 1\r\n{}", script.repeat(5_000));
+    site.client.write_all(request.as_bytes()).await.expect("sent");
+    let reply = site.send(&["EXEC"]).await.replace("+QUEUED|", "");
+    assert!(reply.starts_with("+OK|-EXECABORT") && reply.contains("more than a second"), "{reply:.200}");
+    assert_eq!(site.send(&["EXISTS", "k"]).await, ":0|");
+    site.stop().await;
+}
+
+#[tokio::test]
+async fn other_writers_get_their_turn_during_a_pipeline_of_slow_scripts() {
+    let mut site = Fixture::start().await;
+    let tree = site.cluster.tree("t").await.expect("open");
+    // This enlarges the input buffer, so that each pipeline is read at once.
+    site.send(&["ECHO", &"p".repeat(16_000)]).await;
+    // The scripts are slow until the other writer has set the key.
+    let script = "'if redis.call(\"GET\",\"k\") then return 1 end for i=1,9e5 do end return 0' 1 k";
+    for form in ["EVAL SCRIPT|", "EVAL_RO SCRIPT|", "MULTI|EVAL_RO SCRIPT|EXEC|"] {
+        site.send(&["DEL", "k", "started"]).await;
+        let request = format!("SET started 1|{}", form.replace("SCRIPT", script).repeat(120));
+        site.client.write_all(request.replace('|', "\r\n").as_bytes()).await.expect("sent");
+        while tree.get("started").is_none() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+        tree.put("k", "v").await.expect("written");
+        let replies = site.send(&["PING"]).await;
+        let (before, after) = (replies.matches(":0|").count(), replies.matches(":1|").count());
+        assert!(before < 100 && before + after == 120, "{form}: {replies}");
+    }
     site.stop().await;
 }
 
