@@ -185,11 +185,11 @@ impl Session {
         }
     }
 
-    /// Returns the trees that the connection has written to, or the selected one if there are none.
+    /// Returns the trees that the connection has written to and that still exist, or else the selected one.
     pub(crate) fn written_trees(&self) -> Result<Vec<Tree>, CommandError> {
-        let databases =
-            if self.written.is_empty() { std::slice::from_ref(&self.database) } else { &self.written };
-        databases.iter().map(|database| self.server.find_tree(*database)).collect()
+        let trees: Vec<Tree> =
+            self.written.iter().filter_map(|database| self.server.find_tree(*database).ok()).collect();
+        Ok(if trees.is_empty() { vec![self.server.find_tree(self.database)?] } else { trees })
     }
 
     /// Counts a reply in the metrics. `command` is `None` if it is unknown.

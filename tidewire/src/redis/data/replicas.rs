@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::select_all;
 use tidewire_core::id::Version;
 use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
@@ -63,8 +64,10 @@ fn wait(
                 }
             }
         };
+        let deleted = select_all(writes.iter().map(|(_, tree)| Box::pin(tree.gone())));
         tokio::select! { biased;
             () = replicated => {}
+            (error, ..) = deleted => return Err(error.into()),
             () = give_up.cancelled() => {}
             () = reach(deadline) => {}
         }

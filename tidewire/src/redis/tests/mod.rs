@@ -97,6 +97,19 @@ async fn a_connection_gets_loading_and_then_follows_the_trees_of_the_site() {
 }
 
 #[tokio::test]
+async fn wait_fails_once_when_a_written_tree_is_deleted_and_then_ignores_it() {
+    let site = Embedded::start(|config| config.databases = vec!["t".into(), "other".into()]).await;
+    site.cluster.tree("other").await.expect("created");
+    let mut client = site.connect().await;
+    exchange(&mut client, "SELECT 1|SET k v|SELECT 0|WAIT 1 0|", "+OK|+OK|+OK|").await;
+    until("it blocks", || site.server.state.blocked_clients.load(Ordering::Relaxed) == 1).await;
+    site.cluster.delete_tree("other", true).await.expect("deleted");
+    exchange(&mut client, "", "-ERR tree other was deleted|").await;
+    exchange(&mut client, "WAIT 0 0|SET k v|WAIT 1 1|", ":0|+OK|:0|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
 async fn a_blocked_command_ends_when_its_client_leaves_or_the_site_stops() {
     let site = Embedded::start(|_| {}).await;
     let (mut leaving, mut staying) = (site.connect().await, site.connect().await);
