@@ -4,22 +4,41 @@ use std::sync::Arc;
 
 use super::commands::{Access, Command};
 use super::error::CommandError;
-use crate::frontend::access::{AccessToken, Caller};
+use crate::frontend::accepted_tokens::AcceptedTokens;
+use crate::frontend::access::{AccessToken, Caller, authenticate};
+
+/// A password, and its token at the time when it was checked.
+struct Login {
+    secret: Vec<u8>,
+    token: AccessToken,
+}
 
 /// The token of a connection, or none if the server requires none. Cheap to clone, so a script can take it along.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Rights(Option<Arc<AccessToken>>);
+#[derive(Clone, Default)]
+pub(crate) struct Rights(Option<Arc<Login>>);
 
 impl Rights {
-    pub(crate) fn of(caller: Caller<'_>) -> Self {
-        match caller {
+    /// Returns the rights of a password, or `WRONGPASS`.
+    pub(crate) fn of(secret: &[u8], tokens: &[AccessToken]) -> Result<Self, CommandError> {
+        Ok(match authenticate(secret, tokens, None)? {
             Caller::Unrestricted => Self(None),
-            Caller::Token(token) => Self(Some(Arc::new(token.clone()))),
+            Caller::Token(token) => {
+                Self(Some(Arc::new(Login { secret: secret.to_vec(), token: token.clone() })))
+            }
+        })
+    }
+
+    /// Returns the rights that the same password has now. A reload that takes rights away closes the connection, but
+    /// one that adds rights is noticed only through this.
+    pub(crate) fn reloaded(&self, accepted: &AcceptedTokens) -> Result<Self, CommandError> {
+        match (&self.0, accepted.current()) {
+            (Some(login), Some(tokens)) => Self::of(&login.secret, &tokens),
+            _ => Ok(self.clone()),
         }
     }
 
     pub(crate) fn caller(&self) -> Caller<'_> {
-        self.0.as_deref().map_or(Caller::Unrestricted, Caller::Token)
+        self.0.as_deref().map_or(Caller::Unrestricted, |login| Caller::Token(&login.token))
     }
 
     /// Fails with `NOPERM` unless the token may run the command on this tree.

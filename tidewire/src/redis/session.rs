@@ -15,15 +15,7 @@ use super::protocol::{Args, RequestLimits};
 use super::rights::Rights;
 use super::state::ServerState;
 use crate::frontend::accepted_tokens::{OpenRequest, OpenRequestGuard};
-use crate::frontend::access::authenticate;
 use crate::frontend::connection_budget::{ActiveRequest, ConnectionSlot};
-
-/// The password that a connection has presented.
-struct Login {
-    secret: Vec<u8>,
-    /// Makes a reload close the connection if the token loses access.
-    _watch: OpenRequestGuard,
-}
 
 /// The state of one client.
 pub(crate) struct Session {
@@ -44,7 +36,8 @@ pub(crate) struct Session {
     client: Option<Client>,
     /// `None` until the client has authenticated.
     rights: Option<Rights>,
-    login: Option<Login>,
+    /// Makes a reload close the connection if its token loses access.
+    login: Option<OpenRequestGuard>,
     open_request: Arc<OpenRequest>,
     slot: Arc<ConnectionSlot>,
     /// Protects the connection from eviction. Only clients that have not authenticated give way to new ones.
@@ -107,11 +100,11 @@ impl Session {
     /// Checks a password. If it is wrong, the connection keeps the rights that it had.
     pub(crate) fn authenticate(&mut self, secret: &[u8]) -> Result<(), CommandError> {
         let Some(tokens) = self.server.tokens.current() else { return Ok(()) };
-        let rights = Rights::of(authenticate(secret, &tokens, None)?);
+        let rights = Rights::of(secret, &tokens)?;
         self.take_seat()?;
         // Dropping the old guard clears the watched secret, so that has to come first.
-        self.login = None;
-        self.login = Some(Login { secret: secret.to_vec(), _watch: self.open_request.begin(secret) });
+        drop(self.login.take());
+        self.login = Some(self.open_request.begin(secret));
         (self.rights, self.client) = (Some(rights), None);
         Ok(())
     }
@@ -134,10 +127,7 @@ impl Session {
             self.server.site()?;
         }
         if matches!(command.access, Access::Tree(_)) && self.authorize(command).is_err() {
-            // A reload that takes rights away closes the connection. One that adds rights is noticed here.
-            if let Some(secret) = self.login.as_ref().map(|login| login.secret.clone()) {
-                self.authenticate(&secret)?;
-            }
+            (self.rights, self.client) = (Some(self.rights()?.reloaded(&self.server.tokens)?), None);
             self.authorize(command)?;
         }
         Ok(())

@@ -105,7 +105,10 @@ impl<'a, 'k, 't> CommandRunner<'a, 'k, 't> {
             return Err(CommandError::new("This Redis command is not allowed from script"));
         }
         let client = self.keyspace.client;
-        client.rights.check(command, client.tree.identity().tree.as_str())?;
+        let tree = client.tree.identity().tree.as_str();
+        if client.rights.check(command, tree).is_err() {
+            client.rights.reloaded(&client.server.tokens)?.check(command, tree)?;
+        }
         if command.has(WRITE) && !self.may_write {
             return Err(CommandError::new("Write commands are not allowed from read-only scripts."));
         }

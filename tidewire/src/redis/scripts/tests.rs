@@ -16,7 +16,7 @@ use crate::{Cluster, ClusterConfig};
 struct Fixture {
     cluster: Cluster,
     client: TcpStream,
-    _server: RedisServer,
+    server: RedisServer,
     _dir: TempDir,
 }
 
@@ -40,7 +40,7 @@ impl Fixture {
         server.attach(Arc::new(cluster.clone()), cluster.tasks());
         let client = TcpStream::connect(server.address()).await.expect("it listens");
         client.set_nodelay(true).expect("a TCP socket");
-        let mut fixture = Self { cluster, client, _server: server, _dir: dir };
+        let mut fixture = Self { cluster, client, server, _dir: dir };
         assert_eq!(fixture.send(&["AUTH", "writer"]).await, "+OK|");
         fixture
     }
@@ -263,5 +263,10 @@ async fn each_command_is_checked_against_the_keys_and_the_token() {
     assert_eq!(site.send(&["AUTH", "reader"]).await, "+OK|");
     site.check(&[("redis.call('DEL', 'k')", "-NOPERM "), ("return redis.call('GET', 'k')", "$4|kept|")])
         .await;
+
+    let mut promoted = site.server.state.config.tokens.clone();
+    promoted[0].role = Role::Write;
+    site.server.state.tokens.replace(promoted);
+    site.check(&[("return redis.call('DEL', 'k')", ":1|")]).await;
     site.stop().await;
 }
