@@ -203,6 +203,8 @@ impl Tree {
 
     /// Removes and returns up to `count` items from one end of a list.
     ///
+    /// Stops early once the items have 2 MiB.
+    ///
     /// Two sites may pop the same item. Use a stream and a consumer for work that must be done once.
     ///
     /// # Errors

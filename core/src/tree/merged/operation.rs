@@ -12,6 +12,9 @@ use crate::contract::item_name;
 use crate::record::merged::Number;
 use crate::tree::store::ValueType;
 
+/// A pop ends once its items have this many bytes, because they are copied while other writers wait.
+const POP_BYTES: usize = 2 * 1024 * 1024;
+
 /// An operation on a counter, a collection or a deadline. It creates the key if necessary, and thereby chooses its type.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
@@ -39,7 +42,7 @@ pub enum MergeOperation {
     SetItems(Vec<(Bytes, Bytes)>),
     /// Adds items at one end of a list, one after the other.
     Push(ListEnd, Vec<Bytes>),
-    /// Removes up to this many items from one end of a list.
+    /// Removes up to this many items from one end of a list. Stops early once the items have 2 MiB.
     Pop(ListEnd, usize),
     /// Makes the key expire after this time.
     Expire(Duration),
@@ -118,8 +121,15 @@ impl Transaction<'_> {
                 items.iter().try_fold(len, |_, item| this.push(key, *end, item)).map(Count)
             }
             MergeOperation::Pop(end, most) => {
-                let items = (0..*most).map_while(|_| this.pop(key, *end).transpose());
-                items.map(|item| item.map(Bytes::from)).collect::<Result<_, _>>().map(MergeAnswer::Items)
+                let (mut items, mut bytes) = (Vec::new(), 0);
+                while items.len() < *most
+                    && bytes < POP_BYTES
+                    && let Some(item) = this.pop(key, *end)?
+                {
+                    bytes += item.len();
+                    items.push(Bytes::from(item));
+                }
+                Ok(MergeAnswer::Items(items))
             }
             MergeOperation::Expire(ttl) => {
                 this.expire(key, Some(this.now_ms.saturating_add(millis(*ttl)))).map(Exists)

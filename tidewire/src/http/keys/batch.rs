@@ -27,6 +27,9 @@ use crate::http::preconditions::times_packed;
 use crate::http::streams::stream_path;
 use crate::record_text::version_text;
 
+/// The most pops in a batch. Each returns less than 4 MiB of items, so this bounds the response.
+const MAX_POPS: usize = 16;
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct BatchJson {
@@ -285,11 +288,15 @@ fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
     let conditions = batch.conditions.into_iter().enumerate().map(|(at, condition)| {
         condition.check().map_err(|error| error.reworded(format!("if[{at}]: {error}")))
     });
-    Ok(BatchRequest {
-        atomic: batch.atomic,
-        steps: steps_of(batch.ops)?,
-        conditions: conditions.collect::<Result<_, _>>()?,
-    })
+    let steps = steps_of(batch.ops)?;
+    if steps.iter().filter(|step| matches!(step, BatchStep::Merge(_, MergeOperation::Pop(..)))).count()
+        > MAX_POPS
+    {
+        let message =
+            format!("a batch may have at most {MAX_POPS} pops; use count to pop several items at once");
+        return Err(Error::new(ErrorKind::TooLarge, message));
+    }
+    Ok(BatchRequest { atomic: batch.atomic, steps, conditions: conditions.collect::<Result<_, _>>()? })
 }
 
 impl OperationJson {

@@ -173,6 +173,20 @@ async fn a_collection_that_exceeds_a_batch_can_be_deleted_or_expired() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pop_is_limited_in_bytes_and_a_batch_in_pops() {
+    let server = Served::start().await;
+    apply(&server, "l", json!({"op": "push", "values": vec!["x".repeat(60_000); 37]}));
+    let popped = apply(&server, "l", json!({"op": "pop", "count": 37}));
+    assert_eq!(popped["items"].as_array().map(Vec::len), Some(35));
+    for atomic in [true, false] {
+        let batch = json!({"atomic": atomic, "ops": vec![json!({"op": "pop", "key": "l"}); 17]});
+        assert!(server.post_batch(&batch.to_string()).refused(413, "too_large").contains("16 pops"));
+    }
+    assert_eq!(read(&server, "keys/l").text(), r#"{"type":"list","count":2}"#);
+    server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_malformed_operation_is_refused_and_writes_nothing() {
     let server = Served::start().await;
     for (operation, reason) in [
