@@ -63,11 +63,14 @@ fn writes_on_both_sides_of_a_cut_are_merged() {
         assert_eq!(site.api().value("session"), None, "extending a deadline undoes no delete");
     }
     assert_eq!(run(&a, "lists pop t recent --back --count 2"), "last\nfirst");
+    assert_eq!(run(&a, "fields remove t user city"), "1");
     for (line, code, message) in [
         ("lists pop t absent", 1, "empty"),
         ("persist t absent", 1, "no such key"),
         ("elements get t cart book", 1, "no such element"),
         ("increment t cart", 1, "type set"),
+        ("fields remove t cart pen", 1, "type set"),
+        ("scores remove t user name", 1, "type map"),
         ("fields list t cart", 1, "not map"),
         ("fields set t user name", 2, "is missing"),
         ("increment t views lots", 2, "must be a number"),

@@ -9,6 +9,7 @@ use super::element_writes::ListEnd;
 use super::error::OperationError;
 use super::transaction::Transaction;
 use crate::contract::item_name;
+use crate::error::{Error, ErrorKind};
 use crate::record::merged::Number;
 use crate::tree::store::ValueType;
 
@@ -34,6 +35,8 @@ pub enum MergeOperation {
     /// Removes elements by name from a collection of any type. A list item can also be given by the ID that its
     /// changes have.
     Remove(Vec<Bytes>),
+    /// Like [`Remove`](Self::Remove), but fails if the key holds another type than this collection type.
+    RemoveFrom(ValueType, Vec<Bytes>),
     /// Sets fields of a map.
     SetFields(Vec<(Bytes, Bytes)>),
     /// Sets the scores of members of a sorted set.
@@ -101,11 +104,10 @@ impl Transaction<'_> {
             MergeOperation::Add(members) => count(members, |member| this.add(key, member)).map(Count),
             MergeOperation::Remove(names) => {
                 let value_type = this.collection_type(key);
-                let remove = |name: &Bytes| match (value_type == ValueType::List).then(|| item_name(name)) {
-                    Some(Some(item)) => this.remove(key, value_type, &item),
-                    _ => this.remove(key, value_type, name),
-                };
-                count(names, remove).map(Count)
+                this.remove_all(key, value_type, names).map(Count)
+            }
+            MergeOperation::RemoveFrom(value_type, names) => {
+                this.remove_all(key, *value_type, names).map(Count)
             }
             MergeOperation::SetFields(fields) => {
                 count(fields, |(field, value)| this.set_field(key, field, value)).map(Count)
@@ -138,6 +140,21 @@ impl Transaction<'_> {
             MergeOperation::Persist => this.expire(key, None).map(Exists),
         })
     }
+
+    fn remove_all(
+        &mut self,
+        key: &[u8],
+        value_type: ValueType,
+        names: &[Bytes],
+    ) -> Result<usize, OperationError> {
+        if !value_type.is_collection() {
+            return Err(Error::new(ErrorKind::Invalid, "only a collection has elements").into());
+        }
+        count(names, |name| match (value_type == ValueType::List).then(|| item_name(name)) {
+            Some(Some(item)) => self.remove(key, value_type, &item),
+            _ => self.remove(key, value_type, name),
+        })
+    }
 }
 
 fn millis(duration: Duration) -> u64 {
@@ -150,7 +167,7 @@ struct EncodedOperation {
     /// The number of the variant, from 1. Pushes and pops have one for each end.
     #[prost(uint32, tag = "1")]
     kind: u32,
-    /// The names and values, in the order of the variant's fields.
+    /// The names and values, in the order of the variant's fields. The name of a type comes last.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     texts: Vec<Bytes>,
     /// The integers, times and counts, and the bits of floats.
@@ -166,7 +183,9 @@ impl MergeOperation {
             Self::IncrementField(name, _)
             | Self::IncrementFieldFloat(name, _)
             | Self::IncrementScore(name, _) => size(name),
-            Self::Add(texts) | Self::Remove(texts) | Self::Push(_, texts) => texts.iter().map(size).sum(),
+            Self::Add(texts) | Self::Remove(texts) | Self::RemoveFrom(_, texts) | Self::Push(_, texts) => {
+                texts.iter().map(size).sum()
+            }
             Self::SetFields(pairs) | Self::SetItems(pairs) => {
                 pairs.iter().map(|(name, value)| size(name) + size(value)).sum()
             }
@@ -197,6 +216,10 @@ impl MergeOperation {
             Self::Expire(ttl) => (15, vec![], vec![millis(ttl)]),
             Self::ExpireAt(deadline_ms) => (16, vec![], vec![deadline_ms]),
             Self::Persist => (17, vec![], vec![]),
+            Self::RemoveFrom(value_type, mut names) => {
+                names.push(Bytes::from(value_type.name()));
+                (18, names, vec![])
+            }
         };
         EncodedOperation { kind, texts, numbers }.encode_to_vec().into()
     }
@@ -226,6 +249,14 @@ impl MergeOperation {
             (15, [], [ttl]) => Self::Expire(Duration::from_millis(*ttl)),
             (16, [], [deadline_ms]) => Self::ExpireAt(*deadline_ms),
             (17, [], []) => Self::Persist,
+            (18, [names @ .., type_name], []) => {
+                use ValueType::{Counter, List, Map, Plain, Set, SortedSet};
+                let mut types = [Plain, Counter, Set, Map, SortedSet, List].into_iter();
+                Self::RemoveFrom(
+                    types.find(|known| known.name().as_bytes() == &type_name[..])?,
+                    names.to_vec(),
+                )
+            }
             _ => return None,
         })
     }

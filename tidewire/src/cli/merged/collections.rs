@@ -125,9 +125,10 @@ pub(crate) struct PopArgs {
 }
 
 impl NamesArgs {
-    fn run(&self, op: &str, result: &str, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    fn run(&self, mut operation: Value, result: &str, out: &mut dyn Write) -> Result<(), CommandFailure> {
         let elements: Vec<String> = self.elements.iter().map(base64).collect();
-        self.target.print(&json!({"op": op, "elements_base64": elements}), result, out)
+        operation["elements_base64"] = elements.into();
+        self.target.print(&operation, result, out)
     }
 }
 
@@ -140,8 +141,8 @@ impl ElementIncrementArgs {
 
 pub(crate) fn elements(command: &ElementsCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
-        ElementsCommand::Add(args) => args.run("add", "added", out),
-        ElementsCommand::Remove(args) => args.run("remove", "removed", out),
+        ElementsCommand::Add(args) => args.run(json!({"op": "add"}), "added", out),
+        ElementsCommand::Remove(args) => args.run(json!({"op": "remove"}), "removed", out),
         ElementsCommand::List(args) => list(args, None, out),
         ElementsCommand::Get(args) => get(args, None, out),
     }
@@ -155,7 +156,7 @@ pub(crate) fn fields(command: &FieldsCommand, out: &mut dyn Write) -> Result<(),
         }
         FieldsCommand::Get(args) => get(args, Some("map"), out),
         FieldsCommand::Increment(args) => args.run("increment", out),
-        FieldsCommand::Remove(args) => args.run("remove", "removed", out),
+        FieldsCommand::Remove(args) => args.run(json!({"op": "remove", "type": "map"}), "removed", out),
         FieldsCommand::List(args) => list(args, Some("map"), out),
     }
 }
@@ -168,7 +169,9 @@ pub(crate) fn scores(command: &ScoresCommand, out: &mut dyn Write) -> Result<(),
         }
         ScoresCommand::Get(args) => get(args, Some("sorted_set"), out),
         ScoresCommand::Increment(args) => args.run("increment_score", out),
-        ScoresCommand::Remove(args) => args.run("remove", "removed", out),
+        ScoresCommand::Remove(args) => {
+            args.run(json!({"op": "remove", "type": "sorted_set"}), "removed", out)
+        }
         ScoresCommand::List(args) => list(args, Some("sorted_set"), out),
     }
 }

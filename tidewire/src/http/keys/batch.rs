@@ -17,7 +17,7 @@ use tidewire_core::tree::{
     Batch, Committed, Condition, FailedMerge, MergeOperation, Operation, PutOptions, Tree,
 };
 
-use self::merges::{EndJson, result_json, result_name};
+use self::merges::{CollectionJson, EndJson, result_json, result_name};
 pub(in crate::http) use self::operation_list::OperationList;
 use crate::http::api::Api;
 use crate::http::conditions::ConditionJson;
@@ -119,6 +119,8 @@ pub(super) struct OperationJson {
     scores_base64: Option<Map<String, Value>>,
     values: Option<Vec<String>>,
     values_base64: Option<Vec<String>>,
+    #[serde(rename = "type")]
+    value_type: Option<CollectionJson>,
     end: Option<EndJson>,
     count: Option<usize>,
 }

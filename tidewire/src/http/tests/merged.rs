@@ -93,6 +93,8 @@ async fn collections_are_read_in_pages_in_their_own_order() {
     let added = apply(&server, "s", json!({"op": "add", "elements": ["d", "", "b", "a", "b", "c"]}));
     assert_eq!(added, json!({"added": 5}));
     assert_eq!(apply(&server, "s", json!({"op": "remove", "elements": ["b", "x"]})), json!({"removed": 1}));
+    post(&server, "s", &[], &json!({"op": "remove", "type": "map", "elements": ["a"]}))
+        .refused(409, "conflict");
     assert_eq!(column(&server, "s?", "element"), ["", "a", "c", "d"]);
     assert_eq!(read(&server, "keys/s").text(), r#"{"type":"set","count":4}"#);
     read(&server, "elements/s?element=b").refused(404, "not_found");
@@ -110,7 +112,7 @@ async fn collections_are_read_in_pages_in_their_own_order() {
     assert_eq!(column(&server, "z?reverse=true", "element"), ["e", "d", "c", "a", "b"]);
     // A page continues after an element that has been removed since.
     let next = read(&server, "elements/z?limit=2").json()["next"].as_str().expect("a cursor").to_owned();
-    apply(&server, "z", json!({"op": "remove", "elements": ["a", "b"]}));
+    apply(&server, "z", json!({"op": "remove", "type": "sorted_set", "elements": ["a", "b"]}));
     assert_eq!(read(&server, &format!("elements/z?after={next}")).json()["elements"][0]["element"], "c");
     read(&server, &format!("elements/s?after={next}")).refused(400, "invalid");
 
@@ -198,6 +200,7 @@ async fn a_malformed_operation_is_refused_and_writes_nothing() {
         (json!({"op": "increment", "by": u64::MAX}), "64-bit"),
         (json!({"op": "increment", "by": "inf"}), "finite"),
         (json!({"op": "increment", "ttl_seconds": 5}), "ttl_seconds does not apply"),
+        (json!({"op": "add", "type": "set", "elements": ["a"]}), "type does not apply"),
         (json!({"op": "increment_score"}), "element is missing"),
         (json!({"op": "expire"}), "deadline is missing"),
         (json!({"op": "expire", "ttl_seconds": 0}), "at least 1"),

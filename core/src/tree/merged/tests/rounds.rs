@@ -232,6 +232,7 @@ fn every_operation_survives_its_encoding() {
             .into_iter()
             .flat_map(|end| [Push(end, vec![name.clone()]), Pop(end, 3)]),
     );
+    all.push(RemoveFrom(crate::tree::ValueType::SortedSet, vec![name.clone()]));
     all.push(SetScores(vec![(name, f64::INFINITY)]));
     for operation in all {
         assert_eq!(MergeOperation::decode(operation.clone().encode()), Some(operation));

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::limits::MAX_BATCH_OPERATIONS;
-use tidewire_core::tree::{ListEnd, MergeAnswer, MergeOperation};
+use tidewire_core::tree::{ListEnd, MergeAnswer, MergeOperation, ValueType};
 
 use super::{OperationJson, OperationKind};
 use crate::http::failure::invalid;
@@ -28,6 +28,27 @@ impl From<EndJson> for ListEnd {
         match end {
             EndJson::Front => Self::Front,
             EndJson::Back => Self::Back,
+        }
+    }
+}
+
+/// The type of a collection.
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum CollectionJson {
+    Set,
+    Map,
+    SortedSet,
+    List,
+}
+
+impl From<CollectionJson> for ValueType {
+    fn from(collection: CollectionJson) -> Self {
+        match collection {
+            CollectionJson::Set => Self::Set,
+            CollectionJson::Map => Self::Map,
+            CollectionJson::SortedSet => Self::SortedSet,
+            CollectionJson::List => Self::List,
         }
     }
 }
@@ -71,7 +92,10 @@ impl OperationJson {
             }),
             Kind::Persist => Some(MergeOperation::Persist),
             Kind::Add => Some(MergeOperation::Add(self.take_elements()?)),
-            Kind::Remove => Some(MergeOperation::Remove(self.take_elements()?)),
+            Kind::Remove => Some(match self.value_type.take() {
+                Some(wanted) => MergeOperation::RemoveFrom(wanted.into(), self.take_elements()?),
+                None => MergeOperation::Remove(self.take_elements()?),
+            }),
             Kind::SetFields => Some(self.take_fields()?),
             Kind::SetScores => Some(self.take_scores()?),
             Kind::Push => {
@@ -99,6 +123,7 @@ impl OperationJson {
             ("fields", self.fields.is_some() || self.fields_base64.is_some()),
             ("scores", self.scores.is_some() || self.scores_base64.is_some()),
             ("values", self.values.is_some() || self.values_base64.is_some()),
+            ("type", self.value_type.is_some()),
             ("end", self.end.is_some()),
             ("count", self.count.is_some()),
             ("stream", is_merge && self.stream.is_some()),
@@ -205,7 +230,7 @@ fn float(what: &str, number: &Value) -> Result<f64, Error> {
 pub(in crate::http::keys) fn result_name(operation: &MergeOperation) -> &'static str {
     match operation {
         MergeOperation::Add(_) | MergeOperation::SetFields(_) | MergeOperation::SetScores(_) => "added",
-        MergeOperation::Remove(_) => "removed",
+        MergeOperation::Remove(_) | MergeOperation::RemoveFrom(..) => "removed",
         MergeOperation::Push(..) => "length",
         MergeOperation::Pop(..) => "items",
         MergeOperation::Expire(_) | MergeOperation::ExpireAt(_) | MergeOperation::Persist => "found",
