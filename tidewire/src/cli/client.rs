@@ -146,20 +146,20 @@ impl Client {
         self.written(self.authorized(request).call())
     }
 
-    /// Applies an operation to a merged value and returns the JSON response.
+    /// Applies an operation to a merged value. Returns the JSON response, and whether enough replicas confirmed it.
     pub(crate) fn update(
         &self,
         tree: &str,
         key: &[u8],
         operation: &serde_json::Value,
-    ) -> Result<serde_json::Value, CommandFailure> {
+    ) -> Result<(serde_json::Value, Result<(), CommandFailure>), CommandFailure> {
         let request = self.agent.post(self.key_url(tree, key)).header("Content-Type", "application/json");
         let mut response = self.write_answer(self.authorized(request).send(operation.to_string()))?;
         let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
         let mut result: serde_json::Map<String, serde_json::Value> =
             serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
         result.extend(written(&response).replicas.map(|replicas| ("replicas".to_owned(), replicas.into())));
-        Ok(result.into())
+        Ok((result.into(), self.replicas.check(response.headers())))
     }
 
     /// Returns the value of a key, and the headers that describe it.
@@ -291,10 +291,11 @@ impl Client {
     }
 
     fn written(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Written, CommandFailure> {
-        self.write_answer(result).map(|response| written(&response))
+        let response = self.write_answer(result)?;
+        self.replicas.check(response.headers()).map(|()| written(&response))
     }
 
-    /// Checks the response to a write. If the response is lost, the error notes that the write may have been applied.
+    /// Checks the status of a write. If the response is lost, the error notes that the write may have been applied.
     fn write_answer(
         &self,
         result: Result<Response<Body>, ureq::Error>,
@@ -307,11 +308,19 @@ impl Client {
             Err(ureq::Error::Timeout(step)) => !matches!(step, Timeout::Resolve | Timeout::Connect),
             _ => false,
         };
-        self.answer(result)
+        self.successful(result)
             .map_err(|lost| if was_sent { lost.with("the write may have happened") } else { lost })
     }
 
     fn answer(&self, result: Result<Response<Body>, ureq::Error>) -> Result<Response<Body>, CommandFailure> {
+        let response = self.successful(result)?;
+        self.replicas.check(response.headers()).map(|()| response)
+    }
+
+    fn successful(
+        &self,
+        result: Result<Response<Body>, ureq::Error>,
+    ) -> Result<Response<Body>, CommandFailure> {
         let mut response = result.map_err(|error| match error {
             ureq::Error::Http(_) | ureq::Error::BadUri(_) => {
                 CommandFailure::usage(format!("{}: {error}", self.base))
@@ -323,7 +332,7 @@ impl Client {
         })?;
         let status = response.status().as_u16();
         if response.status().is_success() {
-            return self.replicas.check(response.headers()).map(|()| response);
+            return Ok(response);
         }
         let body = self.body(&mut response)?;
         let refused = serde_json::from_slice::<Refused>(&body);

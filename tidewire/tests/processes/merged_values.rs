@@ -38,6 +38,9 @@ fn writes_on_both_sides_of_a_cut_are_merged() {
     run(&b, "expire t session 2h");
     let (code, output) = tidewire(&a, "increment t views 0 --replicas 2 --wait 100ms");
     assert!(code == Some(1) && output.contains("only 1 of 2 sites"), "{output}");
+    run(&a, "lists push t jobs unconfirmed-item");
+    let (code, output) = tidewire(&a, "lists pop t jobs --replicas 2 --wait 100ms");
+    assert!(code == Some(1) && output.contains("unconfirmed-item"), "{output}");
     run(&a, "peers resume b");
 
     // An operation that changes nothing still returns a token that covers the site's earlier writes.

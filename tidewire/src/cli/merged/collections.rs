@@ -190,14 +190,12 @@ pub(crate) fn lists(command: &ListsCommand, out: &mut dyn Write) -> Result<(), C
 
 fn pop(args: &PopArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let end = if args.back { "back" } else { "front" };
-    let (client, response) = args.target.send(&json!({"op": "pop", "end": end, "count": args.count}), out)?;
-    let Some(items) = response["items"].as_array().filter(|items| !items.is_empty()) else {
-        return Err(CommandFailure::negative("the list is empty"));
-    };
-    if args.target.key.connection.json {
-        return Ok(());
-    }
-    items.iter().try_for_each(|item| print_element(&client, item, true, out))
+    let operation = json!({"op": "pop", "end": end, "count": args.count});
+    let response = args.target.send(&operation, out, |client, response, out| {
+        let mut items = response["items"].as_array().into_iter().flatten();
+        items.try_for_each(|item| print_element(client, item, true, out))
+    })?;
+    if response["items"][0].is_null() { Err(CommandFailure::negative("the list is empty")) } else { Ok(()) }
 }
 
 /// Turns alternating names and values into a JSON object with its names in base64.

@@ -50,29 +50,35 @@ pub(crate) struct ExpireArgs {
 }
 
 impl WriteArgs {
-    /// Sends an operation and returns the response. With `--json`, also prints it.
-    fn send(&self, operation: &Value, out: &mut dyn Write) -> Result<(Client, Value), CommandFailure> {
+    /// Sends an operation and returns the response, after printing it as JSON or with `print`.
+    ///
+    /// The response is printed even if too few replicas confirm the write, because popped items exist nowhere else.
+    fn send(
+        &self,
+        operation: &Value,
+        out: &mut dyn Write,
+        print: impl FnOnce(&Client, &Value, &mut dyn Write) -> Result<(), CommandFailure>,
+    ) -> Result<Value, CommandFailure> {
         let KeyArgs { tree, key, connection } = &self.key;
         let client = Client::writer(connection, self.replicas)?;
-        let response = client.update(tree, key.as_bytes(), operation)?;
+        let (response, confirmed) = client.update(tree, key.as_bytes(), operation)?;
         if connection.json {
             writeln!(out, "{response}")?;
+        } else {
+            print(&client, &response, out)?;
         }
-        Ok((client, response))
+        confirmed.map(|()| response)
     }
 
     /// Sends an operation and prints one field of its result.
     fn print(&self, operation: &Value, field: &str, out: &mut dyn Write) -> Result<(), CommandFailure> {
-        let (_, response) = self.send(operation, out)?;
-        if !self.key.connection.json {
-            writeln!(out, "{}", plain(&response[field]))?;
-        }
-        Ok(())
+        self.send(operation, out, |_, response, out| Ok(writeln!(out, "{}", plain(&response[field]))?))
+            .map(drop)
     }
 
     /// Changes the deadline of the key, which must exist.
     fn set_deadline(&self, operation: &Value, out: &mut dyn Write) -> Result<(), CommandFailure> {
-        let (_, response) = self.send(operation, out)?;
+        let response = self.send(operation, out, |_, _, _| Ok(()))?;
         if response["found"] == false {
             return Err(CommandFailure::negative(format!("no such key in {}", self.key.tree)));
         }
