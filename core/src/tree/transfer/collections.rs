@@ -52,6 +52,8 @@ impl ElementRecord {
         let (key, value_type) = (&self.key[..], self.value_type);
         let present = transaction.info(key).map(|info| info.value_type);
         let Some(element) = self.element.as_deref() else {
+            // A deadline that has passed removes the collection, however large it is.
+            transaction.allow_removal_in_steps();
             if present.is_some_and(ValueType::is_collection) {
                 transaction.expire(key, self.deadline_ms)?;
             } else {

@@ -163,12 +163,16 @@ async fn a_batch_returns_each_result_or_names_the_operation_that_failed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_collection_that_exceeds_a_batch_can_be_deleted_or_expired() {
     let server = Served::start().await;
-    for (method, body) in [("DELETE", ""), ("POST", r#"{"op":"expire","deadline_ms":1}"#)] {
+    for (method, resource, body) in [
+        ("DELETE", "keys/l", ""),
+        ("POST", "keys/l", r#"{"op":"expire","deadline_ms":1}"#),
+        ("POST", "import", r#"{"ops":[{"op":"set","key":"l","type":"list","deadline_ms":1}]}"#),
+    ] {
         for _ in 0..2 {
             apply(&server, "l", json!({"op": "push", "values": vec!["x"; 5_001]}));
         }
-        let answer = server.send(&format!("{method} {TREE}/keys/l"), &[], body.as_bytes());
-        assert_eq!(answer.status, 200, "{method}: {}", answer.text());
+        let answer = server.send(&format!("{method} {TREE}/{resource}"), &[], body.as_bytes());
+        assert_eq!(answer.status, 200, "{method} {resource}: {}", answer.text());
         read(&server, "keys/l").refused(404, "not_found");
     }
     server.stop().await;
