@@ -1,6 +1,7 @@
 //! Claims about the sink against a real Kafka: `scripts/test services` starts one.
 
 mod broker;
+mod merged_values;
 mod once;
 mod python;
 mod relay;
