@@ -21,7 +21,11 @@ pub(crate) fn process_bound(most: u64) -> MemoryBound {
 /// Returns the usage up to which a site that is full of expired values applies the writes of its peers. Twice the limit
 /// fits the backlog of a peer with the same limit, but waiting is better than being killed by the operating system.
 fn ceiling(most: u64, available: Option<u64>) -> u64 {
-    available.map_or(most, |available| most.saturating_mul(2).min(available / 20 * 19))
+    // Buffers and snapshots take memory on top of the ceiling.
+    const LEAST_SPARE_BYTES: u64 = 64 << 20;
+    let Some(available) = available else { return most };
+    let spare = (available / 20).max(LEAST_SPARE_BYTES);
+    most.saturating_mul(2).min(available.saturating_sub(spare))
 }
 
 fn available_bytes() -> Option<u64> {
@@ -99,7 +103,8 @@ mod tests {
 
     #[test]
     fn the_ceiling_stays_below_the_available_memory() {
-        assert_eq!([300, 900].map(|most| ceiling(most, Some(1_000))), [600, 950]);
+        let in_mib = |most: u64, available: u64| ceiling(most << 20, Some(available << 20)) >> 20;
+        assert_eq!([in_mib(300, 2_000), in_mib(1_800, 2_000), in_mib(900, 1_000)], [600, 1_900, 936]);
         assert_eq!(ceiling(300, None), 300);
     }
 

@@ -114,7 +114,7 @@ impl Cache {
 
     /// Waits until only `keys` are left in memory, and checks that the sites agree and accept writes.
     async fn demand_recovery(&mut self, keys: u64, what: &str) {
-        let is_freed = || self.measure().iter().all(|used| *used < (keys + 1) * 2_500);
+        let is_freed = || self.measure().iter().all(|used| *used < keys * 2_200);
         wait_until(&self.world, &format!("the expired values are freed ({what})"), is_freed).await;
         self.world.demand_convergence(60 * SECOND).await;
         for at in 0..2 {
