@@ -114,6 +114,8 @@ fn a_site_that_has_parked_the_removal_of_its_total_does_not_bring_the_total_back
         raise_limit(&mut world).await;
         sleep(5 * SECOND).await;
         write(&world, 2, &key, Edit::Increment(2)).await;
+        wait_until(&world, "the increment arrives", || world.tree(0).get(&key).is_some()).await;
+        assert_eq!(text(&world.tree(0), &key).as_deref(), Some("2"), "before the replay");
         for letter in world.tree(2).dead_letters() {
             world.tree(2).replay_letter(letter.dot()).await.expect("replayed");
         }
