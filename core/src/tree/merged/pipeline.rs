@@ -31,6 +31,12 @@ pub trait Pipeline: Any + Send {
     /// Returns the approximate size of the pipeline's keys and values in bytes.
     fn bytes(&self) -> usize;
 
+    /// Returns whether the pipeline may wait for others on a slow disk, so that they share a sync. This raises the
+    /// throughput of many remote clients. The wait is shorter than a sync, and at most 10 ms.
+    fn may_wait(&self) -> bool {
+        false
+    }
+
     /// Decides one step, and keeps its answer in `self`. If it fails, the step writes nothing and the next one runs.
     ///
     /// The most recent step may be decided again. Its earlier answer is then void.
@@ -112,6 +118,7 @@ pub(super) struct Run {
     pub(super) pause: Option<Pause>,
     pub(super) turn: Option<Turn>,
     pub(super) removal: RemovalProgress,
+    may_wait: bool,
 }
 
 /// The keys whose plain values a pipeline reads. A round skips the pending plain writes that no pipeline reads.
@@ -145,13 +152,20 @@ impl<P: Pipeline> Submitted<P> {
 
 impl Run {
     fn new(pipeline: Box<dyn Pipeline>, turn: Option<Turn>) -> Box<Self> {
-        let outcomes = Vec::with_capacity(pipeline.steps());
-        Box::new(Self { outcomes, pipeline, pause: None, turn, removal: RemovalProgress::default() })
+        let (outcomes, may_wait) = (Vec::with_capacity(pipeline.steps()), pipeline.may_wait());
+        Box::new(Self {
+            outcomes,
+            pipeline,
+            pause: None,
+            turn,
+            removal: RemovalProgress::default(),
+            may_wait,
+        })
     }
 
     fn into_job(self: Box<Self>, keys: &KeysRead, may_lead: bool) -> Job {
-        let held = self.pipeline.bytes() + OVERHEAD_BYTES;
-        Job { work: self, keys: keys.known.clone(), reads_any_key: keys.any, held, may_lead }
+        let (held, may_wait) = (self.pipeline.bytes() + OVERHEAD_BYTES, self.may_wait);
+        Job { work: self, keys: keys.known.clone(), reads_any_key: keys.any, held, may_lead, may_wait }
     }
 
     fn into_finished<P: Pipeline>(self) -> Finished<P> {
@@ -308,6 +322,8 @@ impl Tree {
             if settled >= steps {
                 return *run;
             }
+            // The other callers are not waiting for this one, so it would wait for them in vain.
+            run.may_wait = false;
             job = self.0.writer.submit(run.into_job(keys, true)).await;
         }
     }

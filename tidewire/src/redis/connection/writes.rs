@@ -121,6 +121,10 @@ impl Pipeline for SubmittedWrites {
         self.batch.commands.bytes()
     }
 
+    fn may_wait(&self) -> bool {
+        true
+    }
+
     fn decide(&mut self, step: usize, transaction: &mut Transaction<'_>) -> Result<(), Error> {
         if step >= self.count || self.unfinished.is_some() {
             return Ok(());

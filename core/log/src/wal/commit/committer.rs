@@ -32,7 +32,7 @@ impl CommitJob for Committer {
     fn drive(&self, linger: bool) {
         let watch = PanicWatch(&self.shared);
         loop {
-            if linger {
+            if linger && !self.shared.gather() {
                 self.wait_for_company();
             }
             if !self.step() {
@@ -150,7 +150,11 @@ impl Committer {
         shared.metrics.groups.inc();
         let local = group.blocks().iter().filter(|framed| framed.block.origin() == shared.origin);
         shared.metrics.committed.inc_by(local.map(|framed| framed.records()).sum());
-        let writers = shared.state.lock().applied(landed);
+        let writers = {
+            let mut state = shared.state.lock();
+            state.queue.gathering.note_sync(landed.took);
+            state.applied(landed)
+        };
         let wake = landed.ticket.publish(Ok(()));
         if self.lent || writers < MANY_WRITERS {
             drop(wake);

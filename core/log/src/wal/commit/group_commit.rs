@@ -110,6 +110,9 @@ impl WriterState {
 impl WriterShared {
     /// Makes sure that the pending group is committed: by a committer or, if the log is idle, by the caller itself.
     pub(super) fn start(self: &Arc<Self>, mut state: MutexGuard<'_, WriterState>) -> CommitRole {
+        if !state.pending.is_empty() {
+            state.queue.gathering.stop_waiting();
+        }
         if state.slot.is_on() || !state.has_work(self) {
             return CommitRole::Waits;
         }
@@ -126,7 +129,8 @@ impl WriterShared {
             && !state.has_leader
             && !state.pending.has_foreign()
             && state.repair.is_none()
-            && was_watched;
+            && was_watched
+            && !state.wants_to_gather(self.limits.linger);
         if may_lead && self.runner.lends_threads() {
             state.has_leader = true;
             return state.part_of_leader(self.groups.is_followed());

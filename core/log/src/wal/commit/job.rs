@@ -27,6 +27,8 @@ pub struct Job {
     pub held: usize,
     /// Whether the caller has nothing else to do, and may therefore commit on its own thread.
     pub may_lead: bool,
+    /// Whether the job may wait for as long as a sync takes, so that more jobs share the next one.
+    pub may_wait: bool,
 }
 
 /// Whether a round has dealt with a job.

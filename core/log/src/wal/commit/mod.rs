@@ -8,6 +8,7 @@ mod committer_slot;
 mod failure;
 mod flight;
 mod foreign;
+mod gathering;
 mod group_commit;
 mod job;
 mod pending;

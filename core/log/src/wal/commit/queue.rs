@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::failure::FailureCause;
+use super::gathering::Gathering;
 use super::job::Job;
 use super::round::Conditional;
 use super::ticket::Ticket;
@@ -118,6 +119,10 @@ impl Write {
         }
     }
 
+    fn may_wait(&self) -> bool {
+        matches!(self, Self::Job(job) if job.may_wait)
+    }
+
     pub(super) fn keys(&self) -> &[Bytes] {
         match self {
             Self::Conditional(write) => &write.keys,
@@ -171,6 +176,7 @@ impl Drop for Queued {
 pub(super) struct Queue {
     writes: VecDeque<Queued>,
     bytes: usize,
+    pub(super) gathering: Gathering,
 }
 
 impl Queue {
@@ -194,7 +200,16 @@ impl Queue {
 
     pub(super) fn push(&mut self, queued: Queued) {
         self.bytes += queued.write.held();
+        if !queued.write.may_wait() {
+            self.gathering.stop_waiting();
+        }
         self.writes.push_back(queued);
+        self.gathering.note_length(self.writes.len());
+    }
+
+    /// Whether all of them may wait for other writers beyond the linger time.
+    pub(super) fn all_may_wait(&self) -> bool {
+        self.iter().all(Write::may_wait)
     }
 
     /// Returns writes that a round had no room for to the front.

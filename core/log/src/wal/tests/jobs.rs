@@ -8,12 +8,13 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::rig::{PARTITIONS, Rig, Work};
+use super::threaded::{LINGER, Threaded};
 use crate::causal::VersionVector;
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Offset, PartitionId};
 use crate::limits::Limits;
 use crate::record::Mutation;
-use crate::wal::{Job, JobProgress, OpenRound};
+use crate::wal::{Job, JobProgress, OpenRound, WalCall, WalFault};
 
 const LATENCY: Duration = Duration::from_millis(10);
 
@@ -36,7 +37,14 @@ async fn run_job(rig: &Rig, records: usize, meanwhile: impl Fn(Hlc) + Send + 'st
         meanwhile(hlc);
         JobProgress::Returned
     });
-    let job = Job { work: Box::new(work), keys: Vec::new(), reads_any_key: false, held: 0, may_lead: false };
+    let job = Job {
+        work: Box::new(work),
+        keys: Vec::new(),
+        reads_any_key: false,
+        held: 0,
+        may_lead: false,
+        may_wait: false,
+    };
     rig.writer.submit(job).await.finish().await.1
 }
 
@@ -103,4 +111,57 @@ async fn a_round_writes_nothing_if_the_offsets_are_raised_while_it_is_decided() 
     run_job(&rig, 1, raise).await.expect("the offsets are already that high");
     assert_eq!(rig.readable_keys(), ["job0"]);
     rig.tasks.abort();
+}
+
+/// Queues a job that writes one record, and that may wait for others.
+async fn submit_patient_job(log: &Threaded) {
+    let work: Work = Box::new(|round: &mut OpenRound<'_>| {
+        let hlc = round.tick().expect("the clock has room");
+        round.write(hlc, &mut std::iter::empty(), vec![Mutation::set("job", "v")]);
+        JobProgress::Returned
+    });
+    let job = Job {
+        work: Box::new(work),
+        keys: Vec::new(),
+        reads_any_key: false,
+        held: 0,
+        may_lead: false,
+        may_wait: true,
+    };
+    drop(log.writer.submit(job).await);
+}
+
+/// Returns a log that has taken a minute to sync one job, while two more have arrived.
+async fn after_a_slow_sync() -> Threaded {
+    let limits = Limits { linger: LINGER, commit_deadline: Duration::from_secs(600), ..Limits::default() };
+    let log = Threaded::with(limits, 0).await;
+    log.faults.order(WalCall::Append, 1, WalFault::Hang);
+    submit_patient_job(&log).await;
+    assert!(log.until(Duration::from_secs(10), |log| log.faults.hanging() == 1).await);
+    submit_patient_job(&log).await;
+    submit_patient_job(&log).await;
+    tokio::time::advance(Duration::from_secs(60)).await;
+    log.storage.release();
+    log.comes_to(&[1]).await;
+    // An ordinary wait for more writers would end here.
+    log.stays_at(&[1]).await;
+    tokio::time::advance(LINGER * 2).await;
+    log.stays_at(&[1]).await;
+    log
+}
+
+#[tokio::test(start_paused = true)]
+async fn on_a_slow_disk_jobs_wait_until_all_of_them_can_share_a_sync() {
+    let log = after_a_slow_sync().await;
+    submit_patient_job(&log).await;
+    log.comes_to(&[1, 3]).await;
+    log.ends().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_put_ends_the_wait_for_more_jobs() {
+    let log = after_a_slow_sync().await;
+    log.put("plain", 1);
+    log.comes_to(&[1, 3]).await;
+    log.ends().await;
 }
