@@ -12,10 +12,12 @@ pub(crate) fn share_of_what_there_is() -> Option<u64> {
     Some(available_bytes()? / 10 * 9)
 }
 
-/// Returns a limit of `most` bytes for this process, where zero means no limit.
-pub(crate) fn process_bound(most: u64) -> MemoryBound {
+/// Returns a limit of `most` bytes for this process, where zero means no limit. Redis clients often keep a cache of plain
+/// strings, so with that port, trees without merged values may also exceed the limit to free expired values.
+pub(crate) fn process_bound(most: u64, has_redis_port: bool) -> MemoryBound {
     let available = if most == 0 { None } else { available_bytes() };
-    MemoryBound::new(most, used_bytes).with_ceiling(ceiling(most, available))
+    let bound = MemoryBound::new(most, used_bytes).with_ceiling(ceiling(most, available));
+    if has_redis_port { bound.including_plain_trees() } else { bound }
 }
 
 /// Returns the usage up to which a site that is full of expired values applies the writes of its peers. Twice the limit

@@ -68,7 +68,8 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
     let mut limits = config.limits();
     if config.limits.max_memory_bytes.is_none() {
-        limits.memory = Arc::new(process_bound(share_of_what_there_is().unwrap_or_default()));
+        let most = share_of_what_there_is().unwrap_or_default();
+        limits.memory = Arc::new(process_bound(most, config.listen.redis.is_some()));
     }
     let redis = match redis_config(&config, &limits, &http)? {
         Some(redis) => Some(RedisServer::start_loading(redis).await?),

@@ -244,6 +244,7 @@ const MEMORY_LOOK_BYTES: u64 = 1024 * 1024;
 pub struct MemoryBound {
     most: u64,
     ceiling: u64,
+    covers_plain_trees: bool,
     usage: Option<fn() -> Option<u64>>,
     used: AtomicU64,
     /// The number of record bytes since the last measurement.
@@ -264,10 +265,23 @@ impl MemoryBound {
     /// `ceiling` bytes.
     ///
     /// A site frees an expired value only after it has applied its peers' writes up to the deadline. Without a ceiling
-    /// above the limit, a site that is full of expired values can therefore stay full.
+    /// above the limit, a site that is full of expired values can therefore stay full. The ceiling applies only to trees
+    /// with merged values, unless you also call [`including_plain_trees`](Self::including_plain_trees).
     #[must_use]
     pub fn with_ceiling(self, ceiling: u64) -> Self {
         Self { ceiling, ..self }
+    }
+
+    /// Applies the [ceiling](Self::with_ceiling) to trees without merged values too.
+    #[must_use]
+    pub fn including_plain_trees(self) -> Self {
+        Self { covers_plain_trees: true, ..self }
+    }
+
+    /// Returns whether trees without merged values may exceed the limit.
+    #[doc(hidden)]
+    pub fn covers_plain_trees(&self) -> bool {
+        self.covers_plain_trees
     }
 
     /// Returns the limit in bytes, or zero if there is no limit.

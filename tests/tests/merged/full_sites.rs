@@ -57,7 +57,7 @@ impl Cache {
         let mut world = World::with_limits(seed, 2, &limits);
         let bounds = [MemoryBound::new(a, usage::<0>), MemoryBound::new(b, usage::<1>)].map(|bound| {
             let ceiling = 2 * bound.most();
-            Arc::new(bound.with_ceiling(ceiling))
+            Arc::new(bound.with_ceiling(ceiling).including_plain_trees())
         });
         for (site, bound) in world.sites.iter_mut().zip(&bounds) {
             site.limit(|limits| limits.memory = bound.clone());

@@ -120,7 +120,10 @@ impl ClusterConfig {
             wal_max_bytes: self.log.wal_max_bytes.get(),
             stream_bytes: self.streams.max_bytes.get(),
             stream_rules: self.stream_rules.iter().map(StreamRuleConfig::rule).collect(),
-            memory: Arc::new(process_bound(self.limits.max_memory_bytes.unwrap_or_default().get())),
+            memory: Arc::new(process_bound(
+                self.limits.max_memory_bytes.unwrap_or_default().get(),
+                self.listen.redis.is_some(),
+            )),
             ..Limits::default()
         }
     }

@@ -36,7 +36,10 @@ impl Tree {
 
     /// Returns whether writes or a seed from a peer depend on the allowance that the next pass computes.
     pub(crate) fn wants_memory_allowance(&self) -> bool {
-        self.0.reaper.allowance.is_wanted.load(Ordering::Relaxed) || self.seed_memory_shortage().is_some()
+        let is_refused = self.0.reaper.allowance.is_wanted.load(Ordering::Relaxed);
+        // Other trees keep the strict limit that their operators have planned for.
+        let may_exceed = self.has_merge_feature() || self.0.limits.memory.covers_plain_trees();
+        may_exceed && (is_refused || self.seed_memory_shortage().is_some())
     }
 
     /// Sets the allowance to the memory of what a pass had to leave behind. Scans the entries only if it is wanted.

@@ -204,6 +204,30 @@ async fn a_full_site_frees_expired_values_while_it_refuses_the_writes_of_a_peer(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_tree_without_merged_values_exceeds_the_memory_limit_only_if_that_is_enabled() {
+    static USED: AtomicU64 = AtomicU64::new(0);
+    for is_enabled in [false, true] {
+        USED.store(0, Ordering::Relaxed);
+        let (mut here, mut there) = (site(12), Site::new("b", 13));
+        let bound = MemoryBound::new(1_000, || Some(USED.load(Ordering::Relaxed))).with_ceiling(2_000);
+        here.limits.memory = Arc::new(if is_enabled { bound.including_plain_trees() } else { bound });
+        let tree = here.open(Arc::new(MemDisk::new())).await.expect("opens");
+        let other = there.open(Arc::new(MemDisk::new())).await.expect("opens");
+        let b = ClusterId::new("b").expect("a name");
+        tree.declare_members(Members { joined: [b.clone()].into(), ..Members::default() });
+        tree.enroll(&b, other.identity().incarnation).await.expect("enrolled");
+        tree.put_with("k", "v".repeat(900), PutOptions::ttl(Duration::from_secs(60))).await.expect("written");
+        tokio::time::sleep(Duration::from_secs(180)).await;
+        other.put("new", "v").await.expect("written");
+        USED.store(1_000, Ordering::Relaxed);
+        here.limits.memory.look();
+        assert!(tree.apply(ready_groups(&other).await).await.is_err_and(|error| error.is_memory_full()));
+        assert_eq!(reap(&tree).await, Graves::default(), "an older write of b may still arrive");
+        assert_eq!(tree.apply(ready_groups(&other).await).await.is_ok(), is_enabled);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn readers_of_the_log_and_what_is_kept_aside_hold_the_dead() {
     let (mut site, disk) = (site(7), MemDisk::new());
     let tree = site.open(Arc::new(disk)).await.expect("opens");
