@@ -34,6 +34,9 @@ pub(in crate::tree) struct CleanupRules {
     pub(in crate::tree) members: BTreeSet<OriginTag>,
     /// All writes up to this HLC have been applied, so nobody can extend an earlier deadline.
     pub(in crate::tree) horizon: Hlc,
+    /// Whether this site has dropped dead letters. One of them may extend a deadline, or be the value that a deadline
+    /// names, so the site leaves the deadlines of other members alone.
+    pub(in crate::tree) lacks_writes: bool,
 }
 
 impl CleanupRules {
@@ -59,7 +62,8 @@ impl CleanupRules {
     /// Returns whether this site has to act on a deadline of `author` that is outdated from `since_ms` on.
     fn is_due(&self, author: OriginTag, since_ms: u64) -> bool {
         let is_ours = author == self.own || !self.members.contains(&author);
-        since_ms.saturating_add(if is_ours { 0 } else { TAKE_OVER_AFTER_MS }) <= self.horizon.millis()
+        let due_ms = since_ms.saturating_add(if is_ours { 0 } else { TAKE_OVER_AFTER_MS });
+        (is_ours || !self.lacks_writes) && due_ms <= self.horizon.millis()
     }
 }
 

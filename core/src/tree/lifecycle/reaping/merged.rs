@@ -115,8 +115,9 @@ impl Tree {
 
     /// Removes the expired values and unused deadlines that this site is responsible for.
     async fn clean_up(&self, members: BTreeSet<OriginTag>, outcome: &mut MergedOutcome) {
+        let lacks_writes = self.0.letters.as_ref().is_some_and(|letters| !letters.dropped().get().is_empty());
         let horizon = self.0.applied.read().progress().reaped;
-        let rules = CleanupRules { own: self.0.identity.origin(), members, horizon };
+        let rules = CleanupRules { own: self.0.identity.origin(), members, horizon, lacks_writes };
         let mut from = Some(0);
         while from.is_some() {
             let mut keys = Vec::new();

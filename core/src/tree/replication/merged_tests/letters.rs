@@ -120,6 +120,22 @@ async fn a_seed_does_not_remove_a_contribution_that_its_sender_has_parked_or_dro
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_site_that_dropped_an_extension_does_not_remove_the_value_from_other_sites() {
+    let [a, b, c] = three_nodes().await;
+    a.increment("n", 5).await;
+    a.tree.expire("n", Duration::from_secs(60)).await.expect("written");
+    exchange(&[&a, &b, &c]).await;
+    a.tree.persist("n").await.expect("written");
+    let dot = park(&a, &b).await;
+    b.tree.drop_letter(dot).await.expect("dropped");
+    tokio::time::sleep(Duration::from_hours(3)).await;
+    exchange(&[&a, &b, &c]).await;
+    b.reap().await;
+    exchange(&[&a, &b, &c]).await;
+    assert_eq!([&a, &b, &c].map(|node| node.text("n")), ["5", "", "5"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_sealed_site_that_continued_a_reaped_total_repeats_the_removal_when_it_returns() {
     let [a, b, c] = three_nodes().await;
     b.increment("n", 5).await;
