@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire_core::limits::Limits;
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{World, forgetful, seeds, virtual_time};
 use tokio::time::{Instant, sleep};
 
 async fn write(world: &World, at: usize, name: &str, count: u32) {
@@ -186,6 +186,96 @@ fn a_site_that_holds_too_little_to_seed_another_says_on_both_ends_what_to_do() {
         world.demand_held(Duration::from_secs(180)).await;
         assert_eq!(keys(&world, 2, ""), 300);
     });
+}
+
+/// Returns three sites that trim their logs after 2 s, even if a peer still needs the records.
+fn with_short_logs(seed: u64) -> World {
+    World::with_limits(seed, 3, &Limits { wal_retention: Duration::from_secs(2), ..forgetful() })
+}
+
+/// Has the third site delete `eu/0` and write 150 keys, and waits until its log has been trimmed.
+async fn write_and_trim(world: &World) {
+    world.tree(2).delete("eu/0").await.expect("deleted");
+    write(world, 2, "eu/late", 150).await;
+    sleep(Duration::from_secs(10)).await;
+}
+
+#[test]
+fn widening_delivers_the_writes_that_a_site_trimmed_before_it_sent_them() {
+    for seed in seeds(2) {
+        virtual_time(async {
+            let mut world = with_short_logs(seed);
+            world.hold(2, &["eu/"]);
+            world.start_all().await;
+            write(&world, 0, "eu/", 5).await;
+            write(&world, 0, "us/", 30).await;
+            world.demand_held(Duration::from_secs(60)).await;
+            world.isolate(2);
+            // End the open sessions, whose queued frames would otherwise arrive when the network heals.
+            world.kill_and_start(2).await;
+            world.tree(1).delete("eu/1").await.expect("deleted");
+            write_and_trim(&world).await;
+            world.heal().await;
+            until(&world, "the link is refused", Duration::from_secs(90), |world| {
+                says(world, 2).contains("let this site hold those keys")
+            })
+            .await;
+
+            if seed.is_multiple_of(2) {
+                world.hold_now(2, &[]).await.expect("widened");
+            } else {
+                world.hold(2, &[]);
+                world.kill_and_start(2).await;
+            }
+            write(&world, 2, "us/new", 3).await;
+            world.demand_convergence(Duration::from_secs(180)).await;
+            for at in 0..3 {
+                let found = ["eu/", "eu/late", "us/"].map(|prefix| keys(&world, at, prefix));
+                assert_eq!(found, [153, 150, 33], "seed {seed}, site {at}");
+            }
+        });
+    }
+}
+
+#[test]
+fn a_site_that_dropped_its_own_writes_waits_for_the_operator_to_choose_a_seed() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = with_short_logs(seed);
+            world.hold(2, &["eu/", "us/"]);
+            world.start_all().await;
+            let [a, b, c] = [0, 1, 2].map(|at| world.sites[at].id().clone());
+            write(&world, 0, "eu/", 5).await;
+            world.demand_held(Duration::from_secs(60)).await;
+            world.isolate(1);
+            write(&world, 2, "us/own", 5).await;
+            until(&world, "a has the writes", Duration::from_secs(30), |world| keys(world, 0, "us/") == 5)
+                .await;
+            world.sites[0].stop().await;
+            world.hold_now(2, &["eu/"]).await.expect("narrowed");
+            write_and_trim(&world).await;
+            world.hold_now(2, &[]).await.expect("widened");
+
+            // Only a has the keys under `us/`. After a seed from b, c would make a delete them.
+            let offers =
+                |world: &World, peer| says(world, 2).contains(&format!("`tidewire peers reseed {peer}`"));
+            world.network.heal_all();
+            until(&world, "b is refused", Duration::from_secs(90), |world| offers(world, &b)).await;
+            world.start(0).await;
+            until(&world, "a is refused", Duration::from_secs(90), |world| offers(world, &a)).await;
+            sleep(Duration::from_secs(60)).await;
+            let message = says(&world, 2);
+            assert!(!message.contains(&format!("peers seal {c}")), "seed {seed}: {message}");
+            assert_eq!(reseeds(&world, 2), 0, "seed {seed}");
+
+            world.sites[2].cluster().expect("it runs").reseed(a.as_str(), None).await.expect("requested");
+            world.demand_convergence(Duration::from_secs(180)).await;
+            for at in 0..3 {
+                let found = ["eu/", "eu/late", "us/own"].map(|prefix| keys(&world, at, prefix));
+                assert_eq!(found, [154, 150, 5], "seed {seed}, site {at}");
+            }
+        });
+    }
 }
 
 #[test]
