@@ -76,8 +76,9 @@ pub enum ShipError {
     #[error(
         "{peer} holds {wanted} and needs records that were trimmed from the log here, which starts at \
          {lowest}. This site cannot seed it, because it has {}. On the peer, run `tidewire peers reseed \
-         OTHER` with a site that holds all of those keys. If there is none, let this site hold those keys \
-         (the tree's interest), or let {peer} hold fewer. Until then, no writes from this site reach {peer}.",
+         OTHER` with a site that holds all of those keys and has received the records. If there is none, let \
+         this site hold those keys (the tree's interest), or let {peer} hold fewer. Until then, no writes from \
+         this site reach {peer}.",
         here.as_ref().map_or_else(|| "no complete data yet".to_owned(), |here| format!("complete data only for {here}"))
     )]
     Unseeded {

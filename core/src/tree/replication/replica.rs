@@ -336,7 +336,7 @@ impl Tree {
 
     /// Returns whether a receiver lacks a record that this log cannot send, because the record was trimmed or arrived
     /// in a seed.
-    fn lacks_trimmed(&self, origin: OriginTag, held: Option<&OriginMarks>) -> bool {
+    pub(super) fn lacks_trimmed(&self, origin: OriginTag, held: Option<&OriginMarks>) -> bool {
         (0..self.0.identity.partitions).map(PartitionId::new).any(|partition| {
             let next = held.map_or(Offset::ZERO, |marks| marks.get(partition).next);
             let gone = self.0.storage.trimmed_end(origin, partition);

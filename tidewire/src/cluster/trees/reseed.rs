@@ -34,6 +34,7 @@ impl Cluster {
         let mut names = Vec::new();
         for tree in trees {
             tree.wish_for_seed(SeedWish { from: Some(id.clone()) }).await?;
+            tree.confirm_seed_from(&id);
             let name: &TreeName = &tree.identity().tree;
             self.0.links.restart_links(name);
             tracing::info!(tree = %name, peer = %id, "requested a snapshot");
@@ -83,7 +84,7 @@ impl Cluster {
         let now = self.0.clock.wall_millis();
         for lack in tree.seed_lacks() {
             let seconds = now.saturating_sub(lack.since_ms) / 1_000;
-            said += &format!("; for {seconds} s: {lack}");
+            said += &format!("; for {seconds} s: {}", tree.explain_lack(&lack));
         }
         said
     }

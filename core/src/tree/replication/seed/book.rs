@@ -37,6 +37,8 @@ pub(crate) struct SeedBook {
     owed: Mutex<Watermarks>,
     /// The partitions in which each sender is behind, and when that was first noticed.
     lacks: Mutex<BTreeMap<String, Vec<(Owed, u64)>>>,
+    /// The senders that lack trimmed writes of this site, and whether an operator has accepted their seed anyway.
+    pub(super) stranded: Mutex<BTreeMap<String, bool>>,
     storing: Mutex<()>,
     /// Incremented whenever the floors change, which makes readers of the log start over.
     epoch: AtomicU64,
@@ -76,6 +78,7 @@ impl SeedBook {
             record: RwLock::new(record),
             owed: Mutex::default(),
             lacks: Mutex::default(),
+            stranded: Mutex::default(),
             storing: Mutex::default(),
             epoch: AtomicU64::new(0),
             joining: AtomicBool::new(false),
@@ -176,7 +179,13 @@ impl SeedBook {
         *self.owed.lock() = covered.clone();
         self.change(|record| _ = record.hold(interest, false))?;
         self.lacks.lock().clear();
+        self.stranded.lock().clear();
         Ok(())
+    }
+
+    /// Returns whether the interest is known to have never been narrowed.
+    pub(super) fn never_narrowed(&self) -> bool {
+        self.record.read().never_narrowed
     }
 
     /// Returns the part of the interest for which this site has all data, or `None` if there is no such part.

@@ -207,8 +207,8 @@ impl Tree {
             let foreign = rules.mine.watermarks.iter().filter(|(origin, _)| *origin != rules.own);
             foreign.for_each(|(origin, marks)| floors.raise_to(origin, marks));
         }
-        let forgone: BTreeSet<_> =
-            seeds.owes(&theirs.progress.watermarks).into_iter().map(|owed| owed.origin).collect();
+        let lacking = seeds.owes(&theirs.progress.watermarks).into_iter().map(|owed| owed.origin);
+        let forgone: BTreeSet<_> = lacking.filter(|origin| *origin != rules.own).collect();
         let (pending, book) = ((number, floors), seeds.clone());
         let begin = move |record: &mut SeedRecord| {
             record.forgo(forgone);
@@ -218,6 +218,7 @@ impl Tree {
         match self.write_joined(file, rules, header).await {
             Ok(info) => {
                 self.settle().await?;
+                seeds.stranded.lock().clear();
                 tasks
                     .blocking(move || {
                         snapshots.add(info);

@@ -4,11 +4,16 @@
 //! the seed can bring them. If a sender lacks some of them, the seed is requested again later, and the status names the
 //! origin. The tree does not wait for a sealed origin, and accepts whichever of its writes the sender has. If that
 //! origin returns, another seed brings the rest.
+//!
+//! This site's own writes are a special case once its log has trimmed them. The sender could then get them only in a
+//! seed from this site, which has to be seeded first, so waiting would never end. If the state still has all of those
+//! writes, the seed is accepted and merged with them. If some may have been dropped with a removed prefix, another peer
+//! may have the only copy, so an operator has to choose the sender.
 
 use std::collections::BTreeSet;
 
 use super::book::Owed;
-use crate::causal::Watermarks;
+use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::id::{ClusterId, Incarnation, Offset, OriginTag, PartitionId};
 use crate::tree::Tree;
@@ -52,9 +57,13 @@ impl Tree {
     pub(super) fn check_served(&self, header: &SnapshotHeader) -> Result<(), Error> {
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let sealed = self.sealed_origins();
-        let mut owed = self.0.seeds.owes(&covered_by(header, own, known));
+        let (giver, theirs) = (self.giver_of(header), covered_by(header, own, known));
+        let mut owed = self.0.seeds.owes(&theirs);
         owed.retain(|owed| !sealed.contains(&owed.origin));
-        let giver = self.giver_of(header);
+        if owed.iter().any(|owed| owed.origin == own) && self.may_lack_own_writes(&giver, theirs.origin(own))
+        {
+            owed.retain(|owed| owed.origin != own);
+        }
         let new = self.0.seeds.lacks(&giver, &owed, self.0.clock.wall_millis());
         let Some(first) = owed.first() else { return Ok(()) };
         let lack = self.lack(giver, first, self.0.clock.wall_millis());
@@ -69,7 +78,59 @@ impl Tree {
                 "the sender of a seed lacks writes needed for the wider interest; the seed will be requested again"
             );
         }
-        Err(Error::new(ErrorKind::Unavailable, lack.to_string()))
+        Err(Error::new(ErrorKind::Unavailable, self.explain_lack(&lack)))
+    }
+
+    /// Returns whether to accept a seed from a sender that has this site's writes only up to `held`. Remembers the
+    /// sender if an operator has to decide.
+    fn may_lack_own_writes(&self, giver: &str, held: Option<&OriginMarks>) -> bool {
+        let (own, seeds) = (self.0.identity.origin(), &self.0.seeds);
+        if !self.lacks_trimmed(own, held) {
+            // The link will deliver them.
+            seeds.stranded.lock().remove(giver);
+            return false;
+        }
+        // Writes below a floor came back in a seed after a restore, and that seed was limited to the old interest.
+        let has_recovered_writes = (0..self.0.identity.partitions).map(PartitionId::new).all(|partition| {
+            seeds.floor(own, partition).next <= held.map_or(Offset::ZERO, |marks| marks.get(partition).next)
+        });
+        if seeds.never_narrowed() && has_recovered_writes {
+            return true;
+        }
+        *seeds.stranded.lock().entry(giver.to_owned()).or_default()
+    }
+
+    /// Accepts the next seed from `giver` although it lacks trimmed writes of this site. Has no effect unless such a
+    /// seed has been refused, so that the operator has had the chance to read what may be lost.
+    #[doc(hidden)]
+    pub fn confirm_seed_from(&self, giver: &ClusterId) {
+        if let Some(is_confirmed) = self.0.seeds.stranded.lock().get_mut(giver.as_str()) {
+            *is_confirmed = true;
+        }
+    }
+
+    /// Describes what the sender of a seed lacks, and what to do about it.
+    #[doc(hidden)]
+    pub fn explain_lack(&self, lack: &SeedLack) -> String {
+        let SeedLack { giver, origin, partition, owed, there, .. } = lack;
+        if origin != self.0.identity.cluster.as_str() {
+            return lack.to_string();
+        }
+        let behind = format!("(partition {partition}: it has {there} of {owed})");
+        if !self.0.seeds.stranded.lock().contains_key(giver) {
+            return format!(
+                "{giver} has not yet received writes from {origin} that the seed for its wider interest must \
+                 include {behind}. The seed will be requested again. If this persists, check the link from \
+                 {origin} to {giver}."
+            );
+        }
+        format!(
+            "{giver} lacks writes from {origin} that were trimmed from the log of {origin} {behind}. Its seed is \
+             not accepted automatically, because {origin} may have held the added prefixes before and dropped its \
+             own writes to them. If another peer has more writes from {origin}, connect it and reseed from that \
+             peer. Otherwise run `tidewire peers reseed {giver}` on {origin}. This keeps all writes that {origin} \
+             still stores, and loses any that it dropped and {giver} never received."
+        )
     }
 
     /// Returns the writes that the senders of a seed must receive first, excluding those from sealed origins.

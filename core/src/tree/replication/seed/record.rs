@@ -24,6 +24,8 @@ const MAGIC_WITH_FORGONE: &[u8; 4] = b"TWR3";
 const MAGIC_OF_RESTORED: &[u8; 4] = b"TWR4";
 /// Precedes the counts of replayed dead letters and one of the four formats above. Used if there was a replay.
 const MAGIC_OF_REPLAYED: &[u8; 4] = b"TWR5";
+/// Precedes one of the five formats above. Used if the tree was created with an interest and has never narrowed it.
+const MAGIC_OF_NEVER_NARROWED: &[u8; 4] = b"TWR6";
 const WHAT: &str = "the seed record";
 const NAME: &str = "SEED";
 
@@ -60,6 +62,9 @@ pub(crate) struct SeedRecord {
     pub(in crate::tree) held: Interest,
     /// Set if the interest was widened and no seed has completed since.
     pub(in crate::tree) widening: Option<Widening>,
+    /// Set if the tree was created with an interest and has never narrowed it, so it has dropped none of its own writes.
+    /// Older releases did not record this.
+    pub(in crate::tree) never_narrowed: bool,
     /// Sealed origins whose writes of newly held keys may be missing.
     pub(in crate::tree) forgone: Option<Forgone>,
     /// The time of the last restore from a backup, in milliseconds since the Unix epoch, or 0 if there was none.
@@ -111,6 +116,7 @@ impl SeedRecord {
             return false;
         }
         let (whole, widened) = (self.whole(), self.widening.is_some());
+        self.never_narrowed = new || self.never_narrowed && interest.includes(&self.held);
         (self.held, self.widening) = (interest.clone(), None);
         if !new {
             self.widen_from(whole);
@@ -242,6 +248,9 @@ impl SeedRecord {
             let (all, imported) = (self.replays.to_le_bytes(), self.imported_replays.to_le_bytes());
             bytes = [&MAGIC_OF_REPLAYED[..], &all, &imported, &bytes].concat();
         }
+        if self.never_narrowed {
+            bytes = [&MAGIC_OF_NEVER_NARROWED[..], &bytes].concat();
+        }
         bytes.extend_from_slice(&incarnation.get().to_le_bytes());
         match &self.wish {
             None => bytes.push(0),
@@ -283,7 +292,9 @@ impl SeedRecord {
 
     pub(super) fn decode(bytes: &[u8], incarnation: Incarnation) -> Result<Self, FormatError> {
         let (whole, crc) = bytes.split_last_chunk::<4>().ok_or(FormatError::Short(WHAT))?;
-        let ([replays, imported_replays], body) = read_prefix(whole, MAGIC_OF_REPLAYED)?;
+        let never_narrowed = whole.starts_with(MAGIC_OF_NEVER_NARROWED);
+        let ([], body) = read_prefix::<0>(whole, MAGIC_OF_NEVER_NARROWED)?;
+        let ([replays, imported_replays], body) = read_prefix(body, MAGIC_OF_REPLAYED)?;
         let ([restored_ms], body) = read_prefix(body, MAGIC_OF_RESTORED)?;
         let has_forgone = body.starts_with(MAGIC_WITH_FORGONE);
         let has_interest = has_forgone || body.starts_with(MAGIC_WITH_INTEREST);
@@ -332,6 +343,7 @@ impl SeedRecord {
             pending,
             held,
             widening,
+            never_narrowed,
             forgone,
             restored_ms,
             replays,

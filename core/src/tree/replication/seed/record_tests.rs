@@ -37,7 +37,8 @@ fn more_keys_take_a_seed_and_fewer_do_not() {
     assert_eq!(whole(&record), Some(Some(eu.clone())), "nothing was brought in between");
     assert!(SeedRecord::is_whole(record.widening.as_ref(), b"eu/1"));
     assert!(!SeedRecord::is_whole(record.widening.as_ref(), b"us/1"));
-    assert!(record.hold(&eu, false));
+    assert!(record.never_narrowed);
+    assert!(record.hold(&eu, false) && !record.never_narrowed);
     assert_eq!(whole(&record), None, "back to what was whole all the time");
     let other = Interest::new(["x"]).expect("a prefix");
     assert!(record.hold(&other, false));
@@ -82,7 +83,10 @@ fn a_record_of_seeds_reads_back_and_every_flipped_bit_is_noticed() {
     let some = SeedRecord { forgone: Some(some), ..interested() };
     let restored = SeedRecord { restored_ms: 1_790_000_000_000, ..some.clone() };
     let replayed = SeedRecord { replays: 3, imported_replays: 1, ..restored.clone() };
-    for record in [record(), SeedRecord::default(), interested(), nothing, all, some, restored, replayed] {
+    let marked = SeedRecord { never_narrowed: true, ..replayed.clone() };
+    for record in
+        [record(), SeedRecord::default(), interested(), nothing, all, some, restored, replayed, marked]
+    {
         let bytes = record.encode(incarnation);
         assert_eq!(SeedRecord::decode(&bytes, incarnation), Ok(record));
         for at in 0..bytes.len() {
