@@ -107,6 +107,16 @@ async fn extend(world: &World, at: usize) {
     assert!(expire(&world.tree(at), "k", HOUR).await.expect("written"), "site {at} has the key");
 }
 
+/// Lets time pass while no site can reap, and checks what each site then returns for `k`. Reaping the expired value
+/// would hide a wrong answer.
+async fn demand_before_reaping(world: &World, after: Duration, expected: Option<&str>) {
+    (0..3).for_each(|at| world.isolate(at));
+    sleep(after).await;
+    for at in 0..3 {
+        assert_eq!(text(&world.tree(at), "k").as_deref(), expected, "site {at}");
+    }
+}
+
 #[test]
 fn a_longer_deadline_undoes_no_delete() {
     virtual_time(async {
@@ -129,7 +139,7 @@ fn an_extension_does_not_apply_to_a_value_that_replaced_the_extended_one() {
         sleep(SECOND).await;
         extend(&world, 1).await;
         demand_everywhere(&mut world, "k", Some("new")).await;
-        sleep(10 * SECOND).await;
+        demand_before_reaping(&world, 10 * SECOND, None).await;
         demand_everywhere(&mut world, "k", None).await;
     });
 }
@@ -142,7 +152,7 @@ fn the_deadline_of_a_plain_value_does_not_hide_a_concurrent_increment() {
         world.tree(0).put_with("k", "5", PutOptions::ttl(10 * SECOND)).await.expect("written");
         write(&world, 1, "k", Edit::Increment(1)).await;
         demand_everywhere(&mut world, "k", Some("6")).await;
-        sleep(10 * SECOND).await;
+        demand_before_reaping(&world, 10 * SECOND, Some("1")).await;
         demand_everywhere(&mut world, "k", Some("1")).await;
     });
 }
@@ -182,6 +192,22 @@ fn a_site_with_a_slow_clock_cannot_extend_a_value_that_the_others_have_reaped() 
         world.sites[1].clock.set_offset(-8_000);
         let is_reaped = || world.sites[0].counter("tidewire_reaped_total") > 0;
         wait_until(&world, "a has reaped the value", is_reaped).await;
+        assert!(!expire(&world.tree(1), "k", HOUR).await.expect("decided"), "the value has expired");
+        demand_everywhere(&mut world, "k", None).await;
+    });
+}
+
+#[test]
+fn an_extension_is_judged_by_its_timestamp_and_not_by_a_slow_wall_clock() {
+    virtual_time(async {
+        let mut world = sites_with_value(3 * SECOND).await;
+        // Nobody reaps the value while c is away.
+        world.isolate(2);
+        world.sites[1].clock.set_offset(-8_000);
+        sleep(4 * SECOND).await;
+        world.tree(0).put("later", "v").await.expect("written");
+        wait_until(&world, "b has seen a later write", || text(&world.tree(1), "later").is_some()).await;
+        assert_eq!(text(&world.tree(1), "k").as_deref(), Some("5"), "b's clock is before the deadline");
         assert!(!expire(&world.tree(1), "k", HOUR).await.expect("decided"), "the value has expired");
         demand_everywhere(&mut world, "k", None).await;
     });

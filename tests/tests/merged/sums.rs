@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
+use futures::future::join_all;
 use tidewire::ErrorKind;
 use tidewire::config::Consistency;
 use tidewire_core::limits::Limits;
@@ -198,6 +199,19 @@ fn a_counter_is_the_sum_of_what_was_applied() {
         removals > 0 && crashes > 0 && reseeds > 0 && reaped > 0 || !enough_seeds(4),
         "too little happened"
     );
+}
+
+#[test]
+fn increments_that_need_several_groups_each_see_those_before() {
+    virtual_time(async {
+        let world = started(World::with_limits(0, 2, &Limits { pending_records: 64, ..forgetful() })).await;
+        let tree = world.tree(0);
+        tree.increment("hits", 0).await.expect("written");
+        let answers = join_all((0..300).map(|_| tree.increment("hits", 1))).await;
+        let values: BTreeSet<i64> =
+            answers.into_iter().map(|answer| answer.expect("written").value).collect();
+        assert_eq!(values, (1..=300).collect());
+    });
 }
 
 #[test]
