@@ -66,11 +66,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
         "starting"
     );
     let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
-    let mut limits = config.limits();
-    if config.limits.max_memory_bytes.is_none() {
-        let most = share_of_what_there_is().unwrap_or_default();
-        limits.memory = Arc::new(process_bound(most, config.listen.redis.is_some()));
-    }
+    let limits = server_limits(&config);
     let redis = match redis_config(&config, &limits, &http)? {
         Some(redis) => Some(RedisServer::start_loading(redis).await?),
         None => None,
@@ -124,6 +120,16 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
             Ok(ExitCode::FAILURE)
         }
     }
+}
+
+/// Returns the configured limits. Unlike the library, the server limits its memory by default.
+fn server_limits(config: &ClusterConfig) -> Limits {
+    let mut limits = config.limits();
+    if config.limits.max_memory_bytes.is_none() {
+        let most = share_of_what_there_is().unwrap_or_default();
+        limits.memory = Arc::new(process_bound(most, config.listen.redis.is_some()));
+    }
+    limits
 }
 
 fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {
