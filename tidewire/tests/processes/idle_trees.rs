@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::server::Server;
-use super::{now, pause};
+use super::{now, pause, sized};
 
 const TREES: usize = 1_000;
 
@@ -38,7 +38,8 @@ fn a_thousand_idle_trees_open_within_ten_seconds_and_cost_neither_threads_nor_ti
             resident / 1_024,
             disk >> 20
         );
-        assert!(took < Duration::from_secs(10), "{start}: {took:?}");
+        // The goal of 10 s is checked by the nightly run. In CI, builds compete for the processor and the disk.
+        assert!(took < Duration::from_secs(sized(40, 10) as u64), "{start}: {took:?}");
         assert!(resident < 1 << 20, "{start}: {resident} KiB");
         assert!(disk < 2 << 30, "{start}: {disk} bytes");
         if start == "again" {
