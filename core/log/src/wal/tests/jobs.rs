@@ -25,8 +25,8 @@ async fn small_groups() -> Rig {
     rig
 }
 
-/// Runs a job that writes this many records, and calls `meanwhile` with their HLC before its round ends.
-async fn run_job(rig: &Rig, records: usize, meanwhile: impl Fn(Hlc) + Send + 'static) -> Result<(), Error> {
+/// Returns a job that writes this many records, and calls `meanwhile` with their HLC before its round ends.
+fn writing_job(records: usize, meanwhile: impl Fn(Hlc) + Send + 'static) -> Job {
     let work: Work = Box::new(move |round: &mut OpenRound<'_>| {
         if !round.fits(0, records) {
             return JobProgress::Deferred;
@@ -37,15 +37,18 @@ async fn run_job(rig: &Rig, records: usize, meanwhile: impl Fn(Hlc) + Send + 'st
         meanwhile(hlc);
         JobProgress::Returned
     });
-    let job = Job {
+    Job {
         work: Box::new(work),
         keys: Vec::new(),
         reads_any_key: false,
         held: 0,
         may_lead: false,
         may_wait: false,
-    };
-    rig.writer.submit(job).await.finish().await.1
+    }
+}
+
+async fn run_job(rig: &Rig, records: usize, meanwhile: impl Fn(Hlc) + Send + 'static) -> Result<(), Error> {
+    rig.writer.submit(writing_job(records, meanwhile)).await.finish().await.1
 }
 
 fn position_of(rig: &Rig, key: &str) -> usize {
@@ -115,20 +118,7 @@ async fn a_round_writes_nothing_if_the_offsets_are_raised_while_it_is_decided() 
 
 /// Queues a job that writes one record, and that may wait for others.
 async fn submit_patient_job(log: &Threaded) {
-    let work: Work = Box::new(|round: &mut OpenRound<'_>| {
-        let hlc = round.tick().expect("the clock has room");
-        round.write(hlc, &mut std::iter::empty(), vec![Mutation::set("job", "v")]);
-        JobProgress::Returned
-    });
-    let job = Job {
-        work: Box::new(work),
-        keys: Vec::new(),
-        reads_any_key: false,
-        held: 0,
-        may_lead: false,
-        may_wait: true,
-    };
-    drop(log.writer.submit(job).await);
+    drop(log.writer.submit(Job { may_wait: true, ..writing_job(1, |_| {}) }).await);
 }
 
 /// Returns a log that has taken a minute to sync one job, while two more have arrived.
