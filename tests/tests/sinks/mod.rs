@@ -11,4 +11,5 @@ mod owners;
 mod readers;
 mod resend;
 mod seeded_sinks;
+mod standby_position;
 mod takeover;
