@@ -253,6 +253,8 @@ impl TreeRecovery {
         state.set_parked(self.letters.as_ref().map(|letters| letters.parked()).unwrap_or_default());
         let mut letters: Vec<_> = self.letters.iter().flat_map(|letters| letters.replayed()).collect();
         letters.sort_by_key(replayed_at);
+        let later = letters.split_off(letters.partition_point(|letter| replayed_at(letter) <= begin.from));
+        state.reapply_letters(&letters);
         let replayed = Replayed {
             state,
             observed: begin.observed,
@@ -262,7 +264,7 @@ impl TreeRecovery {
             location: self.location(),
             from: begin.from,
             told: Instant::now(),
-            letters: letters.into(),
+            letters: later.into(),
         };
         // The provider takes ownership of the visitor and may call it on any thread.
         let replay = Arc::new(Mutex::new(Some(Replay::new(replayed, self.tasks.clone()))));
@@ -277,7 +279,7 @@ impl TreeRecovery {
             Error::new(ErrorKind::Corrupt, said)
         })?;
         for letter in std::mem::take(&mut replayed.letters) {
-            replayed.state.reapply_letter(&letter);
+            replayed.state.apply_letter(&letter);
         }
         Ok((opened, replayed.state, replayed.observed))
     }

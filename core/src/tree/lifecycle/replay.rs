@@ -35,7 +35,7 @@ pub(super) struct Replayed {
     pub(super) location: String,
     pub(super) from: Lsn,
     pub(super) told: Instant,
-    /// The replayed dead letters that have not been applied again yet, in the order of [`replayed_at`].
+    /// The dead letters that were replayed after the snapshot and are not applied again yet, in the order of [`replayed_at`].
     pub(super) letters: VecDeque<Letter>,
 }
 
@@ -49,7 +49,7 @@ impl Replayed {
         // A record that lost against a dead letter must lose again, or readers would receive it after the newer value.
         while self.letters.front().is_some_and(|letter| replayed_at(letter) <= group.first_lsn()) {
             if let Some(letter) = self.letters.pop_front() {
-                self.state.reapply_letter(&letter);
+                self.state.apply_letter(&letter);
             }
         }
         let known = &self.known;

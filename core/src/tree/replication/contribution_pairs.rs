@@ -15,11 +15,13 @@ pub(super) fn pairs<'a>(
     })
 }
 
-/// Returns the versions of the live contributions in `incoming` of which `stored` has no trace. Each of them is either
-/// new, or was removed and reaped.
+/// Returns the versions of the live contributions in `incoming` whose fate `stored` does not tell. Each of them is either
+/// new, or was removed and reaped. A removal of an earlier value tells nothing, because it may have arrived after a later
+/// removal was reaped.
 pub(super) fn unknown_versions<'a>(stored: &'a [u8], incoming: &'a [u8]) -> impl Iterator<Item = Version> {
-    let unknown =
-        pairs(stored, incoming).filter_map(|(stored, incoming)| incoming.filter(|_| stored.is_none()));
+    let unknown = pairs(stored, incoming).filter_map(|(stored, incoming)| {
+        incoming.filter(|new| stored.is_none_or(|old| !old.is_live() && old.hlc < new.hlc))
+    });
     unknown.filter(Contribution::is_live).map(|live| live.version())
 }
 

@@ -8,7 +8,7 @@ use super::contribution_pairs::unknown_versions;
 use crate::contract::{Parking, Progress};
 use crate::dead_letters::{Letter, Stretch, TreeLetters};
 use crate::error::{Error, ErrorKind};
-use crate::id::{Dot, Lsn, PartitionId};
+use crate::id::{Dot, Lsn, OriginTag, PartitionId, Version};
 use crate::record::merged::{contributions, is_merged_key};
 use crate::record::{Kind, RecordView};
 use crate::tree::handle::Tree;
@@ -22,23 +22,29 @@ impl State {
     }
 
     /// Returns whether a record sets a key or a contribution whose tombstone may have been removed.
-    pub(super) fn may_undo_delete(&self, record: &RecordView<'_>) -> bool {
+    pub(super) fn may_undo_delete(&self, record: &RecordView<'_>, origin: OriginTag) -> bool {
         if record.kind != Kind::Set || record.hlc > self.progress().reaped {
             return false;
         }
-        // If the key or the contribution is in the state, its version decides.
-        let entry = self.find(record.key);
         if !is_merged_key(record.key) {
-            return entry.is_none();
+            return !self.can_judge(record.key, Version { hlc: record.hlc, origin });
         }
-        let stored = entry.and_then(|entry| entry.value()).unwrap_or_default();
+        let stored = self.find(record.key).and_then(|entry| entry.value()).unwrap_or_default();
         unknown_versions(stored, record.value).next().is_some()
+    }
+
+    /// Returns whether comparing versions gives the right result for a stale write to a plain key.
+    ///
+    /// A value proves that no later delete was reaped. An older tombstone does not, because a replay or a seed may have
+    /// added it after that.
+    pub(super) fn can_judge(&self, key: &[u8], write: Version) -> bool {
+        self.find(key).is_some_and(|entry| entry.is_live() || entry.version >= write)
     }
 
     /// Returns the reason why a dead letter with valid records must not be replayed, if it might restore a key whose
     /// tombstone has been removed.
     pub(super) fn too_late(&self, letter: &Letter) -> Option<String> {
-        letter.parsed().find(|record| self.may_undo_delete(record)).map(|_| {
+        letter.parsed().find(|record| self.may_undo_delete(record, letter.origin)).map(|_| {
             "the dead letter is stale: tombstones of its age have been removed, so it might restore a deleted key. \
              It was not replayed. To keep its value, run `tidewire peers reseed` with a peer that has it, or write \
              the key again. Then drop the dead letter."

@@ -31,18 +31,22 @@ impl State {
         letter.parsed().filter(wins).collect()
     }
 
-    /// Applies a replayed dead letter again while the tree opens.
+    /// Applies dead letters again that the snapshot may already contain, while the tree opens.
     ///
     /// The snapshot may be newer than the replay, and may have been taken after a later delete was reaped. Such a
-    /// record is skipped, because it would bring the deleted value back.
-    pub(crate) fn reapply_letter(&mut self, letter: &Letter) {
-        for record in letter.parsed() {
+    /// record is skipped, because it would bring the deleted value back. All records are judged before any is applied,
+    /// because the order of the replays is unknown.
+    pub(crate) fn reapply_letters(&mut self, letters: &[Letter]) {
+        let mut records: Vec<_> =
+            letters.iter().flat_map(|letter| letter.parsed().map(|record| (record, letter.origin))).collect();
+        records.retain(|(record, origin)| {
             // The records of streams are replayed whatever their age.
             let is_of_stream = is_stream_key(record.key) && !is_merged_key(record.key);
-            if is_of_stream || !self.may_undo_delete(&record) {
-                let version = Version { hlc: record.hlc, origin: letter.origin };
-                self.apply_record(&record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default());
-            }
+            is_of_stream || !self.may_undo_delete(record, *origin)
+        });
+        for (record, origin) in records {
+            let version = Version { hlc: record.hlc, origin };
+            self.apply_record(&record, version, Lsn::ZERO, |_| true, &mut GroupOutcome::default());
         }
     }
 }

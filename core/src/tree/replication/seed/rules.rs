@@ -73,7 +73,9 @@ impl MergeRules {
                 || !self.covers(&self.mine, key, row.version)
                 || self.dropped_here.contains(row.version, key)
         };
-        let row = row.filter(|row| here.is_some() || unknown(row));
+        // A tombstone that could have been reaped may be older than one that was, so it counts as absent.
+        let is_present = here.is_some_and(|here| here.live || here.version.hlc > self.mine.reaped);
+        let row = row.filter(|row| is_present || unknown(row));
         let (choice, stand) = match (here, row) {
             (None, None) => return MergeChoice::Nothing,
             (Some(here), None) if dead => return MergeChoice::Grave(here.version, Lsn::ZERO),

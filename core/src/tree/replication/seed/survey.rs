@@ -61,7 +61,7 @@ impl Tree {
                 if !is_merged_key(row.key) {
                     return Some(row.version)
                         .filter(is_stale)
-                        .filter(|_| applied.read().find(row.key).is_none());
+                        .filter(|version| !applied.read().can_judge(row.key, *version));
                 }
                 let state = applied.read();
                 let here = state.find(row.key).and_then(|entry| entry.value()).unwrap_or_default();

@@ -102,6 +102,14 @@ fn what_was_deleted_here_does_not_come_back() {
 }
 
 #[test]
+fn an_old_tombstone_does_not_let_back_in_what_was_deleted_here() {
+    let mut rules = rules();
+    rules.mine.reaped = Hlc::new(10);
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 5), live(THIRD, 9)), MergeChoice::Here);
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 5), live(THIRD, 11)), MergeChoice::Row);
+}
+
+#[test]
 fn what_one_side_has_dropped_the_other_one_keeps_and_gives_back() {
     let mut rules = rules();
     rules.dropped_there.insert(version(THIRD, 50), KEY);
