@@ -86,7 +86,7 @@ impl Keeper {
         }
         let waits = matches!(report.holder, Holder::Consumer(_)) && report.held_bytes > 0;
         let (gone, left) = (report.reaping.gone.total(), report.reaping.left.total());
-        let blocked = urgent || waits || left > 0 || is_full;
+        let blocked = urgent || waits || left > 0 || report.reaping.has_open_removals || is_full;
         PassOutcome { trimmed: report.trimmed_records > 0 || gone > 0, blocked }
     }
 }

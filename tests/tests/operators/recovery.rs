@@ -302,12 +302,13 @@ impl Run {
         unprocessed.map(|(item, _)| format!("there is no {item}"))
     }
 
-    /// Lists some keys that not all sites have.
+    /// Lists some keys that do not have the same value on all sites.
     fn differing_keys(&self) -> String {
         let mut holders: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for at in self.full_members() {
             for row in self.world.tree(at).scan(b"", None, usize::MAX) {
-                let row = format!("{:?} {}", row.key, self.world.tree(at).origin_name(row.version.origin));
+                let origin = self.world.tree(at).origin_name(row.version.origin);
+                let row = format!("{:?} = {:?} from {origin}", row.key, row.value);
                 holders.entry(row).or_default().push(self.id(at).to_string());
             }
         }

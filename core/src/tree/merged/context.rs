@@ -3,11 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use parking_lot::Mutex;
-
 use super::key_watch::KeyWatchers;
 use crate::contract::TreeIdentity;
-use crate::id::{Hlc, OriginTag, SeedNumber};
+use crate::id::{Hlc, OriginTag};
 use crate::limits::{Limits, MemoryBound};
 use crate::tree::replication::instances::InstanceFloors;
 use crate::tree::replication::seed::SeedBook;
@@ -24,8 +22,6 @@ pub(in crate::tree) struct MergeContext {
     pub(super) draws: AtomicU64,
     pub(in crate::tree) watchers: KeyWatchers,
     pub(in crate::tree) instances: InstanceFloors,
-    /// The latest seed at the last search for late removals, or `None` if a search is due anyway.
-    pub(in crate::tree) removals_checked: Mutex<Option<SeedNumber>>,
 }
 
 impl MergeContext {
@@ -45,7 +41,6 @@ impl MergeContext {
             draws: AtomicU64::new(0),
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
-            removals_checked: Mutex::default(),
         }
     }
 }

@@ -1,7 +1,9 @@
 //! [`Edit`]: one change to the contributions of an entry, and the record that describes it to other sites.
 
 use crate::id::{OriginTag, Version};
-use crate::record::merged::{Contribution, ContributionKind, Deadline, FORMAT_VERSION, contributions};
+use crate::record::merged::{
+    Contribution, ContributionKind, Deadline, FORMAT_VERSION, Removal, contributions,
+};
 
 /// The live contributions that an edit removes.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +54,7 @@ impl Edit<'_> {
                 self.emit(new, entry, record);
             }
             let next = if let Some(new) = writes.take_if(|new| new.id() == old.id()) {
-                Some(Contribution { removal: old.removal, ..new })
+                Some(Contribution { removal: old.removal.map(|removal| self.carried(&new, removal)), ..new })
             } else if old.is_live() && self.removes.includes(&old) {
                 self.removed(old, before)
             } else {
@@ -65,6 +67,13 @@ impl Edit<'_> {
         if let Some(new) = writes {
             self.emit(new, entry, record);
         }
+    }
+
+    /// Returns the removal point that a new value keeps. That of a total gets this write's version, which confirms to the
+    /// other sites that it needs no repetition.
+    fn carried<'c>(&self, new: &Contribution<'_>, removal: Removal<'c>) -> Removal<'c> {
+        let confirms = new.instance.is_some() && removal.by.origin != self.version.origin;
+        if confirms { Removal { by: self.version, ..removal } } else { removal }
     }
 
     /// Returns a live contribution after its removal, or `None` if nothing of it needs to be kept.

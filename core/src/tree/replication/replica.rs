@@ -146,8 +146,8 @@ impl ApplyTarget for Tree {
         let answer = Box::pin(async move {
             handed.applied().await?;
             if let Some((tree, removals)) = late {
-                // Boxed, so that the future of every other group stays small.
-                Box::pin(tree.repeat_late_removals(removals)).await;
+                // Boxed, so that the future of every other group stays small. If it fails, the next pass tries again.
+                Box::pin(tree.run(removals)).await;
             }
             Ok::<_, Error>(Applied { records })
         });

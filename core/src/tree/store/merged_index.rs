@@ -9,6 +9,7 @@ use super::entries::Entries;
 use super::entry::{ENTRY_OVERHEAD, Entry};
 use super::key_parts::{KeyParts, PlainValue};
 use super::key_table::{KeyTable, KeyTag};
+use super::repeat_rule::has_unconfirmed_removal;
 use crate::id::{Lsn, Version};
 use crate::record::merged::{HiddenKey, NEVER, Part, contributions, sort_key};
 
@@ -33,6 +34,7 @@ pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
     has_unknown_kind: bool,
+    has_unconfirmed_removal: bool,
     /// The memory of an entry that has only removed contributions, and otherwise zero.
     removed_bytes: u64,
     /// Set for a live element.
@@ -48,6 +50,7 @@ impl EntryFacts {
             facts.counts.live += u64::from(is_live);
             facts.counts.removed += u64::from(!is_live);
             facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
+            facts.has_unconfirmed_removal |= has_unconfirmed_removal(&contribution);
         }
         if facts.counts.live == 0 && facts.counts.removed > 0 {
             facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
@@ -158,6 +161,8 @@ pub(super) struct MergedIndex {
     /// The keys that have become mixed since [`take_mixed`](Self::take_mixed) was called.
     newly_mixed: Vec<u32>,
     pub(super) contributions: ContributionCounts,
+    /// The number of entries with a live total whose site has not confirmed its removal point.
+    pub(super) unconfirmed_removals: u64,
     /// An estimate of the memory that the index occupies.
     pub(super) bytes: u64,
     /// The memory of the entries that have only removed contributions.
@@ -207,6 +212,8 @@ impl MergedIndex {
         let counts = &mut self.contributions;
         counts.live = counts.live + after.counts.live - before.counts.live;
         counts.removed = counts.removed + after.counts.removed - before.counts.removed;
+        self.unconfirmed_removals += u64::from(after.has_unconfirmed_removal);
+        self.unconfirmed_removals -= u64::from(before.has_unconfirmed_removal);
         let overhead = |facts: EntryFacts| facts.sort_key.map_or(0, |_| ELEMENT_OVERHEAD);
         self.bytes = self.bytes + overhead(after) - overhead(before);
         self.removed_bytes = self.removed_bytes + after.removed_bytes - before.removed_bytes;

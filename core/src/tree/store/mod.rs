@@ -18,6 +18,7 @@ mod merged_index;
 mod packed_rows;
 mod range_tombstones;
 mod reap_guard;
+mod repeat_rule;
 mod slots;
 mod state;
 mod superseded;
@@ -36,6 +37,7 @@ pub(crate) use merged_index::MergedKey;
 pub(crate) use packed_rows::{PackedBytes, PackedRow, PackedRows};
 pub(crate) use range_tombstones::{RangeDeletion, RangeTombstones};
 pub(super) use reap_guard::ReapGuard;
+pub(super) use repeat_rule::RepeatRule;
 pub(super) use state::ContributionScan;
 #[cfg(test)]
 pub(crate) use state::SCANNED;

@@ -6,9 +6,10 @@ use bytes::Bytes;
 
 use super::pass::{ReapTerms, SLICES_PER_STEP};
 use crate::error::Error;
-use crate::id::{ClusterId, OriginTag, SeedNumber};
+use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
 use crate::tree::merged::{CleanupRules, Outdated};
-use crate::tree::store::ContributionScan;
+use crate::tree::replication::late_removals::LateRemovals;
+use crate::tree::store::{ContributionScan, RepeatRule};
 use crate::tree::{Pipeline, Transaction, Tree};
 
 /// The most keys that are cleaned up in one round, during which other writers wait.
@@ -22,6 +23,7 @@ pub(super) struct MergedOutcome {
     pub(super) expired_gone: u64,
     pub(super) expired_left: u64,
     pub(super) awaited: Vec<ClusterId>,
+    pub(super) has_open_removals: bool,
 }
 
 /// Removes the outdated parts of keys, one key per step.
@@ -57,6 +59,7 @@ impl Tree {
         let scan = self.take_out_contributions(members.clone(), terms.filled).await?;
         outcome.reaped_contributions = scan.reaped;
         outcome.awaited = scan.awaited.iter().filter_map(|site| names.get(site).cloned()).collect();
+        outcome.has_open_removals = scan.has_open_removals;
         // A site that may be an older copy, or that lacks data, does not write on its own.
         let may_write = terms.unheard.is_none()
             && self.closed_limit().is_none()
@@ -65,7 +68,13 @@ impl Tree {
         if !may_write {
             return Ok(outcome);
         }
-        self.repeat_missed_removals().await;
+        for keys in scan.to_repeat.chunks(KEYS_PER_ROUND) {
+            let finished = self.run(LateRemovals { rule: scan.rule.clone(), keys: keys.to_vec() }).await;
+            if let Some(error) = finished.outcomes.iter().find_map(|result| result.as_ref().err()) {
+                self.log_failed_cleanup(error);
+                break;
+            }
+        }
         self.clean_up(members, &mut outcome).await;
         if let Some(key) = scan.unconfirmed {
             let confirmed = self.transact(move |transaction| {
@@ -84,12 +93,16 @@ impl Tree {
         members: BTreeSet<OriginTag>,
         filled: Option<SeedNumber>,
     ) -> Result<ContributionScan, Error> {
+        // Every member has been running up to `reaped`, and confirms a removal in its next pass.
+        let two_passes = u64::try_from(2 * self.0.limits.gc_floor.as_millis()).unwrap_or(u64::MAX);
+        let reaped = self.0.applied.read().progress().reaped;
+        let overdue = Hlc::from_millis(reaped.millis().saturating_sub(two_passes));
         let mut scan = ContributionScan {
-            members,
+            rule: RepeatRule { own: self.0.identity.origin(), members, overdue },
             dropped: self.dropped_contributions(),
             ..ContributionScan::default()
         };
-        let mut from = (self.0.applied.read().contribution_counts().removed > 0).then_some(0);
+        let mut from = self.0.applied.read().has_removals().then_some(0);
         while from.is_some() {
             let (tree, most) = (self.clone(), self.0.limits.reap_slots);
             let step = self.0.tasks.blocking(move || {

@@ -83,7 +83,17 @@ impl Tree {
             let (reaped, mut left) = (state.progress().reaped, state.graves(now));
             left.expired += merged.expired_left;
             let (removed_contributions, awaited) = (state.contribution_counts().removed, merged.awaited);
-            ReapReport { reaped, gone, left, held_by, complete, removed_contributions, awaited }
+            let has_open_removals = merged.has_open_removals;
+            ReapReport {
+                reaped,
+                gone,
+                left,
+                held_by,
+                complete,
+                removed_contributions,
+                awaited,
+                has_open_removals,
+            }
         };
         *self.0.reaper.last.lock() = Some(report.clone());
         Ok(report)

@@ -72,4 +72,6 @@ pub struct ReapReport {
     pub removed_contributions: u64,
     /// The sites whose removed totals are kept until they have seen the removal.
     pub awaited: Vec<ClusterId>,
+    /// Whether a later pass may have to repeat the removal of a total that its site has continued.
+    pub has_open_removals: bool,
 }

@@ -12,7 +12,7 @@ use crate::tree::replication::seed::tests::seed;
 use crate::tree::{ApplyTarget, Members};
 
 /// Sends the next write of `from` to `to`, which stores its record of a merged value as a dead letter.
-async fn park(from: &Node, to: &Node) -> Dot {
+pub(super) async fn park(from: &Node, to: &Node) -> Dot {
     let groups = from.groups_for(to).await;
     let ReadyGroup { origin, incarnation, blocks, .. } = &groups[0];
     let block = &blocks[0].0;

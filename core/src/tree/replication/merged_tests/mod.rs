@@ -2,6 +2,7 @@
 
 mod copies;
 mod letters;
+mod readmission;
 mod reaping;
 mod seeds;
 

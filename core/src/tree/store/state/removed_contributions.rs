@@ -12,14 +12,17 @@ use super::State;
 use crate::causal::VersionVector;
 use crate::id::{OriginTag, Version};
 use crate::record::Block;
-use crate::record::merged::{Contribution, FORMAT_VERSION, contributions, is_merged_key};
+use crate::record::merged::{Contribution, Contributions, FORMAT_VERSION, contributions, is_merged_key};
+use crate::tree::store::RepeatRule;
 use crate::tree::store::entry::NewEntry;
+
+/// The most keys whose removal points are repeated in one pass.
+const REPEATS_PER_PASS: usize = 16_384;
 
 /// The input and the findings of a scan for removed contributions.
 #[derive(Debug, Default)]
 pub(in crate::tree) struct ContributionScan {
-    /// The sites that may still write.
-    pub(in crate::tree) members: BTreeSet<OriginTag>,
+    pub(in crate::tree) rule: RepeatRule,
     /// The writes to each hidden key that are listed as dropped.
     pub(in crate::tree) dropped: BTreeMap<Bytes, Vec<Version>>,
     /// The number of contributions that were reaped.
@@ -28,9 +31,21 @@ pub(in crate::tree) struct ContributionScan {
     pub(in crate::tree) awaited: BTreeSet<OriginTag>,
     /// A hidden key with a removed total for which the other sites are waiting on this one.
     pub(in crate::tree) unconfirmed: Option<Bytes>,
+    /// The hidden keys with a removal point that this site has to repeat now.
+    pub(in crate::tree) to_repeat: Vec<Bytes>,
+    /// Whether it has to repeat any, now or in a later pass.
+    pub(in crate::tree) has_open_removals: bool,
 }
 
 impl ContributionScan {
+    /// Notes the removal points of an entry that have to be repeated.
+    fn note_repeats(&mut self, key: &[u8], all: &Contributions<'_>) {
+        self.has_open_removals |= all.clone().any(|total| self.rule.is_open(&total));
+        if self.to_repeat.len() < REPEATS_PER_PASS && all.clone().any(|total| self.rule.is_due(&total)) {
+            self.to_repeat.push(Bytes::copy_from_slice(key));
+        }
+    }
+
     /// Returns whether a dropped write may belong to a removed contribution. A seed takes such a write for missing
     /// instead of removed, so only the removal point keeps it from coming back.
     fn may_have_dropped(&self, key: &[u8], removed: &Contribution<'_>) -> bool {
@@ -54,6 +69,11 @@ impl State {
         self.dependencies.get(&self.origin).cloned().unwrap_or_default()
     }
 
+    /// Returns whether a scan may find a contribution to reap or a removal point to repeat.
+    pub(in crate::tree) fn has_removals(&self) -> bool {
+        self.merged.as_ref().is_some_and(|index| index.contributions.removed + index.unconfirmed_removals > 0)
+    }
+
     /// Reaps the eligible contributions in up to `most` slots, starting at `from`. Returns the next slot, or `None` at
     /// the end.
     pub(in crate::tree) fn reap_contributions(
@@ -63,12 +83,16 @@ impl State {
         scan: &mut ContributionScan,
     ) -> Option<usize> {
         let (end, mut kept) = (self.entries.len().min(from + most), Vec::new());
+        let may_repeat = self.merged.as_ref().is_some_and(|index| index.unconfirmed_removals > 0);
         for slot in from..end {
             let entry = self.entries.get(slot);
             if entry.is_gone() || !is_merged_key(entry.key()) {
                 continue;
             }
             let all = contributions(entry.value().unwrap_or_default());
+            if may_repeat && self.interest.contains(entry.key()) {
+                scan.note_repeats(entry.key(), &all);
+            }
             if all.clone().all(|contribution| contribution.is_live()) {
                 continue;
             }
@@ -104,12 +128,12 @@ impl State {
         }
         let (site, by) = (contribution.site, removal.by);
         let is_old = contribution.latest_version().hlc <= self.progress.reaped;
-        if contribution.instance.is_none() || by.origin == site || !scan.members.contains(&site) {
+        if contribution.instance.is_none() || by.origin == site || !scan.rule.members.contains(&site) {
             return is_old;
         }
         let has_seen = self.dependencies.get(&site).is_some_and(|seen| seen.get(by.origin) >= by.hlc);
         if site == self.origin {
-            let is_confirmed = has_seen || scan.members.len() == 1;
+            let is_confirmed = has_seen || scan.rule.members.len() == 1;
             if !is_confirmed {
                 scan.unconfirmed.get_or_insert_with(|| Bytes::copy_from_slice(key));
             }
