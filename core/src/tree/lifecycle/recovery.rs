@@ -79,7 +79,10 @@ impl TreeRecovery {
         let seeds = self.settle_seeds(seeds, &snapshots, begin.number, known.incarnation).await?;
         let seeds = self.settle_interest(seeds, found.is_none(), known.incarnation).await?;
         let (from, end) = (begin.from, begin.end);
-        let (opened, mut state, observed) = self.replay(begin, known).await?;
+        let (opened, mut state, mut observed) = self.replay(begin, known).await?;
+        // After an interrupted seed, local writes depend on writes that this site lacks. The next snapshot has to record
+        // that, because the instance floors need it when those local writes are no longer replayed.
+        observed.join(&state.own_dependencies());
         check_that_nothing_is_lost(&self.location(), &opened, &snapshots, from, end)?;
         state.set_next_lsn(opened.next_lsn);
         let identity = opened.identity;

@@ -85,9 +85,8 @@ impl Tree {
 
     /// Returns whether this site's dependencies have covered writes that it lacks, as they do after an interrupted seed.
     fn depends_on_missing_writes(&self) -> bool {
-        let (own, mut dependencies) = (self.0.identity.origin(), self.0.writer.observed());
+        let (own, dependencies) = (self.0.identity.origin(), self.0.writer.observed());
         let state = self.0.applied.read();
-        dependencies.join(&state.own_dependencies());
         let progress = state.progress();
         dependencies.iter().filter(|(origin, _)| *origin != own).any(|(origin, hlc)| {
             let marks = progress.watermarks.origin(origin);

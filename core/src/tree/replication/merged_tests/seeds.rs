@@ -112,7 +112,7 @@ async fn a_tree_gains_the_feature_from_a_record_or_a_seed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_site_does_not_continue_a_total_whose_removal_was_in_a_seed_that_failed() {
-    for crashes in [true, false] {
+    for crashes in 0..3 {
         let [a, mut b, c] = three_nodes().await;
         b.increment("n", 5).await;
         exchange(&[&a, &b, &c]).await;
@@ -122,7 +122,12 @@ async fn a_site_does_not_continue_a_total_whose_removal_was_in_a_seed_that_faile
         b.tree.0.clock.observe(closed);
         b.tree.0.writer.step_above(&[], &[(c.tree.identity().origin(), closed)].into_iter().collect());
         b.tree.put("later", "v").await.expect("written");
-        if crashes {
+        if crashes == 2 {
+            // After this snapshot, the next opening does not replay that write.
+            b.crash().await;
+            b.tree.snapshot().await.expect("written");
+        }
+        if crashes > 0 {
             b.crash().await;
             let peers = [&a, &c].map(|node| node.tree.identity().cluster.clone());
             peers.iter().for_each(|peer| b.tree.meet(peer, true));
