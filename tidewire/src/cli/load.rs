@@ -5,6 +5,7 @@
 //! same result as loading it once. The output of `dump`, `scan --json` and `watch`, and the files of a JSON lines sink,
 //! can be loaded: deletes keep their order among the writes, and values keep their expiry times.
 
+mod deadlines;
 mod entry;
 mod lines;
 mod loading;
@@ -99,7 +100,7 @@ pub(crate) fn load(args: &LoadArgs, out: &mut dyn Write) -> Result<(), CommandFa
     let client = Client::writer(&args.connection, args.replicas)?;
     let (input, length) = open(&args.file).map_err(|error| unreadable(&args.file, &error))?;
     let mut progress = Progress::new(length);
-    let mut loading = Loading::new(client, &args.tree, args.keys_only);
+    let mut loading = Loading::new(client, &args.tree, &args.file, args.keys_only);
     let mut lines = Lines::new(input, args.from_line, LINE_BYTES);
     // The time at which the unwritten lines are sent even if their batch is not full.
     let mut due: Option<Duration> = None;

@@ -129,3 +129,32 @@ fn merged_values_are_copied_by_a_dump_and_by_the_change_feed() {
     }
     assert_eq!(dump(&server, "dumped"), expected);
 }
+
+#[test]
+fn a_passed_deadline_drops_a_collection_only_if_no_later_line_changes_it() {
+    let mut server = Server::new("a");
+    server.start();
+    let member = |key| json!({"op": "set", "key": key, "type": "set", "element": "x"});
+    let deadline = |key, at| json!({"op": "set", "key": key, "type": "set", "value": "1", "deadline_ms": at});
+    let mut lines = Vec::new();
+    for key in ["expired", "extended", "kept", "renewed"] {
+        let mut line = member(key);
+        line["collection_deadline_ms"] = json!("1");
+        lines.extend([line, deadline(key, "1")]);
+    }
+    lines.extend([
+        deadline("expired", "2"),
+        deadline("extended", "2"),
+        deadline("extended", LATER),
+        json!({"op": "delete", "key": "kept", "type": "set"}),
+        json!({"op": "delete", "key": "renewed", "type": "set", "element": "x"}),
+        json!({"op": "set", "key": "renewed", "type": "set", "element": "y"}),
+        deadline("renewed", LATER),
+    ]);
+    run(&server, &["load", TREE, &write_file(&server, &lines)]);
+    let mut expected = [member("extended"), member("kept"), member("renewed")];
+    expected[0]["collection_deadline_ms"] = json!(LATER);
+    expected[2]["collection_deadline_ms"] = json!(LATER);
+    expected[2]["element"] = json!("y");
+    assert_eq!(dump(&server, TREE), expected);
+}

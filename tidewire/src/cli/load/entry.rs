@@ -1,5 +1,7 @@
 //! Parses one line of the input of `load`. Does no I/O.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
@@ -50,15 +52,15 @@ pub(super) struct Line {
     #[serde(skip_serializing_if = "Option::is_none")]
     element_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    collection_deadline_ms: Option<Box<RawValue>>,
+    pub(super) collection_deadline_ms: Option<Box<RawValue>>,
     /// A string, or the source text of any other JSON value.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "text_of")]
     value: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
-    /// Passed on unchanged. The server validates it.
+    /// The server validates it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    deadline_ms: Option<Box<RawValue>>,
+    pub(super) deadline_ms: Option<Box<RawValue>>,
     #[serde(skip_serializing)]
     pub(super) end_key: Option<String>,
     #[serde(skip_serializing)]
@@ -84,6 +86,19 @@ pub(super) struct Line {
     _by: IgnoredAny,
     #[serde(rename = "count", skip_serializing)]
     _count: IgnoredAny,
+}
+
+impl Line {
+    pub(super) fn has_element(&self) -> bool {
+        self.element.is_some() || self.element_base64.is_some()
+    }
+
+    /// Returns the decoded key. Invalid base64 is returned as it is, because the server rejects it and names the operation.
+    pub(super) fn key_bytes(&self) -> Vec<u8> {
+        let decoded = |text: &String| STANDARD.decode(text).unwrap_or_else(|_| text.clone().into_bytes());
+        let plain = self.key.clone().map(String::into_bytes);
+        plain.or_else(|| self.key_base64.as_ref().map(decoded)).unwrap_or_default()
+    }
 }
 
 /// Returns whether `name` is the type of a value that has elements.
@@ -126,7 +141,7 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, String> {
     let values = usize::from(line.value.is_some()) + usize::from(line.value_base64.is_some());
     let ends = usize::from(line.end_key.is_some()) + usize::from(line.end_key_base64.is_some());
     line.value_type.take_if(|name| matches!(name.as_str(), "plain" | "counter"));
-    let has_element = line.element.is_some() || line.element_base64.is_some();
+    let has_element = line.has_element();
     let is_typed = line.value_type.is_some();
     let wrong = match line.op {
         _ if line.resolved.is_some() => return Ok(line),

@@ -1,11 +1,11 @@
 //! [`Loading`]: collects the lines of a load into batches, and writes them in order.
 
 use std::collections::{BTreeSet, HashSet};
+use std::path::Path;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::deadlines::FinalDeadlines;
 use super::entry::{Line, LineKind, StreamLine, StreamLineKind, parse, parse_stream_line};
 use crate::cli::CommandFailure;
 use crate::cli::client::{Client, tree_path, wait};
@@ -55,6 +55,7 @@ pub(super) struct Loading<'a> {
     tree: &'a str,
     keys_only: bool,
     batch: LoadBatch,
+    deadlines: FinalDeadlines<'a>,
     /// The streams whose first line was read, but not their last.
     open_streams: BTreeSet<String>,
     /// The number of lines that are durable.
@@ -62,12 +63,13 @@ pub(super) struct Loading<'a> {
 }
 
 impl<'a> Loading<'a> {
-    pub(super) fn new(client: Client, tree: &'a str, keys_only: bool) -> Self {
+    pub(super) fn new(client: Client, tree: &'a str, file: &'a Path, keys_only: bool) -> Self {
         Self {
             client,
             tree,
             keys_only,
             batch: LoadBatch::default(),
+            deadlines: FinalDeadlines::new(file),
             open_streams: BTreeSet::new(),
             written: 0,
         }
@@ -83,7 +85,7 @@ impl<'a> Loading<'a> {
         if text.trim_ascii().is_empty() {
             return Ok(());
         }
-        let line = match parse(text) {
+        let mut line = match parse(text) {
             Ok(line) if line.resolved.is_some() => return Ok(()),
             Ok(line) => line,
             Err(problem) => {
@@ -103,13 +105,10 @@ impl<'a> Loading<'a> {
             return Ok(());
         }
         if line.value_type.is_some() {
+            self.deadlines.apply_to(number, &mut line);
             return self.add(number, (None, true), to_raw_value(&line).expect("a line is plain data"));
         }
-        // Invalid base64 is passed on. The server rejects it and names the operation.
-        let encoded = |text: &String| STANDARD.decode(text).unwrap_or_else(|_| text.clone().into_bytes());
-        let plain = line.key.clone().map(String::into_bytes);
-        let key = plain.or_else(|| line.key_base64.as_ref().map(encoded)).unwrap_or_default();
-        self.add(number, (Some(key), false), to_raw_value(&line).expect("a line is plain data"))
+        self.add(number, (Some(line.key_bytes()), false), to_raw_value(&line).expect("a line is plain data"))
     }
 
     fn take_stream_line(
