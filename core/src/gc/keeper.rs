@@ -49,18 +49,23 @@ impl Keeper {
         let mut wait = schedule.first(&self.random);
         let mut bounds = self.bounds.follow();
         let mut snapshots = self.tree.scheduled_snapshots();
+        let mut shortages = self.tree.memory_shortages();
         show_zeros(&self.tree);
         loop {
             self.tree.gc_metrics().show_interval(&self.tree.identity().tree, wait);
             // A snapshot frees segments, so it cuts short the long interval of an idle log.
             let freed = join(snapshots.changed(), sleep(self.limits.gc_floor));
+            // So does a peer that waits for memory, which only a pass can provide.
+            let needed = join(shortages.changed(), sleep(self.limits.gc_floor));
             tokio::select! {
                 biased;
                 () = sleep(wait) => {}
                 () = bounds.changed() => drop(bounds.get()),
                 ((), ()) = freed => {}
+                ((), ()) = needed => {}
             }
             snapshots.get();
+            shortages.get();
             wait = schedule.after(self.pass().await);
         }
     }

@@ -235,3 +235,20 @@ fn a_full_site_exceeds_its_limit_only_by_expired_values_and_up_to_its_ceiling() 
         });
     }
 }
+
+#[test]
+fn a_refused_write_from_a_peer_wakes_a_collector_that_has_backed_off() {
+    virtual_time(async {
+        let mut cache = Cache::start(0, [LIMIT, 3 * LIMIT], Duration::ZERO).await;
+        cache.fill(&[0], &[Kind::String], HOUR).await;
+        let site = &cache.world.sites[0];
+        let has_backed_off = || site.counter("tidewire_gc_interval_seconds") >= 16;
+        wait_until(&cache.world, "the collector backs off", has_backed_off).await;
+        let before = site.counter("tidewire_gc_passes_total");
+        cache.write(1, "refused".to_owned(), Kind::String, HOUR).await.expect("written");
+        sleep(4 * SECOND).await;
+        assert!(cache.world.tree(0).get("refused").is_none(), "the site is full");
+        let passes = site.counter("tidewire_gc_passes_total") - before;
+        assert!((1..=5).contains(&passes), "{passes} passes, but there should be one per second");
+    });
+}

@@ -11,17 +11,36 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::pass::SLICES_PER_STEP;
 use crate::error::Error;
+use crate::latest::{Follower, Latest};
 use crate::tree::Tree;
 
 /// The memory that a tree may use above the limit for the writes of its peers.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct MemoryAllowance {
     /// Whether values from a peer have found memory full since the last pass.
     is_wanted: AtomicBool,
     bytes: AtomicU64,
+    /// Changes whenever values or a seed from a peer find memory full.
+    shortages: Latest<()>,
+}
+
+impl Default for MemoryAllowance {
+    fn default() -> Self {
+        Self { is_wanted: AtomicBool::new(false), bytes: AtomicU64::new(0), shortages: Latest::new(()) }
+    }
 }
 
 impl Tree {
+    /// Returns a follower that wakes when values or a seed from a peer find memory full.
+    pub(crate) fn memory_shortages(&self) -> Follower<()> {
+        self.0.reaper.allowance.shortages.follow()
+    }
+
+    /// Wakes the collector, which may be able to free memory or to raise the allowance.
+    pub(in crate::tree) fn note_memory_shortage(&self) {
+        self.0.reaper.allowance.shortages.set(());
+    }
+
     /// Returns the bytes by which writes and seeds from peers may exceed the memory limit.
     pub(in crate::tree) fn memory_allowance(&self) -> u64 {
         self.0.reaper.allowance.bytes.load(Ordering::Relaxed)
@@ -30,6 +49,7 @@ impl Tree {
     /// Returns whether `bytes` of values from a peer may be applied although memory is full.
     pub(in crate::tree) fn admits_above_limit(&self, bytes: u64) -> bool {
         self.0.reaper.allowance.is_wanted.store(true, Ordering::Relaxed);
+        self.note_memory_shortage();
         let allowance = self.memory_allowance();
         allowance > 0 && bytes <= self.0.limits.memory.room_with(allowance)
     }

@@ -129,6 +129,7 @@ impl Tree {
         }
         let until = Instant::now() + (began.elapsed() * WAIT_FACTOR).max(SHORTEST_WAIT);
         *self.0.seeds.memory_wait.lock() = Some(MemoryWait { growth, until });
+        self.note_memory_shortage();
         Err(Error::memory_full(self.shortage(growth)))
     }
 
