@@ -3,7 +3,7 @@
 //! There is no global registry, because several sites share one process in the demo and in tests. Each counter is
 //! looked up in its family once, and is incremented per group or page, never per record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -17,11 +17,18 @@ use prometheus_client::registry::Registry;
 /// The labels of one time series.
 pub type Labels = Vec<(&'static str, String)>;
 
+type Histograms = Family<Labels, Histogram, fn() -> Histogram>;
+
+/// The labels that the series of a tree can have. [`Metrics::remove_tree`] misses a series with any other label.
+const TREE_LABELS: [&str; 10] =
+    ["tree", "buffer", "direction", "kind", "origin", "outcome", "peer", "reason", "sink", "use"];
+
 #[derive(Debug, Default)]
 struct Families {
     registry: Registry,
     counters: BTreeMap<String, Family<Labels, Counter>>,
     gauges: BTreeMap<String, Family<Labels, Gauge>>,
+    histograms: Vec<Histograms>,
     /// The sites whose series are not rendered.
     hidden_sites: Vec<String>,
 }
@@ -58,10 +65,38 @@ impl Metrics {
     /// Registers a family of histograms in seconds, from 50 us to about 26 s.
     #[doc(hidden)]
     pub fn seconds(&self, name: &str, help: &str) -> Family<Labels, Histogram, fn() -> Histogram> {
-        let family: Family<Labels, Histogram, fn() -> Histogram> =
+        let family: Histograms =
             Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.000_05, 2.0, 20)));
-        self.0.lock().registry.register(name, help, family.clone());
+        let Families { registry, histograms, .. } = &mut *self.0.lock();
+        registry.register(name, help, family.clone());
+        histograms.push(family.clone());
         family
+    }
+
+    /// Removes all series of a deleted tree.
+    #[doc(hidden)]
+    pub fn remove_tree(&self, tree: &str) {
+        // A family cannot list its series, so their labels are taken from the rendered text.
+        let mut text = String::new();
+        let (counters, gauges, histograms) = {
+            let families = self.0.lock();
+            encode(&mut text, &families.registry).expect("writing to a string does not fail");
+            (families.counters.clone(), families.gauges.clone(), families.histograms.clone())
+        };
+        let tree_label = format!("tree=\"{tree}\"");
+        let series: BTreeSet<Labels> =
+            text.lines().filter(|line| line.contains(&tree_label)).map(tree_labels_of).collect();
+        for labels in &series {
+            for family in counters.values() {
+                family.remove(labels);
+            }
+            for family in gauges.values() {
+                family.remove(labels);
+            }
+            for family in &histograms {
+                family.remove(labels);
+            }
+        }
     }
 
     /// Leaves the series about these sites out of [`render`](Self::render), so that a retired site raises no alerts.
@@ -87,12 +122,21 @@ impl Metrics {
     }
 }
 
+/// Returns the names and values of the labels of a rendered series.
+fn labels_of(line: &str) -> impl Iterator<Item = (&str, &str)> {
+    let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
+    labels.map(|(name, value)| (name, value.trim_matches('"')))
+}
+
 /// Returns the sites that the labels of a rendered series name.
 fn sites_of(line: &str) -> impl Iterator<Item = &str> {
-    let labels = line.split(['{', ',', '}']).filter_map(|label| label.split_once('='));
-    labels
-        .filter(|(name, _)| matches!(*name, "origin" | "peer" | "site"))
-        .map(|(_, site)| site.trim_matches('"'))
+    labels_of(line).filter(|(name, _)| matches!(*name, "origin" | "peer" | "site")).map(|(_, site)| site)
+}
+
+/// Returns the labels with which a rendered series of a tree was created. The bound of a bucket is not one of them.
+fn tree_labels_of(line: &str) -> Labels {
+    let known = |name: &str| TREE_LABELS.into_iter().find(|known| *known == name);
+    labels_of(line).filter_map(|(name, value)| Some((known(name)?, value.to_owned()))).collect()
 }
 
 /// Gauges for the size and the limit of each buffer of a site. Cheap to clone.

@@ -72,6 +72,35 @@ fn a_new_tree_is_exchanged_as_soon_as_both_sides_have_it_and_its_successor_is_an
 }
 
 #[test]
+fn a_deleted_tree_leaves_no_metrics_behind() {
+    virtual_time(async {
+        let mut world = World::new(62, 2);
+        world.start_all().await;
+        let (a, b) = (cluster(&world, 0), cluster(&world, 1));
+        let series = |tree: &str| -> Vec<String> {
+            let (text, label) = (a.metrics().render(), format!("tree=\"{tree}\""));
+            text.lines().filter(|line| line.contains(&label)).map(str::to_owned).collect()
+        };
+        let here = a.create_tree(settings()).await.expect("created");
+        let there = b.create_tree(settings()).await.expect("created");
+        there.put("k", "v").await.expect("written");
+        sleep(Duration::from_secs(5)).await;
+        arrives(&here, "k").await;
+        drop(a.status());
+        let others = series("t").len();
+        assert!(others > 0 && !series("u").is_empty());
+
+        a.delete_tree("u", true).await.expect("deleted");
+        assert_eq!(series("t").len(), others);
+        there.put("later", "v").await.expect("written");
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!(series("u"), [""; 0]);
+        a.create_tree(settings()).await.expect("created again");
+        assert_eq!(world.sites[0].sum("tidewire_committed_records_total", "tree=\"u\"") as u64, 0);
+    });
+}
+
+#[test]
 fn a_deletion_that_is_cut_short_is_finished_by_the_next_start() {
     for nth in 1..8 {
         virtual_time(async move {

@@ -77,6 +77,7 @@ impl Cluster {
             None => 0,
         };
         self.0.tree_roll.lock().forget(text);
+        self.0.metrics.remove_tree(text);
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
@@ -89,20 +90,12 @@ impl Cluster {
     /// Stops everything that uses an open tree. Returns the size of its log in bytes.
     async fn end_tree(&self, name: &TreeName, tree: &Tree) -> Result<u64, Error> {
         let bytes = tree.bounds().physical_bytes;
-        let sinks = self.0.sinks.of_tree(name);
         self.0.sinks.end_all(name).await;
         self.0.links.close_tree(name).await;
         tree.end_for_good().await;
         let disk = self.0.tree_roll.lock().disks.remove(name.as_str());
         if let Some(disk) = disk {
             self.0.tasks.blocking(move || disk.close()).await?;
-        }
-        self.0.wal_metrics.forget(name);
-        self.0.tree_metrics.forget(name);
-        self.forget_site_gauges(tree);
-        sinks.iter().for_each(|sink| self.forget_sink_gauges(name, sink));
-        for buffer in ["pending", "recent", "apply"] {
-            self.0.buffers.forget(name.as_str(), buffer);
         }
         Ok(bytes)
     }

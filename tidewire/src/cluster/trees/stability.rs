@@ -20,7 +20,7 @@ pub(in crate::cluster) fn sites_without_report(tree: &Tree) -> Vec<String> {
 }
 
 /// The names of the gauges that [`Cluster::show_stability`] sets for each origin.
-pub(super) const AGE_GAUGES: [&str; 2] = ["tidewire_stable_age_seconds", "tidewire_unconfirmed_age_seconds"];
+const AGE_GAUGES: [&str; 2] = ["tidewire_stable_age_seconds", "tidewire_unconfirmed_age_seconds"];
 
 impl Cluster {
     /// Updates the gauges of a tree's stable frontier, and removes those of sealed origins.
