@@ -279,6 +279,50 @@ fn a_site_that_dropped_its_own_writes_waits_for_the_operator_to_choose_a_seed() 
 }
 
 #[test]
+fn two_sites_that_wait_for_each_others_trimmed_writes_say_so_and_a_temporary_seal_frees_them() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = with_short_logs(seed);
+            world.hold(1, &["eu/"]);
+            world.hold(2, &["eu/"]);
+            world.start_all().await;
+            let [a, b, c] = [0, 1, 2].map(|at| world.sites[at].id().to_string());
+            write(&world, 0, "us/", 30).await;
+            world.demand_held(Duration::from_secs(60)).await;
+            world.sites[0].stop().await;
+            write(&world, 1, "eu/early", 150).await;
+            write_and_trim(&world).await;
+            for at in [1, 2] {
+                world.hold_now(at, &[]).await.expect("widened");
+            }
+            world.start(0).await;
+            for (at, other) in [(1, &c), (2, &b)] {
+                let reason = format!("{a} has not yet received writes from {other}");
+                until(&world, &reason, Duration::from_secs(90), |world| says(world, at).contains(&reason))
+                    .await;
+            }
+            sleep(Duration::from_secs(30)).await;
+            assert_eq!([0, 1, 2].map(|at| reseeds(&world, at)), [0; 3], "seed {seed}");
+
+            let cluster = world.sites[1].cluster().expect("it runs").clone();
+            world.sites[2].stop().await;
+            cluster.seal_peer(&c).await.expect("sealed");
+            until(&world, "b seeds a", Duration::from_secs(180), |world| keys(world, 0, "eu/") == 300).await;
+            cluster.resume_peer(&c).await.expect("resumed");
+            world.start(2).await;
+            world.demand_convergence(Duration::from_secs(180)).await;
+            for at in 0..3 {
+                assert_eq!(
+                    ["eu/", "us/"].map(|prefix| keys(&world, at, prefix)),
+                    [300, 30],
+                    "seed {seed}, site {at}"
+                );
+            }
+        });
+    }
+}
+
+#[test]
 fn what_is_left_out_and_what_is_dropped_is_counted_on_both_ends() {
     virtual_time(async {
         let mut world = World::with_limits(8, 2, &Limits::tiny());
