@@ -202,6 +202,8 @@ impl Standby {
     }
 
     /// Catches up with the owner's progress, then waits for a change. Returns false if the runner is woken.
+    ///
+    /// An idle tree sends no further reports, so each call must get as far as the known progress allows.
     async fn follow(&mut self, owner: &SinkOwner) -> Result<bool, Error> {
         let owned = self.owned.clone();
         self.is_informed = true;
@@ -210,6 +212,8 @@ impl Standby {
         let is_new = self.adopt_reported().await?;
         let (before, progress) = (self.position(), owned.progress());
         let standing = owned.log.standing();
+        // This reader returns on a new write, and also on a seed, which takes the position away.
+        let mut tail = owned.log.feed(standing.end);
         let mut obstacle = None;
         match &progress {
             Some(progress) if owned.holds_other_keys(progress) => {
@@ -225,22 +229,16 @@ impl Standby {
         owned.save().await?;
         let position = self.position();
         self.board.stand_by_at(position);
-        let at_end = position.filter(|position| position.lsn >= standing.end.lsn);
+        let is_at_end = position.is_some_and(|position| position.lsn >= standing.end.lsn);
         let has_moved = is_new || position != before;
         let held = &standing.progress.watermarks;
         let has_letters = progress.as_ref().is_some_and(|progress| progress.lacks_only_unsettled(held));
-        let delay = at_end.is_none().then(|| self.describe_delay(owner, has_letters));
+        let delay = (!is_at_end).then(|| self.describe_delay(owner, has_letters));
         self.show_wait(obstacle, delay, is_new);
         let change = async {
-            let grown = async {
-                match at_end {
-                    Some(end) => drop(owned.log.feed(end).next().await),
-                    None => std::future::pending().await,
-                }
-            };
             tokio::select! { biased;
                 () = report => {}
-                () = grown => {}
+                _ = tail.next() => {}
             }
         };
         let pause = if has_moved { self.settings.checkpoint_every } else { REPORT_PAUSE };
@@ -328,7 +326,10 @@ impl Standby {
 
     /// Moves the position past the writes that `progress` covers, up to `end`.
     async fn advance(&mut self, progress: &SinkProgress, end: Cursor) -> Result<(), Error> {
-        let Some(from) = self.position() else { return self.find_position(progress).await };
+        if self.position().is_none() {
+            self.find_position(progress).await?;
+        }
+        let Some(from) = self.position() else { return Ok(()) };
         self.baseline = None;
         self.uncovered.take_if(|group| group.first_lsn() != from.lsn || progress.covers_group(group));
         let (mut reader, mut position) = (self.owned.log.feed(from), from);
@@ -336,7 +337,8 @@ impl Standby {
             let batch = match reader.next().await {
                 Ok(batch) => batch,
                 Err(FeedError::Failed(error)) => return Err(error),
-                // The position is lost, which the next round notices.
+                Err(FeedError::FellOff { .. }) => return self.find_position(progress).await,
+                // A seed has arrived, which also starts the next round.
                 Err(_) => return Ok(()),
             };
             let covered = batch.groups().iter().take_while(|group| progress.covers_group(group)).count();
@@ -350,15 +352,14 @@ impl Standby {
     /// Gives a position to a standby whose log does not hold everything, because it was trimmed or seeded.
     async fn find_position(&mut self, progress: &SinkProgress) -> Result<(), Error> {
         let log = &self.owned.log;
+        // After another seed, or once the log is trimmed past it, the baseline can no longer become a position.
+        self.baseline.take_if(|(seed, standing)| *seed != log.seeded() || standing.end.lsn < log.first().lsn);
         let (seed, standing) = self.baseline.take().unwrap_or_else(|| (log.seeded(), log.standing()));
         if !progress.covers_all(&standing.progress.watermarks) {
             self.baseline = Some((seed, standing));
-        } else if standing.end.lsn >= log.first().lsn {
-            self.owned
-                .restart_at(Some((standing.end, seed)), StoredSink::begun(&self.random), |_| ())
-                .await?;
+            return Ok(());
         }
-        Ok(())
+        self.owned.restart_at(Some((standing.end, seed)), StoredSink::begun(&self.random), |_| ()).await
     }
 }
 
