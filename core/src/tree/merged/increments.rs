@@ -107,7 +107,8 @@ impl Transaction<'_> {
             let entry =
                 this.overlay.hidden_entry(this.state, open, value_type.part(), field.unwrap_or_default());
             let current = this.overlay.contributions(this.state, entry);
-            let plain = field.is_none().then(|| this.parts(open.place).plain_at(this.now_ms)).flatten();
+            let may_start_plain = field.is_none() && this.overlay.has_plain_entry(open);
+            let plain = may_start_plain.then(|| this.parts(open.place).plain_at(this.now_ms)).flatten();
             let start = if field.is_some() { newest_value(current) } else { plain.map(|plain| plain.value) };
             let (result, total) = this.count(current, start, by)?;
             if plain.is_some() {

@@ -199,6 +199,11 @@ impl Overlay {
         place.draft.is_some_and(|draft| self.keys[draft].changes > 0)
     }
 
+    /// Returns whether a key has a plain entry in the state or in the overlay. The entry may be deleted or expired.
+    pub(super) fn has_plain_entry(&self, open: OpenKey) -> bool {
+        open.place.plain.is_some() || self.keys[open.draft].plain.is_some()
+    }
+
     /// Returns the keys that the round has written.
     pub(super) fn changed_keys(&self) -> impl Iterator<Item = (&[u8], KeyPlace)> {
         let changed = self.keys.iter().filter(|draft| draft.changes > 0);

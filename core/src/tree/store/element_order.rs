@@ -45,7 +45,8 @@ impl ElementOrder {
         if self.is_sorted() {
             self.sorted.rank(is_before(entries, sort_key, key))
         } else {
-            self.by_slot.rank(|slot| u64::from(slot) < sort_key)
+            // An element that has no slot yet sorts after all others.
+            u32::try_from(sort_key).map_or(self.len(), |own| self.by_slot.rank(|slot| slot < own))
         }
     }
 

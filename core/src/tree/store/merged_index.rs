@@ -7,6 +7,7 @@ use super::deadlines::Deadlines;
 use super::element_order::ElementOrder;
 use super::entries::Entries;
 use super::entry::{ENTRY_OVERHEAD, Entry};
+use super::inline_key::InlineKey;
 use super::key_parts::{KeyParts, PlainValue};
 use super::key_table::{KeyTable, KeyTag};
 use super::repeat_rule::has_unconfirmed_removal;
@@ -34,6 +35,8 @@ pub(super) struct EntryFacts {
     exists: bool,
     counts: ContributionCounts,
     has_unknown_kind: bool,
+    /// Whether the entry has live contributions, and all of them are totals.
+    has_only_totals: bool,
     has_unconfirmed_removal: bool,
     /// The memory of an entry that has only removed contributions, and otherwise zero.
     removed_bytes: u64,
@@ -45,13 +48,16 @@ impl EntryFacts {
     pub(super) fn of(hidden: &HiddenKey<'_>, entry: Entry<'_>, slot: u32) -> Self {
         let mut facts = Self { exists: !entry.is_gone(), ..Self::default() };
         let value = entry.value().unwrap_or_default();
+        let mut live_totals = 0;
         for contribution in contributions(value) {
             let is_live = contribution.is_live();
+            live_totals += u64::from(is_live && contribution.kind.is_total());
             facts.counts.live += u64::from(is_live);
             facts.counts.removed += u64::from(!is_live);
             facts.has_unknown_kind |= is_live && !contribution.kind.is_known();
             facts.has_unconfirmed_removal |= has_unconfirmed_removal(&contribution);
         }
+        facts.has_only_totals = live_totals > 0 && live_totals == facts.counts.live;
         if facts.counts.live == 0 && facts.counts.removed > 0 {
             facts.removed_bytes = entry.bytes() as u64 + ENTRY_OVERHEAD;
         }
@@ -66,7 +72,7 @@ impl EntryFacts {
 /// either here or among the entries, and could miss one that moves back.
 #[derive(Debug, Default)]
 pub(crate) struct MergedKey {
-    pub(crate) key: Box<[u8]>,
+    pub(crate) key: InlineKey,
     /// The slot of the key's own entry.
     pub(crate) own: Option<u32>,
     /// The highest log position of a change to a hidden entry.
@@ -225,7 +231,9 @@ impl MergedIndex {
         (merged.lsn, merged.version) = (merged.lsn.max(entry.lsn), merged.version.max(entry.version));
         let mut changes_key = merged.entries == 0;
         if hidden.part == Part::Own {
-            (merged.own, changes_key) = (after.exists.then_some(slot), true);
+            merged.own = after.exists.then_some(slot);
+            // An increment changes neither the type nor the deadline of a counter.
+            changes_key |= !(before.has_only_totals && after.has_only_totals);
         } else if before.sort_key != after.sort_key {
             changes_key |= merged.reorder(entries, (hidden.part, slot), before.sort_key, after.sort_key);
         }

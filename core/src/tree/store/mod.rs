@@ -10,6 +10,7 @@ mod early_arrivals;
 mod element_order;
 mod entries;
 mod entry;
+mod inline_key;
 mod key_index;
 mod key_order;
 mod key_parts;
