@@ -6,8 +6,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
 use socket2::{SockRef, TcpKeepalive};
 use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
@@ -15,7 +13,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tokio::net::TcpStream;
 
 use super::config::RedisConfig;
-use super::connection::{CloseRequest, Connection, Socket};
+use super::connection::{CloseRequest, Connection, Socket, rare_event};
 use super::metrics::RedisMetrics;
 use super::session::Session;
 use super::state::{Counted, OpenSite, ServerState};
@@ -168,16 +166,18 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
         let session = Session::new(state.clone(), slot.clone(), open_request.clone());
         Connection::new(socket, session).run(&close).await
     });
-    // These are polled only when one of them wakes. Polling them for each batch would take locks that all connections
-    // share.
-    let mut reasons = FuturesUnordered::from_iter([
-        drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
-        slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
-        open_request.revoked(&state.tokens).map(|()| CloseReason::TokenRevoked).boxed(),
-    ]);
+    // Polling these for each batch would take locks that all connections share.
+    let must_close = rare_event(async {
+        tokio::select! {
+            biased;
+            () = drain.grace_period_over() => CloseReason::Stop,
+            () = slot.evicted() => CloseReason::OtherConnection,
+            () = open_request.revoked(&state.tokens) => CloseReason::TokenRevoked,
+        }
+    });
     let reason = tokio::select! {
         biased;
-        Some(reason) = reasons.next() => reason,
+        reason = must_close => reason,
         ended = connection.as_mut() => return log_failure(ended),
     };
     match reason {

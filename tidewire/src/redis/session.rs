@@ -152,16 +152,26 @@ impl Session {
 
     /// Returns what data commands need to know about this session.
     pub(crate) fn client(&mut self) -> Result<&Client, CommandError> {
-        let client = match self.client.take() {
-            Some(client) => client,
-            None => Client {
+        let client = self.take_client()?;
+        Ok(self.client.insert(client))
+    }
+
+    /// Like [`client`](Self::client), for a caller that needs to own it. All connections share its reference counts, so
+    /// this is cheaper than a clone. The caller must [return](Self::return_client) it before the next command runs.
+    pub(crate) fn take_client(&mut self) -> Result<Client, CommandError> {
+        match self.client.take() {
+            Some(client) => Ok(client),
+            None => Ok(Client {
                 tree: self.server.find_tree(self.database)?,
                 rights: self.rights()?.clone(),
                 database: self.database,
                 server: self.server.clone(),
-            },
-        };
-        Ok(self.client.insert(client))
+            }),
+        }
+    }
+
+    pub(crate) fn return_client(&mut self, client: Client) {
+        self.client = Some(client);
     }
 
     /// Notes that the connection writes to the selected database.

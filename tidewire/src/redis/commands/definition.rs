@@ -66,7 +66,7 @@ impl KeyPositions {
             0.. => from_end + 1,
             _ => (args.len() + 1).saturating_sub(from_end),
         };
-        args.iter().take(end).skip(self.first).step_by(self.step.max(1))
+        (self.first..end).step_by(self.step.max(1)).map_while(move |index| args.get(index))
     }
 }
 

@@ -8,8 +8,8 @@ use std::sync::atomic::Ordering;
 use tokio_util::sync::CancellationToken;
 
 use super::multi::{self, QueuedCommands};
-use super::writes::{Answers, SubmittedWrites, WriteBatch};
-use crate::redis::commands::{self, BlockedReply, Command, CommandBatch, Handler, flags};
+use super::writes::{SubmittedWrites, WriteBatch};
+use crate::redis::commands::{self, BlockedReply, Command, Handler, flags};
 use crate::redis::data::{self, Keyspace};
 use crate::redis::error::CommandError;
 use crate::redis::memory::{FREE_BYTES, MemoryShare};
@@ -35,7 +35,7 @@ pub(super) struct Executor {
     pub(super) reply: ReplyWriter,
     reply_share: MemoryShare,
     /// `None` until the first write, and while the writes are being committed.
-    writes: Option<WriteBatch>,
+    writes: Option<Box<WriteBatch>>,
 }
 
 impl Executor {
@@ -61,10 +61,7 @@ impl Executor {
         {
             self.session.note_write(command, args);
             let memory = &self.session.server.memory;
-            let WriteBatch { commands, .. } = self.writes.get_or_insert_with(|| WriteBatch {
-                commands: CommandBatch::default(),
-                answers: Answers::new(memory.share()),
-            });
+            let commands = &mut self.writes.get_or_insert_with(|| WriteBatch::boxed(memory.share())).commands;
             commands.push(command, args);
             if commands.len() >= BATCH_WRITES || commands.bytes() >= BATCH_BYTES {
                 self.commit_writes().await;
@@ -169,8 +166,8 @@ impl Executor {
     }
 
     /// Runs a batch until a command needs several writes or its scripts have run for long. Returns the batch with the rest.
-    async fn commit(&mut self, mut batch: WriteBatch) -> WriteBatch {
-        let client = match self.session.client().cloned() {
+    async fn commit(&mut self, mut batch: Box<WriteBatch>) -> Box<WriteBatch> {
+        let client = match self.session.take_client() {
             Ok(client) => client,
             Err(error) => {
                 for index in 0..batch.commands.len() {
@@ -184,7 +181,8 @@ impl Executor {
         batch.answers.reset(self.reply.protocol);
         let tree = client.tree.clone();
         let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
-        let SubmittedWrites { mut batch, mut unfinished, count, script_time, .. } = finished.pipeline;
+        let SubmittedWrites { client, mut batch, mut unfinished, count, script_time } = finished.pipeline;
+        self.session.return_client(client);
         if !script_time.is_zero() {
             // Scripts that write nothing never wait for the disk, and would keep this thread from other connections.
             tokio::task::yield_now().await;

@@ -6,6 +6,7 @@
 mod executor;
 mod input;
 pub(super) mod multi;
+mod rare_event;
 mod writes;
 
 use std::future::poll_fn;
@@ -20,6 +21,7 @@ use tokio::time::timeout;
 
 use self::executor::{BlockedCommand, Executor};
 use self::input::InputBuffer;
+pub(super) use self::rare_event::rare_event;
 use super::commands::flags;
 use super::error::CommandError;
 use super::protocol::RequestParser;

@@ -93,10 +93,17 @@ pub(super) struct WriteBatch {
     pub(super) answers: Answers,
 }
 
+impl WriteBatch {
+    /// Creates an empty batch. It is boxed because it moves many times on its way through the tree.
+    pub(super) fn boxed(share: MemoryShare) -> Box<Self> {
+        Box::new(Self { commands: CommandBatch::default(), answers: Answers::new(share) })
+    }
+}
+
 /// A batch on its way through the tree. Each command is a transaction of its own.
 pub(super) struct SubmittedWrites {
     pub(super) client: Client,
-    pub(super) batch: WriteBatch,
+    pub(super) batch: Box<WriteBatch>,
     /// The number of commands that run. The others must be submitted again.
     pub(super) count: usize,
     /// A command that needs several writes, with its index. It is the last one that runs.
@@ -106,7 +113,7 @@ pub(super) struct SubmittedWrites {
 
 impl SubmittedWrites {
     /// Prepares a batch whose replies will follow those in `reply`.
-    pub(super) fn new(client: Client, mut batch: WriteBatch, reply: &ReplyWriter) -> Self {
+    pub(super) fn new(client: Client, mut batch: Box<WriteBatch>, reply: &ReplyWriter) -> Self {
         batch.answers.earlier_bytes = reply.as_bytes().len();
         Self { client, count: batch.commands.len(), batch, unfinished: None, script_time: Duration::ZERO }
     }
@@ -129,7 +136,7 @@ impl Pipeline for SubmittedWrites {
         if step >= self.count || self.unfinished.is_some() {
             return Ok(());
         }
-        let (WriteBatch { commands, answers }, client) = (&mut self.batch, &self.client);
+        let (WriteBatch { commands, answers }, client) = (&mut *self.batch, &self.client);
         let (mut keyspace, (command, args)) = (Keyspace { client, transaction }, commands.get(step));
         if let Some(removal) = RangeRemoval::plan(&keyspace, command, args) {
             (self.unfinished, self.count) = (Some((step, removal)), step + 1);
