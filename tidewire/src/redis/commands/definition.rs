@@ -22,8 +22,9 @@ pub(crate) mod flags {
     /// The command works while the trees are being opened.
     pub(crate) const LOADING: u16 = 1 << 5;
     pub(crate) const FAST: u16 = 1 << 6;
-    /// The command runs a script, which may take long. Redis has no such flag.
-    pub(crate) const RUNS_SCRIPT: u16 = 1 << 7;
+    /// The command runs a script or scans many keys, so it may take long even if its reply is small. Redis has no such
+    /// flag.
+    pub(crate) const SLOW: u16 = 1 << 7;
 
     /// The names that `COMMAND` shows.
     pub(crate) const NAMES: [(u16, &str); 7] = [

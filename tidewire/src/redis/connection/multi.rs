@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::writes::{Answers, SMALL_REPLY_BYTES};
 use crate::config::Role;
-use crate::redis::commands::flags::{FAST, LOADING, NOSCRIPT, RUNS_SCRIPT, WRITE};
+use crate::redis::commands::flags::{FAST, LOADING, NOSCRIPT, SLOW, WRITE};
 use crate::redis::commands::{self, Access, Command, CommandBatch, Handler};
 use crate::redis::data::{self, Client, Keyspace, Watches};
 use crate::redis::error::CommandError;
@@ -17,10 +17,10 @@ use crate::redis::protocol::{Args, MAX_REPLY_BYTES, Protocol, ReplyWriter, too_l
 use crate::redis::session::Session;
 
 const FLAGS: u16 = NOSCRIPT | LOADING | FAST;
-/// A transaction starts no further script once its scripts have run for this long, because other writers wait for it.
-const MAX_SCRIPT_TIME: Duration = Duration::from_secs(1);
-const SLOW_SCRIPTS: CommandError =
-    CommandError::fixed("ERR its scripts ran for more than a second; split the transaction");
+/// A transaction starts no further script or scan once they have run for this long, because other writers wait for it.
+const MAX_SLOW_TIME: Duration = Duration::from_secs(1);
+const TOO_SLOW: CommandError =
+    CommandError::fixed("ERR its scripts, KEYS and scans ran for more than a second; split the transaction");
 
 pub(crate) const COMMANDS: &[Command] = &[
     Command::new("multi", 1, FLAGS, Handler::Immediate(multi)),
@@ -140,15 +140,15 @@ impl Execution {
             return Ok(false);
         }
         let mut keyspace = Keyspace { client: &self.client, transaction };
-        let mut script_time = Duration::ZERO;
+        let mut slow_time = Duration::ZERO;
         for index in 0..self.commands.len() {
             let (command, _) = self.commands.get(index);
             if matches!(command.handler, Handler::Immediate(_)) {
                 continue;
             }
-            let started = command.has(RUNS_SCRIPT).then(Instant::now);
-            if started.is_some() && script_time > MAX_SCRIPT_TIME {
-                return Err(discarded(&SLOW_SCRIPTS));
+            let started = command.has(SLOW).then(Instant::now);
+            if started.is_some() && slow_time > MAX_SLOW_TIME {
+                return Err(discarded(&TOO_SLOW));
             }
             // Redis checks its memory before a transaction starts, so a full memory never lets half of one through.
             if let Err(error) = self.answers.decide(&mut keyspace, &self.commands, index)
@@ -156,7 +156,7 @@ impl Execution {
             {
                 return Err(discarded(&error));
             }
-            script_time += started.map_or(Duration::ZERO, |started| started.elapsed());
+            slow_time += started.map_or(Duration::ZERO, |started| started.elapsed());
             if self.answers.bytes() > MAX_REPLY_BYTES - 1024 {
                 return Err(discarded(&too_large("exec")));
             }
@@ -186,7 +186,7 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
     let commands = queued
         .commands
         .ok_or(CommandError::fixed("EXECABORT Transaction discarded because of previous errors."))?;
-    if (0..commands.len()).any(|index| commands.get(index).0.has(RUNS_SCRIPT)) {
+    if (0..commands.len()).any(|index| commands.get(index).0.has(SLOW)) {
         // A pipeline of transactions that only read would otherwise keep this thread from other connections.
         tokio::task::yield_now().await;
     }

@@ -7,7 +7,7 @@ use tidewire_core::tree::{Pipeline, Transaction};
 use tokio::time::Instant;
 
 use crate::redis::commands::CommandBatch;
-use crate::redis::commands::flags::RUNS_SCRIPT;
+use crate::redis::commands::flags::SLOW;
 use crate::redis::data::{self, Client, Keyspace, RangeRemoval};
 use crate::redis::error::CommandError;
 use crate::redis::memory::MemoryShare;
@@ -145,7 +145,7 @@ impl Pipeline for SubmittedWrites {
         if data::removes_whole_keys(command) {
             keyspace.allow_removal_in_steps();
         }
-        let started = command.has(RUNS_SCRIPT).then(Instant::now);
+        let started = command.has(SLOW).then(Instant::now);
         // The error of a command is its answer.
         let _answered = answers.decide(&mut keyspace, commands, step);
         if let Some(started) = started {

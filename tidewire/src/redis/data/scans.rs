@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::keys::type_name;
 use super::{Keyspace, Replied};
-use crate::redis::commands::flags::READONLY;
+use crate::redis::commands::flags::{READONLY, SLOW};
 use crate::redis::commands::glob::Pattern;
 use crate::redis::commands::{BlockedReply, Command, Handler};
 use crate::redis::error::{CommandError, excerpt};
@@ -24,16 +24,14 @@ const SMALL_COLLECTION: usize = 128;
 const CURSOR_BITS: u32 = 33;
 const TAG_BITS: u32 = 20;
 
+const FLAGS: u16 = READONLY | SLOW;
+
 pub(super) const COMMANDS: &[Command] = &[
-    Command::new("keys", 2, READONLY, Handler::Waiting(keys_in_steps, keys_at_once)),
-    Command::new("scan", -2, READONLY, Handler::Data(scan)),
-    Command::data("hscan", -3, READONLY, |keys, args, reply| {
-        scan_elements(keys, args, reply, ValueType::Map)
-    }),
-    Command::data("sscan", -3, READONLY, |keys, args, reply| {
-        scan_elements(keys, args, reply, ValueType::Set)
-    }),
-    Command::data("zscan", -3, READONLY, |keys, args, reply| {
+    Command::new("keys", 2, FLAGS, Handler::Waiting(keys_in_steps, keys_at_once)),
+    Command::new("scan", -2, FLAGS, Handler::Data(scan)),
+    Command::data("hscan", -3, FLAGS, |keys, args, reply| scan_elements(keys, args, reply, ValueType::Map)),
+    Command::data("sscan", -3, FLAGS, |keys, args, reply| scan_elements(keys, args, reply, ValueType::Set)),
+    Command::data("zscan", -3, FLAGS, |keys, args, reply| {
         scan_elements(keys, args, reply, ValueType::SortedSet)
     }),
 ];

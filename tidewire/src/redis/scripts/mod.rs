@@ -26,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::cache::{HASH_BYTES, Script, ScriptCache};
 use self::interpreter::{Interpreter, Invocation};
-use super::commands::flags::{NOSCRIPT, READONLY, RUNS_SCRIPT, WRITE};
+use super::commands::flags::{NOSCRIPT, READONLY, SLOW, WRITE};
 use super::commands::{self, Access, BlockedReply, Command, CommandBatch, Handler};
 use super::data::Keyspace;
 use super::error::CommandError;
@@ -40,7 +40,7 @@ const MAX_IDLE_INTERPRETERS: usize = 8;
 const NO_SCRIPT: CommandError = CommandError::fixed("NOSCRIPT No matching script. Please use EVAL.");
 /// A token that may only read can run any script, because each command in it is checked.
 const READER: Access = Access::Tree(Role::Read);
-const EVAL_FLAGS: u16 = NOSCRIPT | RUNS_SCRIPT;
+const EVAL_FLAGS: u16 = NOSCRIPT | SLOW;
 
 pub(crate) const COMMANDS: &[Command] = &[
     Command::new("eval", -3, WRITE | EVAL_FLAGS, Handler::Data(eval)).with_access(READER),

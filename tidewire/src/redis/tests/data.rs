@@ -68,6 +68,24 @@ async fn a_transaction_has_one_version_and_a_pipeline_has_one_for_each_write() {
 }
 
 #[tokio::test]
+async fn a_transaction_that_searches_the_keys_for_too_long_is_discarded() {
+    const SEARCHES: usize = 20_000;
+    let site = Embedded::start(|_| {}).await;
+    let mut client = site.connect().await;
+    for part in 0..10 {
+        let pairs: String = (0..1_000).map(|number| format!(" {part}:{number} v")).collect();
+        exchange(&mut client, &format!("MSET{pairs}|"), "+OK|").await;
+    }
+    let request = format!("MULTI|SET k v|{}EXEC|EXISTS k|", "KEYS none*|".repeat(SEARCHES));
+    let discarded = "-EXECABORT Transaction discarded because of: its scripts, KEYS and scans ran for more than a \
+                     second; split the transaction|";
+    exchange(&mut client, &request, &format!("+OK|{}", "+QUEUED|".repeat(SEARCHES + 1))).await;
+    exchange(&mut client, "", &format!("{discarded}:0|")).await;
+    exchange(&mut client, "MULTI|KEYS none*|KEYS 0:0|EXEC|", "+OK|+QUEUED|+QUEUED|*2|*0|*1|$3|0:0|").await;
+    site.stop().await;
+}
+
+#[tokio::test]
 async fn a_command_that_fails_halfway_writes_nothing() {
     let site = Embedded::start(|_| {}).await;
     let (mut client, long) = (site.connect().await, "m".repeat(4096));
