@@ -315,3 +315,22 @@ fn reload_tokens(config: &ClusterConfig, servers: &[Arc<AcceptedTokens>]) -> Vec
     tracing::info!(secrets, "access tokens read again");
     problems
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ByteSize;
+
+    #[test]
+    fn only_a_redis_port_extends_the_memory_allowance_to_plain_trees() {
+        for max_memory_bytes in [None, Some(ByteSize::new(1 << 30))] {
+            for redis in [None, Some(([127, 0, 0, 1], 0).into())] {
+                let mut config = ClusterConfig::new("a", "data");
+                (config.limits.max_memory_bytes, config.listen.redis) = (max_memory_bytes, redis);
+                let memory = server_limits(&config).memory;
+                assert!(memory.most() > 0);
+                assert_eq!(memory.covers_plain_trees(), redis.is_some(), "{max_memory_bytes:?}, {redis:?}");
+            }
+        }
+    }
+}
