@@ -155,13 +155,13 @@ impl Run {
             letters.len(),
             letters[0].reason
         ));
-        assert!(self.round.fate != Fate::Present, "there are dead letters although no site was sealed");
         self.round.has_dropped = true;
         for letter in letters {
-            assert_eq!(
-                letter.origin,
-                self.id(self.round.victim).tag(),
-                "a survivor's write: {}",
+            let is_of_victim =
+                self.round.fate != Fate::Present && letter.origin == self.id(self.round.victim).tag();
+            assert!(
+                is_of_victim || self.round.restored_letters.contains(&letter.origin),
+                "a dead letter of a site that was not sealed: {}",
                 letter.reason
             );
             // A restart can bring tombstones back. The record is then no longer stale, and no seed would remove it.

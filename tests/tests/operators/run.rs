@@ -55,6 +55,9 @@ pub(super) struct Round {
     pub(super) has_rivals: bool,
     /// The site that was restored from a backup.
     pub(super) restored: Option<usize>,
+    /// The origins of the dead letters that came back with the backup. A seed from that site does not cover their later
+    /// writes, so those can become dead letters on other sites too.
+    pub(super) restored_letters: BTreeSet<OriginTag>,
     /// Whether the operator has dropped dead letters.
     pub(super) has_dropped: bool,
     /// The keys of those dead letters.

@@ -219,6 +219,8 @@ impl Run {
         self.release_promises_of(at);
         self.done(Step::Restore, &format!("of {}", self.id(at)));
         self.start(at).await;
+        self.round.restored_letters =
+            self.world.tree(at).dead_letters().iter().map(|letter| letter.origin).collect();
         self.repeat_readmissions(at).await;
         Some(())
     }
