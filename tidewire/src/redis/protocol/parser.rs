@@ -194,8 +194,26 @@ impl RequestParser {
         Ok(length)
     }
 
-    /// Parses a line such as `*3` or `$5`, and returns its number.
+    /// Parses a line such as `*3` or `$5`, and returns its number. Most numbers have one or two digits.
+    #[inline]
     fn parse_header(
+        &mut self,
+        input: &[u8],
+        too_long: &str,
+        invalid: CommandError,
+    ) -> Result<Option<i64>, CommandError> {
+        let (number, line_bytes) = match input[self.progress.position..] {
+            [_, ones @ b'0'..=b'9', b'\r', b'\n', ..] => (ones - b'0', 4),
+            [_, tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
+                ((tens - b'0') * 10 + (ones - b'0'), 5)
+            }
+            _ => return self.parse_any_header(input, too_long, invalid),
+        };
+        self.progress.position += line_bytes;
+        Ok(Some(number.into()))
+    }
+
+    fn parse_any_header(
         &mut self,
         input: &[u8],
         too_long: &str,
