@@ -6,7 +6,7 @@ use crate::redis::error::CommandError;
 use crate::redis::protocol::{Args, parse_integer};
 
 /// Parses a whole text as C's `strtod` does, except that NaN is refused. A number that is too large becomes infinite.
-pub(super) fn parse_c_float(text: &[u8]) -> Option<f64> {
+pub(crate) fn parse_c_float(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let number = match unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X")) {

@@ -25,6 +25,8 @@ use std::sync::Arc;
 
 use tidewire_core::tree::{Transaction, Tree};
 
+#[cfg(feature = "lua")]
+pub(crate) use self::arguments::parse_c_float;
 pub(crate) use self::large_ranges::RangeRemoval;
 pub(crate) use self::pop_queues::{Handover, PopQueues};
 pub(crate) use self::scans::CursorTag;

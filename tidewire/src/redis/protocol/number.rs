@@ -44,7 +44,7 @@ pub(crate) fn push_integer(out: &mut Vec<u8>, number: i64) {
 /// Formats a double like `%.17g`, so 1.1 becomes `1.1000000000000001` and 1e17 becomes `1e+17`.
 pub(crate) fn format_double(number: f64) -> String {
     if number.is_nan() {
-        return "nan".to_owned();
+        return if number.is_sign_negative() { "-nan" } else { "nan" }.to_owned();
     }
     // Rust prints infinities and whole numbers of this size in the same way.
     if number.is_infinite() || (number.fract() == 0.0 && number.abs() < 1e15) {

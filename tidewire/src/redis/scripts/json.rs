@@ -6,6 +6,7 @@ use mlua::{Table, Value};
 
 use super::budget::MAX_DEPTH;
 use super::native::{NativeCall, NativeFn, Returned, as_number, one, type_name};
+use crate::redis::data::parse_c_float;
 
 pub(super) const FUNCTIONS: &[(&str, NativeFn)] = &[("encode", encode), ("decode", decode)];
 
@@ -138,6 +139,9 @@ fn decode(call: &NativeCall<'_>) -> Returned {
     }
     let text = call.string(1)?.as_bytes();
     call.state.budget.charge_bytes(text.len())?;
+    if matches!(text[..], [0, _, ..] | [_, 0, ..]) {
+        return Err(call.error("JSON parser does not support UTF-16 or UTF-32"));
+    }
     let mut decoder = Decoder { call, text: &text, at: 0, token_start: 0 };
     let first = decoder.token()?;
     let value = decoder.value(first, 0)?;
@@ -245,18 +249,11 @@ impl Decoder<'_> {
             _ if rest.starts_with(b"true") => (4, Token::Scalar(Value::Boolean(true))),
             _ if rest.starts_with(b"false") => (5, Token::Scalar(Value::Boolean(false))),
             _ if rest.starts_with(b"null") => (4, Token::Scalar(Value::NULL)),
-            [first, ..] => {
-                let length = rest
-                    .iter()
-                    .take_while(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(byte))
-                    .count();
-                let token = match (parse_number(&rest[..length]), first) {
-                    (Some(number), _) => Token::Scalar(Value::Number(number)),
-                    (None, b'-' | b'0'..=b'9') => Token::Invalid("invalid number"),
-                    (None, _) => Token::Invalid("invalid token"),
-                };
-                (length, token)
-            }
+            [first, ..] => match (leading_number(rest), first) {
+                (None, b'+' | b'-' | b'0'..=b'9') => (0, Token::Invalid("invalid number")),
+                (None, _) | (_, b'.') => (0, Token::Invalid("invalid token")),
+                (Some((length, number)), _) => (length, Token::Scalar(Value::Number(number))),
+            },
         };
         self.at += length;
         Ok(token)
@@ -294,13 +291,34 @@ impl Decoder<'_> {
     }
 }
 
+/// Returns the length and the value of the longest number at the start of a text, such as `2024` in `2024-01-01`.
+///
 /// Like `cjson`, this accepts more than JSON does: a plus sign, leading zeros, hexadecimal, `inf` and `nan`.
-fn parse_number(text: &[u8]) -> Option<f64> {
-    let text = std::str::from_utf8(text).ok().filter(|text| !text.starts_with('.'))?;
-    match text.strip_prefix("0x") {
-        Some(digits) => u64::from_str_radix(digits, 16).ok().map(|number| number as f64),
-        None => text.parse().ok(),
+fn leading_number(text: &[u8]) -> Option<(usize, f64)> {
+    let has = |at: usize, word: &str| {
+        text.get(at..at + word.len()).is_some_and(|found| found.eq_ignore_ascii_case(word.as_bytes()))
+    };
+    let after_sign = |at: usize| at + usize::from(has(at, "+") || has(at, "-"));
+    let after_digits = |at: usize, radix: u32| {
+        at + text[at..].iter().take_while(|byte| char::from(**byte).is_digit(radix)).count()
+    };
+    let start = after_sign(0);
+    if let Some(word) = ["infinity", "inf", "nan"].into_iter().find(|word| has(start, word)) {
+        let end = start + word.len();
+        return Some((end, std::str::from_utf8(&text[..end]).ok()?.parse().ok()?));
     }
+    let is_hexadecimal = has(start, "0x") && text.get(start + 2).is_some_and(u8::is_ascii_hexdigit);
+    let (start, radix, exponent_marker) =
+        if is_hexadecimal { (start + 2, 16, "p") } else { (start, 10, "e") };
+    let mut end = after_digits(start, radix);
+    if has(end, ".") {
+        end = after_digits(end + 1, radix);
+    }
+    let exponent = after_sign(end + 1);
+    if has(end, exponent_marker) && text.get(exponent).is_some_and(u8::is_ascii_digit) {
+        end = after_digits(exponent, 10);
+    }
+    Some((end, parse_c_float(&text[..end])?))
 }
 
 /// Decodes the `\uXXXX` at the start of a text, or two of them if they are a surrogate pair.

@@ -8,6 +8,7 @@ use super::cache::sha1_hex;
 use super::native::{
     NativeCall, NativeFn, Returned, as_number, current_line, error_table, error_value, one, raise, tagged,
 };
+use super::replies::error_text;
 use crate::redis::error::CommandError;
 
 const MAX_LOG_BYTES: usize = 1024;
@@ -38,10 +39,7 @@ fn error_reply(call: &NativeCall<'_>) -> Returned {
         return one(error_table(call.lua, &WRONG_ARGUMENTS)?);
     };
     let text = text.as_bytes();
-    let mut text = text.strip_prefix(b"-").unwrap_or(&text);
-    while let [rest @ .., b'\r' | b'\n'] = text {
-        text = rest;
-    }
+    let text = error_text(text.strip_prefix(b"-").unwrap_or(&text));
     // The first of several words is the error's code.
     let code = if text.contains(&b' ') { "" } else { "ERR " };
     one(error_table(call.lua, &CommandError::from_text([code.as_bytes(), text].concat()))?)

@@ -6,7 +6,7 @@ use mlua::{Lua, Table, Value};
 
 use super::budget::{Budget, MAX_DEPTH};
 use super::native::{RunState, as_number, tagged};
-use crate::redis::error::CommandError;
+use crate::redis::error::{CommandError, excerpt};
 use crate::redis::protocol::{Protocol, ReplyWriter, parse_integer};
 
 /// Reads a reply that a [`ReplyWriter`] has encoded.
@@ -63,6 +63,15 @@ impl<'a> ReplyReader<'a> {
 
 fn malformed() -> mlua::Error {
     mlua::Error::runtime("the command's reply cannot be converted to a Lua value")
+}
+
+/// Returns the part of a script's error that Redis keeps: nothing after a zero byte, and no line breaks at the end.
+pub(super) fn error_text(text: &[u8]) -> &[u8] {
+    let mut text = excerpt(text, usize::MAX);
+    while let [rest @ .., b'\r' | b'\n'] = text {
+        text = rest;
+    }
+    text
 }
 
 /// Writes the result of a script. It ignores metatables, so no code of the script runs.
@@ -140,9 +149,9 @@ impl ResultWriter<'_> {
     fn write_tagged_scalar(&mut self, table: &Table) -> mlua::Result<bool> {
         let is_resp3 = self.reply.protocol == Protocol::Resp3;
         if let Value::String(text) = table.raw_get("err")? {
-            self.reply.error(&CommandError::from_text(text.as_bytes().to_vec()));
+            self.reply.error(&CommandError::from_text(error_text(&text.as_bytes())));
         } else if let Value::String(text) = table.raw_get("ok")? {
-            self.reply.status(text.as_bytes());
+            self.reply.status(excerpt(&text.as_bytes(), usize::MAX));
         } else if let Some(number) = as_number(&table.raw_get::<Value>("double")?) {
             self.reply.double(number);
         } else if let Value::String(digits) = table.raw_get("big_number")? {
