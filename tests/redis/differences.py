@@ -72,10 +72,26 @@ def large_removal(server):
 
 
 def watch(server):
+    def is_noticed(*command):
+        server("WATCH", "set")
+        server(*command)
+        return server.pipeline([["MULTI"], ["PING"], ["EXEC"]])[-1].value is None
+
     fill_set(server, 513)
-    server("WATCH", "set")
-    server("SADD", "set", 1)
-    return server.pipeline([["MULTI"], ["PING"], ["EXEC"]])[-1].value is None
+    undone = "redis.call('SADD', KEYS[1], 'new') redis.call('SREM', KEYS[1], 'new')"
+    return is_noticed("SADD", "set", 1) and not is_noticed("EVAL", undone, 1, "set")
+
+
+def hello_in_transaction(server):
+    replies = server.pipeline([["MULTI"], ["HELLO", 3], ["GET", "missing"], ["EXEC"]])
+    return replies[-1].value[1].kind == "$" and server.call("GET", "missing").kind == "_"
+
+
+def malformed_input(server):
+    if not server.call("SET", "k", "v", b"NX\x00").is_error:
+        return False
+    server.send(b"*1\r\n$4\r\nPING..")
+    return server.read().is_error
 
 
 def explains_empty_key(command, expected, actual):
@@ -168,6 +184,8 @@ DIFFERENCES = {
     "long-key": Difference(lambda server: server.call("SET", "k" * 4096, "v") == OK and refuses(["SET", "k" * 4097, "v"])(server)),
     "long-element": Difference(lambda server: server("SADD", "s", "m" * 4000) == 1 and refuses(
         ["SADD", "s", "m" * 4096], ["HSET", "h", "f" * 4096, "v"], ["ZADD", "z", 1, "m" * 4096])(server)),
+    "long-client-name": Difference(lambda server: server.call("CLIENT", "SETNAME", "n" * 1024) == OK
+                                   and refuses(["CLIENT", "SETNAME", "n" * 1025])(server)),
     "large-value": Difference(refuses_large("SET", "k", b"x" * (2**20 + 1))),
     "large-transaction": Difference(large_transaction),
     "large-reply": Difference(large_reply),
@@ -175,14 +193,19 @@ DIFFERENCES = {
     "large-removal": Difference(large_removal),
     "flush": Difference(None),
     "select-in-transaction": Difference(lambda server: transaction_fails(server, ["SELECT", 1])),
+    "hello-in-transaction": Difference(hello_in_transaction),
     "watch": Difference(watch),
     "blocking": Difference(None),
     "script-keys": Difference(refuses(["EVAL", "return redis.call('GET', 'undeclared')", 0])),
+    "script-commands": Difference(refuses(*(["EVAL", "return redis.call(unpack(ARGV))", 0, *command] for command in (
+        ["SELECT", 0], ["INFO"], ["COMMAND", "COUNT"], ["FLUSHDB"])))),
+    "script-errors": Difference(lambda server: b"bad argument" not in server.call("EVAL", "table.insert({}, 'a', 1)", 0).value),
     "script-limits": Difference(script_limits),
     "script-libraries": Difference(refuses(*(["EVAL", f"return {call}", 0] for call in (
         "cmsgpack.pack(1)", "struct.pack('b', 1)", "loadstring('return 1')()")))),
     "script-cache": Difference(script_cache),
     "script-time": Difference(script_time),
+    "malformed-input": Difference(malformed_input),
 }
 
 

@@ -19,10 +19,11 @@ const REASONS: &[(&str, &str)] = &[
     ),
     ("linsert lset", "list items can be added only at the ends, so that sites can merge them"),
     (
-        "sunion sunionstore sinter sinterstore sintercard sdiff sdiffstore smove zunion zunionstore zinter \
+        "sunion sunionstore sinter sinterstore sintercard sdiff sdiffstore zunion zunionstore zinter \
          zinterstore zintercard zdiff zdiffstore zrangestore",
         "read the sets and combine them in the client",
     ),
+    ("smove", "use SREM and SADD in a transaction or script"),
     (
         "hexpire hpexpire hexpireat hpexpireat hexpiretime hpexpiretime httl hpttl hpersist hgetex hsetex",
         "only whole keys can expire",
