@@ -14,7 +14,7 @@ use super::replay::{Replay, Replayed, replayed_at};
 use super::snapshot::{SnapshotFile, Snapshots, load};
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
-use crate::dead_letters::TreeLetters;
+use crate::dead_letters::{Fate, TreeLetters};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
@@ -281,8 +281,15 @@ impl TreeRecovery {
             let said = format!("{location}: cannot replay the log; see the log lines above for the cause");
             Error::new(ErrorKind::Corrupt, said)
         })?;
-        for letter in std::mem::take(&mut replayed.letters) {
-            replayed.state.apply_letter(&letter);
+        let mut last = Vec::from(std::mem::take(&mut replayed.letters));
+        for letter in &last {
+            replayed.state.apply_letter(letter);
+        }
+        // A backup can contain a replay that came after the end of its log. The next snapshot will contain it.
+        let end = replayed.state.next_lsn();
+        last.retain(|letter| replayed_at(letter) > end);
+        if let Some(letters) = self.letters.as_ref().filter(|_| !last.is_empty()) {
+            letters.settle_all(&last, Fate::Replayed(end)).await?;
         }
         Ok((opened, replayed.state, replayed.observed))
     }

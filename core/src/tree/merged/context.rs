@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use parking_lot::Mutex;
+
 use super::key_watch::KeyWatchers;
 use crate::contract::TreeIdentity;
 use crate::id::{Hlc, OriginTag};
@@ -22,6 +24,8 @@ pub(in crate::tree) struct MergeContext {
     pub(super) draws: AtomicU64,
     pub(in crate::tree) watchers: KeyWatchers,
     pub(in crate::tree) instances: InstanceFloors,
+    /// The time at which the tree was opened, or a site was last sealed.
+    pub(in crate::tree) last_seal: Mutex<Hlc>,
 }
 
 impl MergeContext {
@@ -41,6 +45,7 @@ impl MergeContext {
             draws: AtomicU64::new(0),
             watchers: KeyWatchers::default(),
             instances: InstanceFloors::new(opened),
+            last_seal: Mutex::new(opened),
         }
     }
 }

@@ -15,8 +15,8 @@ pub(super) fn pairs<'a>(
     })
 }
 
-/// Returns the versions of the live contributions in `incoming` whose fate `stored` does not tell. Each of them is either
-/// new, or was removed and reaped. A removal of an earlier value tells nothing, because it may have arrived after a later
+/// Returns the versions of the live contributions in `incoming` that `stored` cannot account for. Each of them is either
+/// new, or was removed and reaped. A removal of an earlier value proves nothing, because it may have arrived after a later
 /// removal was reaped.
 pub(super) fn unknown_versions<'a>(stored: &'a [u8], incoming: &'a [u8]) -> impl Iterator<Item = Version> {
     let unknown = pairs(stored, incoming).filter_map(|(stored, incoming)| {

@@ -7,10 +7,12 @@
 //! The removal point is therefore written again, until the total's own site has confirmed it with a write of its own.
 //! [`RepeatRule`] says who does that. Every reaping pass applies the rule, and a late record does so at once.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use crate::error::Error;
-use crate::id::Version;
+use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::record::ReadyGroup;
 use crate::record::merged::{Contribution, FORMAT_VERSION, Removal, contributions, is_merged_key};
 use crate::tree::handle::Tree;
@@ -57,6 +59,20 @@ fn removal_points(current: &[u8], rule: &RepeatRule, now: Version) -> Option<Vec
 }
 
 impl Tree {
+    /// Returns the rule for a reaping pass.
+    pub(in crate::tree) fn repeat_rule(&self, members: &BTreeSet<OriginTag>) -> RepeatRule {
+        let receivers = self.0.streams.receivers();
+        // Every member has been running up to `reaped`, and confirms a removal in its next pass.
+        let two_passes = u64::try_from(2 * self.0.limits.gc_floor.as_millis()).unwrap_or(u64::MAX);
+        let reaped = self.0.applied.read().progress().reaped;
+        RepeatRule {
+            own: self.0.identity.origin(),
+            confirming: receivers.iter().map(ClusterId::tag).filter(|site| members.contains(site)).collect(),
+            last_seal: *self.0.merging.last_seal.lock(),
+            overdue: Hlc::from_millis(reaped.millis().saturating_sub(two_passes)),
+        }
+    }
+
     /// Finds the late removals of this site's totals in groups from a peer.
     pub(super) fn late_removals(&self, groups: &[ReadyGroup]) -> Option<LateRemovals> {
         // A restored site must not write before it has its own later writes.

@@ -30,6 +30,7 @@ impl Tree {
         let sealed = members.sealed.clone();
         let before = self.0.members.lock().replace(members).unwrap_or_default();
         if !sealed.is_subset(&before.sealed) {
+            *self.0.merging.last_seal.lock() = self.0.clock.last().next();
             // Reads may be waiting for the newly sealed site.
             self.0.applied.moved.modify(|(_, count)| *count += 1);
         }

@@ -8,7 +8,8 @@ use crate::record::merged::Contribution;
 /// Returns whether a contribution is a live total whose own site has not yet written its removal point. Some sites may
 /// have the total without that point.
 pub(super) fn has_unconfirmed_removal(total: &Contribution<'_>) -> bool {
-    total.removal.is_some_and(|removal| removal.by.origin != total.site)
+    // A removal that a seed has inferred carries the version of the value itself.
+    total.removal.is_some_and(|removal| removal.by.origin != total.site || removal.by.hlc <= removal.up_to)
         && total.instance.is_some()
         && total.is_live()
 }
@@ -17,8 +18,10 @@ pub(super) fn has_unconfirmed_removal(total: &Contribution<'_>) -> bool {
 #[derive(Clone, Debug, Default)]
 pub(in crate::tree) struct RepeatRule {
     pub(in crate::tree) own: OriginTag,
-    /// The sites that may still write.
-    pub(in crate::tree) members: BTreeSet<OriginTag>,
+    /// The members that receive this site's writes, and so can confirm a repetition.
+    pub(in crate::tree) confirming: BTreeSet<OriginTag>,
+    /// The time at which the tree was opened, or a site was last sealed.
+    pub(in crate::tree) last_seal: Hlc,
     /// The sites have had time to confirm the removals up to this HLC.
     pub(in crate::tree) overdue: Hlc,
 }
@@ -31,12 +34,13 @@ impl RepeatRule {
 
     /// Returns whether this site has to repeat the removal point of a contribution, now or later.
     ///
-    /// A sealed site confirms nothing. It is then enough that the removal is newer than the total, because a site that
-    /// has reaped the removal treats the total as stale.
+    /// If no confirmation can come, the removal only has to be newer than the total and than the last seal. A site that
+    /// reaps it before it gets the total then treats the total as stale.
     pub(super) fn is_open(&self, total: &Contribution<'_>) -> bool {
-        let may_be_confirmed = total.site == self.own || self.members.contains(&total.site);
+        let may_be_confirmed = total.site == self.own || self.confirming.contains(&total.site);
         has_unconfirmed_removal(total)
-            && (may_be_confirmed || total.removal.is_some_and(|removal| removal.by.hlc < total.hlc))
+            && (may_be_confirmed
+                || total.removal.is_some_and(|removal| removal.by.hlc < total.hlc.max(self.last_seal)))
     }
 
     /// Returns whether this site has to repeat it now. The total's own site does so at once, which confirms it. The

@@ -6,10 +6,10 @@ use bytes::Bytes;
 
 use super::pass::{ReapTerms, SLICES_PER_STEP};
 use crate::error::Error;
-use crate::id::{ClusterId, Hlc, OriginTag, SeedNumber};
+use crate::id::{ClusterId, OriginTag, SeedNumber};
 use crate::tree::merged::{CleanupRules, Outdated};
 use crate::tree::replication::late_removals::LateRemovals;
-use crate::tree::store::{ContributionScan, RepeatRule};
+use crate::tree::store::ContributionScan;
 use crate::tree::{Pipeline, Transaction, Tree};
 
 /// The most keys that are cleaned up in one round, during which other writers wait.
@@ -93,12 +93,9 @@ impl Tree {
         members: BTreeSet<OriginTag>,
         filled: Option<SeedNumber>,
     ) -> Result<ContributionScan, Error> {
-        // Every member has been running up to `reaped`, and confirms a removal in its next pass.
-        let two_passes = u64::try_from(2 * self.0.limits.gc_floor.as_millis()).unwrap_or(u64::MAX);
-        let reaped = self.0.applied.read().progress().reaped;
-        let overdue = Hlc::from_millis(reaped.millis().saturating_sub(two_passes));
         let mut scan = ContributionScan {
-            rule: RepeatRule { own: self.0.identity.origin(), members, overdue },
+            rule: self.repeat_rule(&members),
+            members,
             dropped: self.dropped_contributions(),
             ..ContributionScan::default()
         };

@@ -100,7 +100,9 @@ async fn replays_in_any_order_survive_a_crash() {
 
 #[tokio::test(start_paused = true)]
 async fn a_site_repeats_a_removal_that_a_seed_has_kept_from_the_site_of_the_total() {
-    for increments_first in [false, true] {
+    for (increments_first, is_seeded, stays) in
+        [(false, false, true), (true, false, true), (false, true, true), (true, false, false)]
+    {
         let [a, b, c] = three_nodes().await;
         b.increment("k", 5).await;
         exchange(&[&a, &b, &c]).await;
@@ -108,7 +110,11 @@ async fn a_site_repeats_a_removal_that_a_seed_has_kept_from_the_site_of_the_tota
             b.increment("k", 2).await;
         }
         move_on_without(&a, &[&b, &c], true).await;
-        a.send_to(&c).await;
+        if is_seeded {
+            seed(&c.tree, &a.tree).await.expect("seeded");
+        } else {
+            a.send_to(&c).await;
+        }
         if !increments_first {
             b.tree.0.clock.observe(a.tree.local_closed().await);
             b.increment("k", 2).await;
@@ -118,10 +124,15 @@ async fn a_site_repeats_a_removal_that_a_seed_has_kept_from_the_site_of_the_tota
         seed(&a.tree, &b.tree).await.expect("seeded");
         exchange(&[&a, &b, &c]).await;
         assert_eq!([&a, &b, &c].map(|node| node.text("k")), ["7", "7", "2"]);
-        settle(&[&a, &b, &c]).await;
-        assert_eq!([&a, &b, &c].map(|node| node.text("k")), ["2"; 3]);
-        assert_same(&[&a, &b, &c]);
-        assert_nothing_is_repeated(&[&a, &b, &c]).await;
+        c.tree.declare_receivers([&a, &b].map(|node| node.tree.identity().cluster.clone()).into());
+        let members: &[&Node] = if stays { &[&a, &b, &c] } else { &[&a, &c] };
+        if !stays {
+            members.iter().for_each(|survivor| seal(survivor, &[&b]));
+        }
+        settle(members).await;
+        assert!(members.iter().all(|node| node.text("k") == "2"), "{increments_first} {is_seeded} {stays}");
+        assert_same(members);
+        assert_nothing_is_repeated(members).await;
     }
 }
 
@@ -154,6 +165,23 @@ async fn a_total_that_is_continued_after_its_site_saw_the_removal_needs_no_repet
     b.increment("k", 2).await;
     assert_nothing_is_repeated(&[&a, &b, &c]).await;
     assert_eq!([&a, &b, &c].map(|node| node.text("k")), ["2"; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removal_is_repeated_only_once_for_a_site_that_receives_nothing() {
+    let [hub, edge, c] = three_nodes().await;
+    seal(&hub, &[&c]);
+    edge.increment("k", 5).await;
+    edge.send_to(&hub).await;
+    hub.tree.delete("k").await.expect("deleted");
+    edge.tree.0.clock.observe(hub.tree.local_closed().await);
+    edge.increment("k", 2).await;
+    for _ in 0..12 {
+        tokio::time::sleep(hub.tree.0.limits.gc_floor).await;
+        edge.send_to(&hub).await;
+        hub.reap().await;
+    }
+    assert_eq!((hub.text("k"), hub.groups_for(&edge).await.len()), ("2".into(), 2));
 }
 
 async fn assert_nothing_is_repeated(nodes: &[&Node]) {

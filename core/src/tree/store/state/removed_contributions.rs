@@ -22,6 +22,8 @@ const REPEATS_PER_PASS: usize = 16_384;
 /// The input and the findings of a scan for removed contributions.
 #[derive(Debug, Default)]
 pub(in crate::tree) struct ContributionScan {
+    /// The sites that may still write.
+    pub(in crate::tree) members: BTreeSet<OriginTag>,
     pub(in crate::tree) rule: RepeatRule,
     /// The writes to each hidden key that are listed as dropped.
     pub(in crate::tree) dropped: BTreeMap<Bytes, Vec<Version>>,
@@ -128,12 +130,12 @@ impl State {
         }
         let (site, by) = (contribution.site, removal.by);
         let is_old = contribution.latest_version().hlc <= self.progress.reaped;
-        if contribution.instance.is_none() || by.origin == site || !scan.rule.members.contains(&site) {
+        if contribution.instance.is_none() || by.origin == site || !scan.members.contains(&site) {
             return is_old;
         }
         let has_seen = self.dependencies.get(&site).is_some_and(|seen| seen.get(by.origin) >= by.hlc);
         if site == self.origin {
-            let is_confirmed = has_seen || scan.rule.members.len() == 1;
+            let is_confirmed = has_seen || scan.members.len() == 1;
             if !is_confirmed {
                 scan.unconfirmed.get_or_insert_with(|| Bytes::copy_from_slice(key));
             }
