@@ -181,9 +181,9 @@ impl Executor {
         batch.answers.reset(self.reply.protocol);
         let tree = client.tree.clone();
         let finished = tree.run(SubmittedWrites::new(client, batch, &self.reply)).await;
-        let SubmittedWrites { client, mut batch, mut unfinished, count, script_time } = finished.pipeline;
+        let SubmittedWrites { client, mut batch, mut unfinished, count, slow_time } = finished.pipeline;
         self.session.return_client(client);
-        if !script_time.is_zero() {
+        if !slow_time.is_zero() {
             // Scripts that write nothing never wait for the disk, and would keep this thread from other connections.
             tokio::task::yield_now().await;
         }

@@ -17,8 +17,8 @@ use crate::redis::protocol::{MAX_REPLY_BYTES, Protocol, ReplyWriter};
 pub(super) const SMALL_REPLY_BYTES: usize = 256;
 /// A write with a large reply is refused if the connection would have more than this to send.
 const MAX_UNSENT_BYTES: usize = 2 * MAX_REPLY_BYTES;
-/// Once the scripts of a batch have run for this long, the rest of the batch queues again behind the other writers.
-const SCRIPT_SLICE: Duration = Duration::from_millis(10);
+/// Once the slow commands of a batch have run for this long, the rest of the batch queues again behind the other writers.
+const SLOW_SLICE: Duration = Duration::from_millis(10);
 /// The most answers that an empty list keeps room for.
 const KEPT_ANSWERS: usize = 64;
 
@@ -108,14 +108,14 @@ pub(super) struct SubmittedWrites {
     pub(super) count: usize,
     /// A command that needs several writes, with its index. It is the last one that runs.
     pub(super) unfinished: Option<(usize, RangeRemoval)>,
-    pub(super) script_time: Duration,
+    pub(super) slow_time: Duration,
 }
 
 impl SubmittedWrites {
     /// Prepares a batch whose replies will follow those in `reply`.
     pub(super) fn new(client: Client, mut batch: Box<WriteBatch>, reply: &ReplyWriter) -> Self {
         batch.answers.earlier_bytes = reply.as_bytes().len();
-        Self { client, count: batch.commands.len(), batch, unfinished: None, script_time: Duration::ZERO }
+        Self { client, count: batch.commands.len(), batch, unfinished: None, slow_time: Duration::ZERO }
     }
 }
 
@@ -149,8 +149,8 @@ impl Pipeline for SubmittedWrites {
         // The error of a command is its answer.
         let _answered = answers.decide(&mut keyspace, commands, step);
         if let Some(started) = started {
-            self.script_time += started.elapsed();
-            if self.script_time >= SCRIPT_SLICE {
+            self.slow_time += started.elapsed();
+            if self.slow_time >= SLOW_SLICE {
                 self.count = step + 1;
             }
         }
