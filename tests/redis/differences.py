@@ -151,6 +151,37 @@ def rounding(server):
     return Decimal(server("INCRBYFLOAT", "k", "0.5").decode()) != Decimal(2**53 + 1) + Decimal("0.5")
 
 
+def counter_range(server):
+    server("SET", "k", 2**63)
+    server("INCRBYFLOAT", "k", "0.5")
+    return not server.call("DECR", "k").is_error
+
+
+def explains_counter_range(command, expected, actual):
+    """The increment succeeded on a value outside the range, which follows from its amount and its result."""
+    sign = {b"INCR": 1, b"INCRBY": 1, b"HINCRBY": 1, b"DECR": -1, b"DECRBY": -1}.get(command[0].upper())
+    if not sign or not expected.is_error or b"not an integer" not in expected.value or actual.kind != ":":
+        return False
+    amount = int(command[-1]) if command[0].upper().endswith(b"BY") else 1
+    return not -2**63 <= actual.plain() - sign * amount < 2**63
+
+
+def negative_zero(server):
+    server("ZADD", "z", 1, "m" * 100, "-0", "zero")
+    return server("ZSCORE", "z", "zero") == b"0"
+
+
+def explains_negative_zero(command, expected, actual):
+    def same(left, right):
+        if left.kind != right.kind:
+            return False
+        if left.is_aggregate and right.is_aggregate:
+            return len(left.value) == len(right.value) and all(map(same, left.value, right.value))
+        return left == right or (left.value, right.value) == (b"-0", b"0")
+
+    return command[0].upper().startswith((b"Z", b"BZ")) and same(expected, actual)
+
+
 def script_limits(server):
     bodies = ["for i = 1, 3000000 do end", "local text = string.rep('x', 20000000)"]
     replies = [server.call("EVAL", f"redis.call('SET', KEYS[1], 1) {body}", 1, "k") for body in bodies]
@@ -180,6 +211,8 @@ DIFFERENCES = {
     # Redis specifies no order either, so pair.py never compares it.
     "order": Difference(None),
     "rounding": Difference(rounding, explains_rounding, changes_data=True),
+    "counter-range": Difference(counter_range, explains_counter_range, changes_data=True),
+    "negative-zero": Difference(negative_zero, explains_negative_zero),
     "empty-key": Difference(refuses(["SET", "", "v"], ["SADD", "", "m"]), explains_empty_key),
     "long-key": Difference(lambda server: server.call("SET", "k" * 4096, "v") == OK and refuses(["SET", "k" * 4097, "v"])(server)),
     "long-element": Difference(lambda server: server("SADD", "s", "m" * 4000) == 1 and refuses(

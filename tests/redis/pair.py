@@ -272,6 +272,8 @@ class Pair:
             if keys[0] != keys[1]:
                 return Mismatch(last_command, *keys, f"keys of database {database}")
             for (key, *left), (_, *right) in zip(expected, actual):
+                if left[0].value == b"zset" and differences.explains_negative_zero([b"ZRANGE"], left[1], right[1]):
+                    left[1] = right[1]
                 for subject, one, other in zip(("type", "value", "PTTL"), left, right):
                     if one != other and not (subject == "PTTL" and self.same_remaining(one, other, 1)):
                         return Mismatch(last_command, one, other, f"{subject} of {quote(key)} in database {database}")
