@@ -83,6 +83,12 @@ impl DroppedWrites {
         self.spans.iter().any(|(of, first, last)| *of == origin && (*first..=*last).contains(&hlc))
     }
 
+    /// Returns where the earliest span that ends with `last` begins.
+    pub fn span_start(&self, last: Version) -> Option<Hlc> {
+        let span = self.spans.iter().find(|(origin, _, end)| *origin == last.origin && *end == last.hlc);
+        span.map(|(_, first, _)| *first)
+    }
+
     /// Returns `true` if this list also contains an entry of another list.
     pub fn lists(&self, dropped: Dropped<'_>) -> bool {
         match dropped {
