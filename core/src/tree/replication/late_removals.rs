@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
+use super::seed::removal_alone;
 use crate::error::Error;
 use crate::id::{ClusterId, Hlc, OriginTag, Version};
 use crate::record::ReadyGroup;
@@ -50,9 +51,7 @@ fn removal_points(current: &[u8], rule: &RepeatRule, now: Version) -> Option<Vec
     let mut record = vec![FORMAT_VERSION];
     for total in contributions(current) {
         if let Some(removal) = total.removal.filter(|_| rule.is_due(&total)) {
-            let removal = Removal { by: now, ..removal };
-            Contribution { hlc: removal.up_to, value: &[], removal: Some(removal), increment: None, ..total }
-                .encode(&mut record);
+            removal_alone(total, Removal { by: now, ..removal }).encode(&mut record);
         }
     }
     (record.len() > 1).then_some(record)

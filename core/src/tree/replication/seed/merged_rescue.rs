@@ -82,8 +82,12 @@ pub(super) fn repeating_record(repeated: &[u8], current: &[u8], now: Version) ->
     (record.len() > 1).then_some(record)
 }
 
-fn removal_alone<'a>(contribution: Contribution<'a>, removal: Removal<'a>) -> Contribution<'a> {
-    Contribution { hlc: removal.up_to, value: &[], removal: Some(removal), ..contribution }
+/// Returns the part of a record that carries a removal point of a contribution, and neither a value nor an increment.
+pub(in crate::tree::replication) fn removal_alone<'a>(
+    contribution: Contribution<'a>,
+    removal: Removal<'a>,
+) -> Contribution<'a> {
+    Contribution { hlc: removal.up_to, value: &[], removal: Some(removal), increment: None, ..contribution }
 }
 
 /// Returns the longest deadline in a seed's row that extends the plain value with this version.

@@ -42,4 +42,5 @@ pub(crate) use book::SeedBook;
 pub(crate) use decoders::DECODERS;
 pub use lacking::SeedLack;
 pub use late::LateRows;
+pub(super) use merged_rescue::removal_alone;
 pub(crate) use record::SeedRecord;
