@@ -107,6 +107,52 @@ fn an_origin_that_returns_brings_what_a_widening_went_without_while_it_was_seale
     });
 }
 
+/// Lets the second site widen its interest without the last writes of the sealed third one, and then seed the first.
+async fn seeded_without_the_last_writes_of_a_sealed_site() -> World {
+    let world = widened_behind_a_dead_origin().await;
+    let [b, c] = [1, 2].map(|at| world.sites[at].id().to_string());
+    world.sites[1].cluster().expect("it runs").seal_peer(&c).await.expect("sealed");
+    until(&world, "b is seeded", Duration::from_secs(90), |world| reseeds(world, 1) == 1).await;
+    world.sites[0].cluster().expect("it runs").reseed(&b, None).await.expect("requested");
+    until(&world, "b seeds a", Duration::from_secs(90), |world| reseeds(world, 0) >= 1).await;
+    assert_eq!([0, 1].map(|at| [keys(&world, at, "eu/late"), keys(&world, at, "us/late")]), [[5, 0]; 2]);
+    world
+}
+
+/// Has a site request a seed from another, and waits for it.
+async fn reseed(world: &World, at: usize, from: usize) {
+    let (before, giver) = (reseeds(world, at), world.sites[from].id().to_string());
+    world.sites[at].cluster().expect("it runs").reseed(&giver, None).await.expect("requested");
+    until(world, "the seed arrives", Duration::from_secs(120), |world| reseeds(world, at) > before).await;
+}
+
+#[test]
+fn a_returning_site_keeps_the_writes_that_a_widened_site_had_filtered_out() {
+    virtual_time(async {
+        let mut world = seeded_without_the_last_writes_of_a_sealed_site().await;
+        world.tree(0).delete("us/early0").await.expect("deleted");
+        world.heal().await;
+        reseed(&world, 2, 0).await;
+        assert_eq!(keys(&world, 2, "us/late"), 5, "the seed has deleted the only copy");
+        assert_eq!(keys(&world, 2, "us/early"), 4);
+
+        // The first site is the only one that b can reach, and passes on that it lacks the writes too.
+        let [b, c] = [1, 2].map(|at| world.sites[at].id().clone());
+        world.network.cut(&c, &b);
+        world.sites[1].cluster().expect("it runs").resume_peer(c.as_str()).await.expect("resumed");
+        until(&world, "a seeds b", Duration::from_secs(120), |world| reseeds(world, 1) >= 2).await;
+        world.network.heal_all();
+        reseed(&world, 2, 1).await;
+        assert_eq!(keys(&world, 2, "us/late"), 5, "the second seed has deleted the only copy");
+
+        for at in [0, 1] {
+            reseed(&world, at, 2).await;
+        }
+        world.demand_convergence(Duration::from_secs(180)).await;
+        assert_eq!([0, 1, 2].map(|at| keys(&world, at, "us/late")), [5; 3]);
+    });
+}
+
 #[test]
 fn a_site_that_no_peer_can_seed_says_why_and_is_seeded_when_one_comes_that_can() {
     virtual_time(async {
