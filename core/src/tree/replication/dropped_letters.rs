@@ -132,6 +132,7 @@ impl Tree {
             let held = !matches!(dropped, Dropped::Write(_, key) if !interest.contains(key));
             held && state.lacks(dropped)
         });
+        self.close_spans(&mut list, state.progress(), interest);
         list
     }
 

@@ -193,6 +193,16 @@ impl SeedBook {
         self.record.read().whole()
     }
 
+    /// Returns the sealed origins of which this site may lack writes to keys in `interest`, although it covers them.
+    pub(super) fn forgone_within(&self, interest: &Interest) -> BTreeSet<OriginTag> {
+        match &self.record.read().forgone {
+            Some(forgone) if !forgone.whole.as_ref().is_some_and(|whole| whole.includes(interest)) => {
+                forgone.origins.clone()
+            }
+            _ => BTreeSet::new(),
+        }
+    }
+
     /// Returns the pending widening of the interest, if no seed has brought the new keys yet.
     pub(super) fn widening(&self) -> Option<Widening> {
         self.record.read().widening.clone()

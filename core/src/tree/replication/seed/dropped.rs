@@ -1,19 +1,41 @@
 //! Updates the list of dropped writes from a seed. The sender's dropped writes are added, and writes whose outcome the
 //! sender knows are removed.
+//!
+//! The list also records the writes of a sealed origin that a widened interest went without. This site filtered them out
+//! and the sender never got them, so it covers them but cannot tell whether they were deleted. They are stored as an open
+//! span, which begins after the sender's frontier and ends with the highest HLC. A seed for the added keys lists that
+//! span up to the last write that this site covers.
 
+use super::record::SeedRecord;
 use super::rules::MergeRules;
-use crate::dead_letters::Dropped;
+use crate::contract::Progress;
+use crate::dead_letters::{Dropped, DroppedWrites};
 use crate::error::Error;
+use crate::id::{ClusterId, Hlc, OriginTag, Version};
+use crate::record::Interest;
 use crate::tree::Tree;
+
+/// Returns the end of an origin's open span.
+fn open_end(origin: OriginTag) -> Version {
+    Version { hlc: Hlc::MAX, origin }
+}
 
 impl Tree {
     /// Adds the writes that the seed covers but does not contain. This runs before the seed is imported, so after a
     /// crash the list may have extra entries but never too few.
     pub(super) async fn take_dropped(&self, rules: &MergeRules) -> Result<(), Error> {
         let Some(letters) = &self.0.letters else { return Ok(()) };
+        let mut forgone = DroppedWrites::default();
+        for owed in self.0.seeds.owes(&rules.theirs.watermarks).iter().filter(|owed| owed.origin != rules.own)
+        {
+            forgone.insert_span(owed.origin, rules.theirs.frontier.get(owed.origin).next(), Hlc::MAX);
+        }
+        letters.dropped().change(|list| list.join(&forgone, |_| true)).await?;
         let before = letters.dropped().get().len();
         let lacking = |dropped: Dropped<'_>| {
-            rules.dropped_here.lists(dropped) || !rules.covers_dropped(&rules.mine, dropped)
+            rules.dropped_here.lists(dropped)
+                || !rules.covers_dropped(&rules.mine, dropped)
+                || self.may_have_filtered_out(rules, dropped)
         };
         letters.dropped().change(|list| list.join(&rules.dropped_there, lacking)).await?;
         let more = letters.dropped().get().len().saturating_sub(before);
@@ -22,6 +44,53 @@ impl Tree {
                 tree = %self.0.identity.tree,
                 writes = more,
                 "the sender of a seed had dropped writes, so this site lacks them too; reseed from a site that has them"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns whether a write may belong to the keys that this seed adds to the interest. This site then lacks it even
+    /// if it covers it.
+    fn may_have_filtered_out(&self, rules: &MergeRules, dropped: Dropped<'_>) -> bool {
+        match dropped {
+            Dropped::Write(_, key) => !SeedRecord::is_whole(rules.widening.as_ref(), key),
+            Dropped::Until(last) => {
+                rules.widening.is_some() && (last.origin != rules.own || !self.0.seeds.never_narrowed())
+            }
+        }
+    }
+
+    /// Replaces the open spans in `list` with the writes that this site covers according to `progress` and may lack
+    /// within `interest`.
+    pub(in crate::tree::replication) fn close_spans(
+        &self,
+        list: &mut DroppedWrites,
+        progress: &Progress,
+        interest: &Interest,
+    ) {
+        for origin in self.0.seeds.forgone_within(interest) {
+            // Earlier releases did not record where the missing writes begin.
+            let first = list.span_start(open_end(origin)).unwrap_or(Hlc::ZERO);
+            let marks = progress.watermarks.origin(origin).into_iter().flat_map(|marks| marks.iter());
+            let last = marks.map(|(_, mark)| mark.hlc).fold(progress.frontier.get(origin), Hlc::max);
+            list.insert_span(origin, first, last);
+        }
+        list.retain(|dropped| !matches!(dropped, Dropped::Until(last) if last.hlc == Hlc::MAX));
+    }
+
+    /// Removes the open span of a returning site. Call this once the seed record shows the keys as incomplete again. The
+    /// span applies to all keys, so it would let the next seed restore deleted keys that this site has always held.
+    pub(super) async fn remove_open_span(&self, cluster: &ClusterId) -> Result<(), Error> {
+        let Some(letters) = &self.0.letters else { return Ok(()) };
+        let (origin, open) = (cluster.tag(), Dropped::Until(open_end(cluster.tag())));
+        letters.dropped().change(|list| list.retain(|dropped| dropped != open)).await?;
+        let mut left = letters.dropped().get();
+        left.retain(|dropped| matches!(dropped, Dropped::Until(last) if last.origin == origin));
+        if !left.is_empty() {
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                %cluster,
+                "this site may lack writes of the returning site that it will not send again; reseed from it"
             );
         }
         Ok(())

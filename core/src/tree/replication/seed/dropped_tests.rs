@@ -7,8 +7,9 @@ use super::tests::seed;
 use crate::dead_letters::Letter;
 use crate::disk::MemDisk;
 use crate::id::Hlc;
+use crate::record::{Coverage, Interest};
 use crate::tree::tests::{Site, letter_of, ready_groups};
-use crate::tree::{ApplyTarget, Members, Operation, ReapTerms, Tree};
+use crate::tree::{ApplyTarget, Members, Operation, ReapTerms, SeedReader, Tree};
 
 /// A cluster that wrote a batch with `big` in it.
 async fn origin(site: &mut Site) -> Tree {
@@ -117,4 +118,59 @@ async fn of_what_could_not_be_read_a_seed_deletes_nothing_that_its_block_may_hav
     assert!(b.get("big").is_some());
     seed(&c, &b).await.expect("seeded");
     assert!(c.get("big").is_some() && dropped(&c) == 0);
+}
+
+/// Opens a site that holds only `x`, and gives it the writes of `a`. If `is_filtered`, they arrive without their records.
+async fn narrow(site: &mut Site, a: &Tree, giver: &Tree, is_filtered: bool) -> Tree {
+    site.interest = Interest::new(["x"]).expect("a prefix");
+    let tree = open(site, &MemDisk::new(), &[a, giver]).await;
+    let mut groups = ready_groups(a).await;
+    for group in groups.iter_mut().filter(|_| is_filtered) {
+        for (block, _) in &mut group.blocks {
+            *block = Coverage::of(block).cover(group.origin, group.incarnation);
+        }
+    }
+    tree.apply(groups).await.expect("applies");
+    tree
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_widened_site_lacks_the_added_keys_that_its_sender_has_dropped() {
+    let [mut at_a, mut at_b, mut at_c] = [("a", 1), ("b", 2), ("c", 3)].map(|(name, n)| Site::new(name, n));
+    let a = origin(&mut at_a).await;
+    let c = open(&mut at_c, &MemDisk::new(), &[&a]).await;
+    drop_big(&c, &a, |letter| letter).await;
+    let b = narrow(&mut at_b, &a, &c, false).await;
+    b.hold(Interest::all()).await.expect("widened");
+    seed(&b, &c).await.expect("seeded");
+    assert!(b.get("y").is_some() && b.get("big").is_none());
+    for other in [&b, &c] {
+        a.enroll(&other.identity().cluster, other.identity().incarnation).await.expect("enrolls");
+    }
+    seed(&a, &b).await.expect("seeded");
+    assert!(a.get("big").is_some(), "the seed has deleted the only copy");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_sealed_site_keeps_the_writes_that_a_widened_site_went_without() {
+    let [mut at_a, mut at_b, mut at_c] = [("a", 1), ("b", 2), ("c", 3)].map(|(name, n)| Site::new(name, n));
+    let a = at_a.open(Arc::new(MemDisk::new())).await.expect("opens");
+    a.put("only-here", "1").await.expect("put");
+    let c = open(&mut at_c, &MemDisk::new(), &[&a]).await;
+    let b = narrow(&mut at_b, &a, &c, true).await;
+    b.hold(Interest::all()).await.expect("widened");
+    b.declare_members(Members { sealed: [a.identity().cluster.clone()].into(), ..Members::default() });
+    seed(&b, &c).await.expect("seeded");
+    let listed = |interest: Interest| !b.give_seed(&interest).expect("given").dropped().is_empty();
+    assert!(listed(Interest::all()) && !listed(Interest::new(["x"]).expect("a prefix")));
+    for other in [&b, &c] {
+        a.enroll(&other.identity().cluster, other.identity().incarnation).await.expect("enrolls");
+    }
+    seed(&a, &b).await.expect("seeded");
+    assert!(a.get("only-here").is_some(), "the seed has deleted the only copy");
+
+    assert!(b.let_return(&a.identity().cluster).await.expect("stored"));
+    assert_eq!(dropped(&b), 0, "the keys count as incomplete instead");
+    seed(&b, &a).await.expect("seeded");
+    assert!(b.get("only-here").is_some() && !listed(Interest::all()));
 }

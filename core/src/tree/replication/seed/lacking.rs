@@ -153,6 +153,7 @@ impl Tree {
         let (seeds, origin) = (self.0.seeds.clone(), cluster.tag());
         let covered = self.0.applied.read().progress().watermarks.clone();
         let wanted = self.0.tasks.blocking(move || seeds.let_return(origin, &covered)).await??;
+        self.remove_open_span(cluster).await?;
         if wanted {
             tracing::warn!(
                 tree = %self.0.identity.tree,
