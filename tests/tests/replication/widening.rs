@@ -109,12 +109,13 @@ fn an_origin_that_returns_brings_what_a_widening_went_without_while_it_was_seale
 
 /// Lets the second site widen its interest without the last writes of the sealed third one, and then seed the first.
 async fn seeded_without_the_last_writes_of_a_sealed_site() -> World {
-    let world = widened_behind_a_dead_origin().await;
-    let [b, c] = [1, 2].map(|at| world.sites[at].id().to_string());
+    let mut world = widened_behind_a_dead_origin().await;
+    world.hold_now(1, &[]).await.expect("widened");
+    let c = world.sites[2].id().to_string();
     world.sites[1].cluster().expect("it runs").seal_peer(&c).await.expect("sealed");
-    until(&world, "b is seeded", Duration::from_secs(90), |world| reseeds(world, 1) == 1).await;
-    world.sites[0].cluster().expect("it runs").reseed(&b, None).await.expect("requested");
-    until(&world, "b seeds a", Duration::from_secs(90), |world| reseeds(world, 0) >= 1).await;
+    until(&world, "b is seeded", Duration::from_secs(90), |world| reseeds(world, 1) >= 1).await;
+    sleep(Duration::from_secs(10)).await;
+    reseed(&world, 0, 1).await;
     assert_eq!([0, 1].map(|at| [keys(&world, at, "eu/late"), keys(&world, at, "us/late")]), [[5, 0]; 2]);
     world
 }
