@@ -1,26 +1,32 @@
-//! [`Arrivals`]: records which pages reach a site, by reading along on its incoming links.
+//! [`Arrivals`]: records which pages reach a site, by reading along on its incoming links. It also cuts the links of
+//! single trees.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tidewire::plugin::async_trait;
-use tidewire_core::error::LinkError;
+use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::{OriginTag, PartitionId};
 use tidewire_core::transport::wire::{Frame, frame::Body};
 use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, MemTransport, Transport};
 
+use crate::site::TREE;
+
+/// The peer and the tree of each incoming link that is cut. Such a link breaks when its next frame arrives.
+pub(crate) type CutTrees = Arc<Mutex<BTreeSet<(String, String)>>>;
+
 /// For each origin and partition, the offset up to which pages have arrived.
 pub(crate) type PageEnds = BTreeMap<(OriginTag, PartitionId), u64>;
 
-/// The ends of the pages that a site has received, by the peer that sent them. Clones share their state.
+/// The ends of the pages of [`TREE`] that a site has received, by the peer that sent them. Clones share their state.
 #[derive(Clone, Default)]
 pub(crate) struct Arrivals(Arc<Mutex<BTreeMap<String, PageEnds>>>);
 
 impl Arrivals {
     /// Returns a transport that behaves like `inner` and records its incoming pages here.
-    pub(crate) fn tap(&self, inner: MemTransport) -> impl Transport {
-        Tapped { inner, arrivals: self.clone() }
+    pub(crate) fn tap(&self, inner: MemTransport, cuts: CutTrees) -> impl Transport {
+        Tapped { inner, arrivals: self.clone(), cuts }
     }
 
     pub(crate) fn by_peer(&self) -> BTreeMap<String, PageEnds> {
@@ -32,6 +38,7 @@ impl Arrivals {
 struct Tapped<T> {
     inner: T,
     arrivals: Arrivals,
+    cuts: CutTrees,
 }
 
 #[async_trait]
@@ -41,7 +48,8 @@ impl Transport for Tapped<MemTransport> {
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        Ok(Box::new(Tapped { inner: self.inner.listen().await?, arrivals: self.arrivals.clone() }))
+        let inner = self.inner.listen().await?;
+        Ok(Box::new(Tapped { inner, arrivals: self.arrivals.clone(), cuts: self.cuts.clone() }))
     }
 }
 
@@ -49,8 +57,13 @@ impl Transport for Tapped<MemTransport> {
 impl Listener for Tapped<Box<dyn Listener>> {
     async fn accept(&mut self) -> Result<Link, LinkError> {
         let link = self.inner.accept().await?;
-        let receiver =
-            TappedReceiver { inner: link.receiver, arrivals: self.arrivals.clone(), peer: String::new() };
+        let receiver = TappedReceiver {
+            inner: link.receiver,
+            arrivals: self.arrivals.clone(),
+            cuts: self.cuts.clone(),
+            hello: (String::new(), String::new()),
+            is_broken: false,
+        };
         Ok(Link { receiver: Box::new(receiver), ..link })
     }
 
@@ -66,19 +79,28 @@ impl Listener for Tapped<Box<dyn Listener>> {
 struct TappedReceiver {
     inner: Box<dyn LinkReceiver>,
     arrivals: Arrivals,
-    /// The name in the link's hello.
-    peer: String,
+    cuts: CutTrees,
+    /// The peer and the tree in the link's hello.
+    hello: (String, String),
+    is_broken: bool,
 }
 
 #[async_trait]
 impl LinkReceiver for TappedReceiver {
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
-        let frame = self.inner.receive().await?;
-        match frame.as_ref().and_then(|frame| frame.body.as_ref()) {
-            Some(Body::Hello(hello)) => self.peer.clone_from(&hello.cluster),
-            Some(Body::Page(page)) if page.last => {
+        let frame = if self.is_broken { None } else { self.inner.receive().await? };
+        let body = frame.as_ref().and_then(|frame| frame.body.as_ref());
+        if let Some(Body::Hello(hello)) = body {
+            self.hello = (hello.cluster.clone(), hello.tree.clone());
+        }
+        self.is_broken |= self.cuts.lock().contains(&self.hello);
+        if self.is_broken {
+            return Err(LinkError::new(LinkErrorKind::Unreachable, "the link of this tree is cut"));
+        }
+        match body {
+            Some(Body::Page(page)) if page.last && self.hello.1 == TREE => {
                 let mut arrivals = self.arrivals.0.lock();
-                let ends = arrivals.entry(self.peer.clone()).or_default();
+                let ends = arrivals.entry(self.hello.0.clone()).or_default();
                 for mark in &page.through {
                     let partition = PartitionId::new(u16::try_from(mark.partition).expect("a partition"));
                     let end = ends.entry((OriginTag::new(page.origin), partition)).or_default();

@@ -17,6 +17,7 @@ mod owned_sink;
 mod pending_work;
 mod promises;
 mod sequences;
+mod several_trees;
 mod sinks;
 mod site;
 mod site_work;

@@ -1,26 +1,23 @@
 //! [`Site`]: one simulated cluster that can be killed and started again.
 
-use std::path::PathBuf;
+mod backups;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire::config::{Forward, TreeConfig};
 use tidewire::{Cluster, ClusterConfig, Peer, Reloaded, Tree};
-use tidewire_core::clock::WallClock;
-use tidewire_core::disk::{Disk, DiskFaults, FaultyDisk, MemDisk};
+use tidewire_core::disk::{DiskFaults, FaultyDisk, MemDisk};
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{FaultyMeta, MemMeta, MetaStore};
 use tidewire_core::random::Random;
-use tidewire_core::sink::restored_sinks;
 use tidewire_core::transport::MemNetwork;
-use tidewire_core::tree::settle_restored;
 use tidewire_core::wal::LogSource;
-use tidewire_core::wal::file::LogFiles;
 
-use crate::arrivals::Arrivals;
+use crate::arrivals::{Arrivals, CutTrees};
 use crate::clock::SimClock;
 use crate::pending_work::{SiteProbe, SiteRun};
 
@@ -34,6 +31,10 @@ pub struct Site {
     random: Random,
     limits: Limits,
     settings: TreeConfig,
+    /// The settings of the trees that it has in addition to [`TREE`].
+    other_trees: Vec<TreeConfig>,
+    /// The incoming links that are cut for one tree only.
+    pub(crate) cut_trees: CutTrees,
     /// Its wall clock.
     pub clock: SimClock,
     /// Faults of its disk.
@@ -60,6 +61,8 @@ impl Site {
             random,
             limits,
             settings: TreeConfig { partitions: 4, ..TreeConfig::new(TREE) },
+            other_trees: Vec::new(),
+            cut_trees: CutTrees::default(),
             clock,
             disk: MemDisk::new(),
             meta: MemMeta::new(),
@@ -124,6 +127,22 @@ impl Site {
         change(&mut self.settings);
     }
 
+    /// Gives it one more tree, from the next start.
+    pub fn add_tree(&mut self, name: &str) {
+        self.other_trees.push(TreeConfig { partitions: 4, ..TreeConfig::new(name) });
+    }
+
+    /// Changes the settings of one of its trees, from the next start.
+    pub fn configure_tree(&mut self, name: &str, change: impl FnOnce(&mut TreeConfig)) {
+        let mut trees = std::iter::once(&mut self.settings).chain(&mut self.other_trees);
+        change(trees.find(|tree| tree.name == name).expect("the site has this tree"));
+    }
+
+    /// Returns the trees that were added with [`add_tree`](Self::add_tree), if the site runs.
+    pub(crate) fn added_trees(&self) -> impl Iterator<Item = Tree> {
+        self.other_trees.iter().filter_map(|tree| self.cluster.as_ref()?.find_tree(&tree.name))
+    }
+
     /// Changes its bounds, from the next start.
     pub fn limit(&mut self, change: impl FnOnce(&mut Limits)) {
         change(&mut self.limits);
@@ -173,7 +192,7 @@ impl Site {
             .disk(Arc::new(FaultyDisk::over_memory(self.disk.clone(), self.faults.clone())))
             .meta(meta)
             .wall(Arc::new(self.clock.clone()))
-            .transport(Arc::new(arrivals.tap(self.network.endpoint(&self.id))))
+            .transport(Arc::new(arrivals.tap(self.network.endpoint(&self.id), self.cut_trees.clone())))
             .random(self.random.fork())
             .limits(self.limits.clone())
             .simulated(Duration::from_millis(3))
@@ -195,6 +214,8 @@ impl Site {
     fn config(&self) -> ClusterConfig {
         let mut config = ClusterConfig::new(self.id.as_str(), format!("/data/{}", self.id));
         config.trees = vec![self.settings.clone()];
+        config.trees.extend(self.other_trees.iter().cloned());
+        config.backup.dir = Some(backups::BACKUP_DIR.into());
         config
     }
 
@@ -248,20 +269,6 @@ impl Site {
     pub fn restore(&mut self, backup: (MemDisk, MemMeta)) {
         assert!(self.cluster.is_none(), "files are put back while the site is down");
         (self.disk, self.meta) = backup;
-    }
-
-    /// Puts back a copy of its files as `tidewire restore --alone` does. Only while it is down.
-    pub async fn restore_alone(&mut self, (disk, meta): (MemDisk, MemMeta)) {
-        let dir = PathBuf::from(format!("/data/{}/trees/{TREE}", self.id));
-        let shared: Arc<dyn Disk> = Arc::new(disk.clone());
-        let log = LogFiles::open(shared.clone(), &dir.join("wal")).expect("a log");
-        let (incarnation, end) = (log.manifest().incarnation, log.end().expect("readable"));
-        let restored =
-            settle_restored(&shared, &dir, incarnation, end, self.clock.now_millis()).expect("settled");
-        let stored = meta.list("").await.expect("readable");
-        let tree = TreeName::new(TREE).expect("a name");
-        meta.commit(restored_sinks(&stored, &tree, &restored).expect("readable")).await.expect("stored");
-        self.restore((disk, meta));
     }
 
     /// The tree, while the site runs; shared with the writers.

@@ -302,6 +302,7 @@ impl World {
     /// Ends every fault and starts what is down.
     pub async fn heal(&mut self) {
         self.network.heal_all();
+        self.heal_trees();
         for site in &self.sites {
             site.faults.heal();
             site.meta_faults().inspect(|faults| faults.heal());
@@ -333,7 +334,8 @@ impl World {
             .iter()
             .filter_map(Site::cluster)
             .all(|cluster| cluster.status().peers.iter().all(|peer| peer.lag.entries == 0));
-        trees.len() == self.sites.len() && quiet && digests.windows(2).all(|pair| pair[0] == pair[1])
+        let is_equal = digests.windows(2).all(|pair| pair[0] == pair[1]);
+        trees.len() == self.sites.len() && quiet && is_equal && self.added_trees_agree()
     }
 
     /// Adds what every site holds to the trace.
@@ -376,6 +378,10 @@ impl World {
             let _ = write!(text, "\n{}:", site.id());
             if let (Some(cluster), Some(tree)) = (site.cluster(), site.tree()) {
                 let _ = write!(text, " {:?} failing {:?}", tree.digest(), tree.failure());
+                for tree in site.added_trees() {
+                    let (name, digest) = (&tree.identity().tree, tree.digest());
+                    let _ = write!(text, "\n  tree {name}: {digest:?} failing {:?}", tree.failure());
+                }
                 for peer in cluster.status().peers {
                     let _ = write!(text, "\n  {peer:?}");
                 }
