@@ -86,6 +86,11 @@ number!(
     u64
 );
 number!(
+    /// The compact form of a tree's name in the records of a batch across trees: its 64-bit xxh3 hash.
+    TreeTag,
+    u64
+);
+number!(
     /// A random id given to a log when it is created. Positions of different incarnations are never compared.
     Incarnation,
     u64
@@ -286,6 +291,26 @@ impl ClusterId {
     /// Returns the tag that represents this site in stored and transmitted data.
     pub fn tag(&self) -> OriginTag {
         OriginTag::new(xxhash_rust::xxh3::xxh3_64(self.0.as_bytes()))
+    }
+}
+
+impl TreeName {
+    /// Returns the tag that represents this tree in the records of a batch across trees.
+    pub fn tag(&self) -> TreeTag {
+        TreeTag::of(self.as_str())
+    }
+}
+
+impl TreeTag {
+    /// Returns the tag of the tree with this name.
+    pub fn of(name: &str) -> Self {
+        Self(xxhash_rust::xxh3::xxh3_64(name.as_bytes()))
+    }
+
+    /// Returns the text that stands for a tree whose name is unknown: `#` and the tag in hexadecimal. It is never a
+    /// valid name.
+    pub fn placeholder(self) -> String {
+        format!("#{:016x}", self.0)
     }
 }
 

@@ -21,6 +21,8 @@ pub const MAX_PARTITIONS: u16 = 64;
 pub const DEFAULT_PARTITIONS: u16 = 8;
 /// The maximum number of sites that a site can know. This limits the dependency vector of a block to 4 KiB.
 pub const MAX_KNOWN_CLUSTERS: usize = 256;
+/// The maximum number of trees that one batch writes to. Each tree adds 8 bytes to every record of the batch.
+pub const MAX_BATCH_TREES: usize = 16;
 /// The maximum number of prefixes that select which keys of a tree a site holds. Every key of a block is looked up
 /// among them.
 pub const MAX_INTEREST_PREFIXES: usize = 64;

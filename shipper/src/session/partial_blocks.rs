@@ -25,8 +25,7 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
     let mut builder = BlockBuilder::new(block.origin(), partitions, deps.len(), block.bytes().len());
     let (mut is_cut_inside, mut last_hlc) = (false, block.first_hlc());
     for record in block.records() {
-        // Only records that this release fully understands can be encoded again.
-        let record = record.ok().filter(|record| record.extended.is_none() && record.hlc >= last_hlc)?;
+        let record = record.ok().filter(|record| record.hlc >= last_hlc)?;
         last_hlc = record.hlc;
         let next = offsets.get_mut(record.partition.index())?.as_mut()?;
         let offset = *next;
@@ -35,7 +34,7 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
             is_cut_inside |= !builder.is_empty();
             continue;
         }
-        builder.push(&record.to_mutation(), record.partition, offset, record.hlc, record.in_batch);
+        builder.push_record(&record, offset);
     }
     is_cut_inside.then(|| builder.seal(&deps, held.incarnation()))
 }

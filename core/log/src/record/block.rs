@@ -86,6 +86,8 @@ pub struct Checked {
     pub marks: bool,
     /// Whether the block contains a record of a merged value.
     pub merged: bool,
+    /// Whether the block contains a record of a batch across trees.
+    pub cross_tree: bool,
 }
 
 impl Block {
@@ -173,8 +175,8 @@ impl Block {
 
     /// Validates every record of a block that comes from another site.
     ///
-    /// This checks keys and ranges against the record kind, the order of HLCs, the record count of each partition, and
-    /// the partition of each key.
+    /// This checks keys and ranges against the record kind, the order of HLCs, the record count of each partition, the
+    /// partition of each key, and that all records of a batch list the same trees.
     ///
     /// # Errors
     /// Returns the first inconsistency found.
@@ -183,6 +185,7 @@ impl Block {
         let mut counts = [0_u32; MAX_PARTITIONS as usize];
         let mut reached = [Offset::ZERO; MAX_PARTITIONS as usize];
         let mut last = self.first_hlc;
+        let mut last_trees = None;
         let mut seen = 0_u32;
         for record in self.records() {
             let record = record?;
@@ -190,6 +193,7 @@ impl Block {
             checked.largest = checked.largest.max(record.payload_bytes());
             checked.marks |= record.kind == Kind::Mark;
             checked.merged |= is_merged_key(record.key);
+            checked.cross_tree |= record.is_part();
             if let Some(offset) = record.offset {
                 let covers = |run: PartitionRun| {
                     let in_time =
@@ -205,7 +209,10 @@ impl Block {
             if record.hlc < last || (seen == 0 && record.hlc != self.first_hlc) {
                 return Err(FormatError::Field("a block's records are not in timestamp order"));
             }
-            last = record.hlc;
+            if seen > 0 && record.hlc == last && record.extended != last_trees {
+                return Err(FormatError::Field("the records of a batch list different trees"));
+            }
+            (last, last_trees) = (record.hlc, record.extended);
             seen += 1;
             counts[record.partition.index()] += 1;
         }

@@ -9,6 +9,7 @@ mod buffer;
 mod builder;
 mod checksum;
 mod coverage;
+mod cross_tree;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod error;
@@ -34,6 +35,9 @@ pub(crate) use buffer::RecordBuffer;
 pub use builder::BlockBuilder;
 pub use checksum::checksum;
 pub use coverage::Coverage;
+pub use cross_tree::{CrossTree, TreeTags};
+#[doc(hidden)]
+pub use cross_tree::{SAGA_KEYS, is_saga_key};
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
 #[cfg(any(test, feature = "test-util"))]

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::block::Block;
+use super::cross_tree::TreeTags;
 use super::error::FormatError;
 use super::fields::Fields;
 use super::merged;
@@ -36,7 +37,7 @@ pub struct RecordView<'a> {
     pub key: &'a [u8],
     /// The exclusive end of a range.
     pub end_key: Option<&'a [u8]>,
-    /// Rarely used fields, encoded as protobuf.
+    /// In a batch across trees, the list of its trees, encoded as protobuf. See [`trees`](Self::trees).
     pub extended: Option<&'a [u8]>,
     /// The value.
     pub value: &'a [u8],
@@ -102,22 +103,25 @@ impl<'a> RecordView<'a> {
 }
 
 impl RecordView<'_> {
-    /// Returns the size that limits apply to: the total bytes of the keys, the value and the extended fields.
+    /// Returns the size that limits apply to: the total bytes of the keys and the value.
+    ///
+    /// The list of trees does not count, so a write that is within the limit stays within it in a batch across trees.
     pub fn payload_bytes(&self) -> usize {
-        let parts = [Some(self.key), self.end_key, self.extended, Some(self.value)];
+        let parts = [Some(self.key), self.end_key, Some(self.value)];
         parts.into_iter().flatten().map(<[u8]>::len).sum()
     }
 
-    /// Returns the size of the encoded record in bytes, without its extended fields.
+    /// Returns the size of the encoded record in bytes.
     #[doc(hidden)]
     #[inline]
     pub fn record_bytes(&self) -> usize {
         let deadline = if self.deadline_ms.is_some() { 8 } else { 0 };
         let end_key = self.end_key.map_or(0, |end_key| 4 + end_key.len());
-        RECORD_HEADER_BYTES + deadline + self.key.len() + end_key + self.value.len()
+        let extended = self.extended.map_or(0, |extended| 4 + extended.len());
+        RECORD_HEADER_BYTES + deadline + self.key.len() + end_key + extended + self.value.len()
     }
 
-    /// Copies the record into a mutation. Its extended fields are left out.
+    /// Copies the record into a mutation. Its list of trees is left out.
     pub fn to_mutation(self) -> Mutation {
         Mutation {
             kind: self.kind,
@@ -147,7 +151,7 @@ impl RecordView<'_> {
         if self.kind == Kind::Mark && block.is_filtered() {
             let bare = self.payload_bytes() == 0 && self.deadline_ms.is_none() && self.end_key.is_none();
             let alone = block.count() == 1 && self.partition.get() < partitions;
-            return if bare && alone {
+            return if bare && alone && !self.is_part() {
                 Ok(())
             } else {
                 Err(FormatError::Field("the mark of a filtered block must be empty and its only record"))
@@ -190,6 +194,12 @@ impl RecordView<'_> {
         if deletes && (self.deadline_ms.is_some() || !self.value.is_empty()) {
             return Err(FormatError::Field("a delete has a value or a deadline"));
         }
+        if let Some(extended) = self.extended {
+            TreeTags::parse(extended)?;
+            if !self.in_batch {
+                return Err(FormatError::Field("a record has a list of trees but is not in a batch"));
+            }
+        }
         if merged::is_merged_key(self.key) {
             if self.kind != Kind::Set || self.deadline_ms.is_some() {
                 return Err(FormatError::Field("a record of a merged value is not a set, or has a deadline"));
@@ -200,13 +210,14 @@ impl RecordView<'_> {
     }
 }
 
-/// Appends a record, without its extended fields.
+/// Appends a record. A record with a list of trees is always in a batch, even if it is the only one in its tree.
 pub(super) fn encode(into: &mut Vec<u8>, record: &RecordView<'_>) {
     let RecordView { partition, hlc, in_batch, .. } = *record;
     let flag = |present: bool, flag: u8| if present { flag } else { 0 };
     let flags = flag(record.deadline_ms.is_some(), HAS_TTL)
         | flag(record.end_key.is_some(), HAS_END_KEY)
-        | flag(in_batch, HAS_BATCH);
+        | flag(in_batch, HAS_BATCH)
+        | flag(record.is_part(), HAS_BATCH | EXTENDED);
     let key_length = u32::try_from(record.key.len()).expect("a key over its limit is refused at the door");
     let value_length =
         u32::try_from(record.value.len()).expect("a value over its limit is refused at the door");
@@ -223,9 +234,16 @@ pub(super) fn encode(into: &mut Vec<u8>, record: &RecordView<'_>) {
     }
     into.extend_from_slice(record.key);
     if let Some(end_key) = record.end_key {
-        let length = u32::try_from(end_key.len()).expect("a key over its limit is refused at the door");
-        into.extend_from_slice(&length.to_le_bytes());
-        into.extend_from_slice(end_key);
+        encode_with_length(into, end_key);
+    }
+    if let Some(extended) = record.extended {
+        encode_with_length(into, extended);
     }
     into.extend_from_slice(record.value);
+}
+
+fn encode_with_length(into: &mut Vec<u8>, field: &[u8]) {
+    let length = u32::try_from(field.len()).expect("keys and lists of trees are bounded");
+    into.extend_from_slice(&length.to_le_bytes());
+    into.extend_from_slice(field);
 }
