@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tidewire_core::error::SinkError;
 use tidewire_core::feed::{Batch, Cursor, KeyRange, StateRows};
-use tidewire_core::id::{Lsn, OriginTag, SeedNumber};
+use tidewire_core::id::{Lsn, OriginTag, SeedNumber, TreeTag};
 use tidewire_core::sink::{Sink, SinkContext, StatefulSink};
 use tidewire_core::tree::{Change, ChangeView};
 
@@ -148,6 +148,10 @@ impl ChangeView for Chosen {
 
     fn origin_name(&self, origin: OriginTag) -> String {
         self.view.origin_name(origin)
+    }
+
+    fn tree_name(&self, tree: TreeTag) -> String {
+        self.view.tree_name(tree)
     }
 }
 

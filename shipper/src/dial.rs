@@ -92,8 +92,8 @@ impl Shipper {
         let welcomed = handshake::answer(answer.ok_or_else(ended)?, &peer, &me)?;
         self.board().greeted(welcomed.compares, welcomed.joins_appends, welcomed.serves_consumers);
         self.board().set_older_peer_marks((!welcomed.reports).then(|| welcomed.watermarks.clone()));
-        log.note_merge_support(&peer, welcomed.knows_merge);
-        if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, welcomed.knows_merge) {
+        log.note_peer_features(&peer, &welcomed.features);
+        if let Err(too_old) = handshake::check_features(log.as_ref(), &peer, &welcomed.features) {
             return Err(part(link, &welcomed, too_old).await);
         }
         Ok(DialedPeer { link, welcomed, forwarded, held })

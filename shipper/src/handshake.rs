@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::{decode_vector, decode_watermarks};
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{PROTOCOLS, ZSTD};
-use tidewire_core::tree::{Located, LogView, TreeIdentity};
+use tidewire_core::tree::{Located, LogView, TreeFeature, TreeIdentity};
 
 use crate::error::ShipError;
 use crate::seed::SeedTerms;
@@ -43,8 +43,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) unpacks: bool,
     /// Whether it knows streams.
     pub(crate) knows_streams: bool,
-    /// Whether it supports merged values.
-    pub(crate) knows_merge: bool,
+    /// The features of trees that it supports.
+    pub(crate) features: Vec<TreeFeature>,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
     /// Whether it accepts announcements of the records that this site has.
@@ -94,6 +94,7 @@ pub(crate) fn hello(
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
         (true, wire::MERGE),
+        (true, wire::CROSS_TREE),
     ];
     let mut known: Vec<String> = names.map(ToString::to_string).collect();
     known.sort_unstable();
@@ -192,7 +193,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         credit: welcome.credit_bytes,
         unpacks: supports(ZSTD),
         knows_streams: supports(wire::STREAMS),
-        knows_merge: supports(wire::MERGE),
+        features: TreeFeature::all().filter(|feature| supports(feature.name())).collect(),
         compares: supports(wire::VERIFY),
         levels: supports(wire::LEVELLING),
         takes_holdings: supports(wire::HOLDINGS),
@@ -234,20 +235,20 @@ pub(crate) fn check_received(
     Err(ShipError::Refused { peer: peer.clone(), kind: "busy".to_owned(), detail, retry: true })
 }
 
-/// Checks that the peer supports everything that the tree uses. A tree can start to use merged values at any time, so
+/// Checks that the peer supports everything that the tree uses. A tree can gain a feature at any time, so
 /// call this after reading records or rows and before sending them.
 pub(crate) fn check_features(
     log: &dyn LogView,
     peer: &ClusterId,
-    knows_merge: bool,
+    supported: &[TreeFeature],
 ) -> Result<(), ShipError> {
-    if knows_merge || !log.requires_merge_support() {
-        return Ok(());
-    }
+    let is_missing = |feature: &TreeFeature| !supported.contains(feature) && log.uses_feature(*feature);
+    let Some(missing) = TreeFeature::all().find(is_missing) else { return Ok(()) };
     let detail = format!(
-        "tree {} uses merged values (counters, collections or extended deadlines), which the version of Tidewire on \
-         {peer} does not support; upgrade {peer}. Until then, it receives no writes of this tree",
-        log.identity().tree
+        "tree {} uses {}, which the version of Tidewire on {peer} does not support; upgrade {peer}. Until then, it \
+         receives no writes of this tree",
+        log.identity().tree,
+        missing.description()
     );
     Err(ShipError::Refused { peer: peer.clone(), kind: "features".to_owned(), detail, retry: false })
 }

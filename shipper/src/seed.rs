@@ -10,7 +10,7 @@ use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::transport::Link;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::tree::{LogView, SeedReader};
+use tidewire_core::tree::{LogView, SeedReader, TreeFeature};
 use tokio::time::{Instant, sleep_until};
 
 use crate::error::ShipError;
@@ -50,12 +50,12 @@ impl SeedWindow {
         !self.whole && self.sent - self.acknowledged < self.bound
     }
 
-    fn begin(&self, seed: &dyn SeedReader) -> Frame {
+    fn begin(&self, seed: &dyn SeedReader, cross_tree: bool) -> Frame {
         let origins = seed.origins().into_iter().map(|(name, incarnation)| wire::ForwardedOrigin {
             name: name.to_string(),
             incarnation: incarnation.get(),
         });
-        let begin = wire::SnapshotBegin { origins: origins.collect(), dropped: seed.dropped() };
+        let begin = wire::SnapshotBegin { origins: origins.collect(), dropped: seed.dropped(), cross_tree };
         Frame::new(self.number, Body::SnapshotBegin(begin))
     }
 
@@ -123,14 +123,14 @@ impl Shipper {
         };
         let Link { sender, mut receiver, .. } = link;
         let mut outbox = Outbox::new(sender);
-        outbox.push(flow.begin(&*seed));
+        outbox.push(flow.begin(&*seed, log.uses_feature(TreeFeature::CrossTree)));
         tracing::info!(%tree, %peer, session = %welcomed.session, position = %seed.position(), "sending a snapshot");
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
         loop {
             self.board().seeding(&peer, flow.sent);
             while outbox.is_empty() && flow.has_room() {
                 let piece = seed.next().await?;
-                check_features(log.as_ref(), &peer, welcomed.knows_merge)?;
+                check_features(log.as_ref(), &peer, &welcomed.features)?;
                 outbox.push(flow.send(piece));
             }
             let silent_at = flow.heard_at + self.config.settings.silence_timeout;

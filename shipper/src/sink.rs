@@ -13,7 +13,7 @@ use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::sink::{Sink, SinkContext};
 use tidewire_core::transport::{Link, LinkReceiver};
-use tidewire_core::tree::{Located, LogView};
+use tidewire_core::tree::{Located, LogView, TreeFeature};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
@@ -40,7 +40,7 @@ struct OpenLink {
     reports: Reporting,
     /// `None` if the peer is too old to accept holdings.
     holdings: Option<HoldingsAnnouncer>,
-    knows_merge: bool,
+    features: Vec<TreeFeature>,
 }
 
 /// The number of consecutive seeds after which the shipper backs off.
@@ -231,7 +231,7 @@ impl Shipper {
             log: log.clone(),
             reports,
             holdings,
-            knows_merge: welcomed.knows_merge,
+            features: welcomed.features.clone(),
         });
         self.stand_at = Instant::now();
         self.announce_holdings();
@@ -372,8 +372,8 @@ impl Sink for Shipper {
     }
 
     async fn write(&mut self, batch: Batch) -> Result<(), SinkError> {
-        if let Some(OpenLink { log, knows_merge, .. }) = &self.live {
-            let checked = handshake::check_features(log.as_ref(), self.peer(), *knows_merge);
+        if let Some(OpenLink { log, features, .. }) = &self.live {
+            let checked = handshake::check_features(log.as_ref(), self.peer(), features);
             checked.map_err(|error| self.fail(error))?;
         }
         self.look(batch.resolved().is_some()).await?;

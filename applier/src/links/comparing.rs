@@ -11,7 +11,7 @@ use tidewire_core::record::Interest;
 use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{Link, LinkSender};
-use tidewire_core::tree::{KeyRanges, Listing, LogView, RangeSums, SumTerms, Tree};
+use tidewire_core::tree::{KeyRanges, Listing, LogView, RangeSums, SumTerms, Tree, TreeFeature};
 use tokio::time::sleep;
 
 use super::link::farewell;
@@ -112,9 +112,12 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
     let caller = identify(hello)?;
     server.recognise(&caller.peer, link.receiver.identity(), &link.remote)?;
     let tree = server.tree_to_read(&caller)?;
-    if tree.requires_merge_support() && !caller.capabilities.iter().any(|name| name == wire::MERGE) {
-        let detail =
-            format!("tree {} uses merged values; upgrade {} to compare it", caller.tree, caller.peer);
+    let supports = |feature: TreeFeature| caller.capabilities.iter().any(|name| name == feature.name());
+    if let Some(missing) =
+        TreeFeature::all().find(|feature| tree.uses_feature(*feature) && !supports(*feature))
+    {
+        let used = missing.description();
+        let detail = format!("tree {} uses {used}; upgrade {} to compare it", caller.tree, caller.peer);
         return Err(Refusal::new(RefusalKind::Protocol, detail));
     }
     let ranges =

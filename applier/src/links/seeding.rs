@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag, TreeName};
 use tidewire_core::transport::wire;
-use tidewire_core::tree::{Imported, LateRows, Staging};
+use tidewire_core::tree::{Imported, LateRows, Staging, TreeFeature};
 use tokio::time::{Instant, sleep_until};
 
 use crate::apply::applier::Applier;
@@ -120,6 +120,9 @@ impl Running {
         }
         let mut staging = applier.target().stage().await.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
+        if front.cross_tree {
+            applier.target().adopt_feature(TreeFeature::CrossTree).await.map_err(|error| refused(&error))?;
+        }
         let seeding = Seeding::begin(&applier, &peer);
         tracing::info!(%tree, %peer, "receiving a snapshot");
         let (mut heard, mut told) = (Instant::now(), Instant::now());

@@ -71,6 +71,7 @@ pub(crate) struct SeedFront {
     pub(crate) origins: Vec<(ClusterId, Incarnation)>,
     /// The writes that the seed covers but lacks even though they were not deleted, as listed by the peer's tree.
     pub(crate) dropped: Bytes,
+    pub(crate) cross_tree: bool,
 }
 
 /// The contents of an acknowledgement.
@@ -208,7 +209,11 @@ impl Session {
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
         }
         self.seed = Seed::Coming { bytes: 0, acknowledged: 0 };
-        Ok(Event::SeedBegin(SeedFront { origins, dropped: begin.dropped.clone() }))
+        Ok(Event::SeedBegin(SeedFront {
+            origins,
+            dropped: begin.dropped.clone(),
+            cross_tree: begin.cross_tree,
+        }))
     }
 
     fn receive_seed(&mut self, body: Option<Body>) -> Result<Event, Refusal> {

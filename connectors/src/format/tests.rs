@@ -70,6 +70,7 @@ fn change(kind: Kind, key: &'static [u8], value: &'static [u8]) -> Change {
         lsn,
         cursor: Cursor { incarnation, lsn: lsn.next() },
         part: None,
+        cross_tree: None,
         merged: None,
     }
 }

@@ -120,6 +120,7 @@ pub struct Hello {
     /// - "consumers": the caller accepts an AppendRequest with a consumer_call, and consumers that move to it.
     /// - "reports": the caller sends and accepts Reports.
     /// - "merge": the caller supports merged values. Without it, a site gets no pages or snapshots of trees with them.
+    /// - "cross-tree": likewise for batches across trees and sagas.
     #[prost(string, repeated, tag = "10")]
     pub capabilities: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The other origins whose records the caller offers to forward on this link, never including the applier. If it is
@@ -223,6 +224,9 @@ pub struct SnapshotBegin {
     /// writes). The applier keeps its own copies of them. An applier that does not know this field deletes them.
     #[prost(bytes = "bytes", tag = "2")]
     pub dropped: ::prost::bytes::Bytes,
+    /// Whether the tree has the feature "cross-tree", which its rows do not show. The applier's tree then gains it too.
+    #[prost(bool, tag = "3")]
+    pub cross_tree: bool,
 }
 /// A piece of a snapshot. Together, the pieces form a snapshot file (docs/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

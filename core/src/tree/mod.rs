@@ -28,7 +28,7 @@ pub use crate::contract::{
     SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
-pub use crate::contract::{Consistency, TreeIdentity};
+pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
 #[doc(hidden)]
 pub use crate::contract::{RestoredTree, visible_kind};
 pub use consumers::{

@@ -42,6 +42,7 @@ async fn hello_says_who_calls_about_what_and_nothing_of_positions() {
             "append_parts".into(),
             "consumers".into(),
             "merge".into(),
+            "cross-tree".into(),
             "levelling".into(),
         ],
         forwarded: vec![],

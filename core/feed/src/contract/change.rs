@@ -8,10 +8,10 @@ use bytes::Bytes;
 use super::merged::MergedChange;
 use super::stream_keys::is_stream_key;
 use crate::feed::{Batch, Cursor, KeyRange, StateRows};
-use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, Version};
+use crate::id::{Dot, Incarnation, Lsn, Offset, OriginTag, SeedNumber, TreeTag, Version};
 use crate::limits::MAX_PARTITIONS;
 use crate::record::merged::is_merged_key;
-use crate::record::{FramedBlock, Kind};
+use crate::record::{CrossTree, FramedBlock, Kind};
 
 /// A write or delete that took effect on this site.
 ///
@@ -61,6 +61,9 @@ pub struct Change {
     pub cursor: Cursor,
     /// The change's place in its atomic batch, or `None` for a single write or a snapshot row.
     pub part: Option<BatchPart>,
+    /// The trees that the change's batch wrote to, if it is a batch across trees. [`ChangeView::tree_name`] returns
+    /// their names. The batch's changes have the same version in all of them, and `part` counts those in this tree.
+    pub cross_tree: Option<CrossTree>,
     /// Set for a change to a counter, a collection or an extended deadline. A sink that ignores it treats each element
     /// as an ordinary key.
     pub merged: Option<Box<MergedChange>>,
@@ -130,6 +133,12 @@ pub trait ChangeView: Send + Sync + 'static {
 
     /// Returns the name of an origin, or a description with its tag if the name is unknown.
     fn origin_name(&self, origin: OriginTag) -> String;
+
+    /// Returns the name of a tree in [`Change::cross_tree`], or its [placeholder](TreeTag::placeholder) if this site
+    /// does not have that tree.
+    fn tree_name(&self, tree: TreeTag) -> String {
+        tree.placeholder()
+    }
 }
 
 /// Appends the snapshot rows of `batch` to `into` as changes.
@@ -146,6 +155,7 @@ pub fn decode_rows(batch: &Batch, into: &mut Vec<Change>) {
         lsn: batch.end().lsn,
         cursor: batch.end(),
         part: None,
+        cross_tree: None,
         merged: None,
     });
     into.extend(changes);
@@ -223,6 +233,7 @@ fn decode_records(
                 lsn,
                 cursor: Cursor { lsn: lsn.next(), ..batch.end() },
                 part,
+                cross_tree: record.cross_tree(),
                 merged: None,
             });
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use super::{Progress, SeedReader, TreeIdentity};
+use super::{Progress, SeedReader, TreeFeature, TreeIdentity};
 use crate::causal::{OriginMarks, Watermark};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
@@ -66,13 +66,13 @@ pub trait LogView: Send + Sync + 'static {
     /// Records that a peer has no more of this log than this site has, and whether the peer supports streams.
     fn meet(&self, _peer: &ClusterId, _knows_streams: bool) {}
 
-    /// Records whether a peer supports merged values.
-    fn note_merge_support(&self, _peer: &ClusterId, _is_supported: bool) {}
+    /// Records which features a peer supports.
+    fn note_peer_features(&self, _peer: &ClusterId, _supported: &[TreeFeature]) {}
 
-    /// Returns whether the tree uses merged values, so that it must not be sent to a peer that does not support them.
+    /// Returns whether the tree uses a feature, so that it must not be sent to a peer that does not support it.
     ///
     /// This becomes true before the first such record or row can be read, and then stays true.
-    fn requires_merge_support(&self) -> bool {
+    fn uses_feature(&self, _feature: TreeFeature) -> bool {
         false
     }
 

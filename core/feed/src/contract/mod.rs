@@ -5,6 +5,7 @@
 //! own module.
 
 mod change;
+mod feature;
 mod identity;
 mod log_view;
 mod merged;
@@ -19,6 +20,7 @@ mod value_type;
 pub use change::{BatchPart, Change, ChangeView};
 #[doc(hidden)]
 pub use change::{decode_block, decode_block_with_merged, decode_rows};
+pub use feature::TreeFeature;
 pub use identity::{Consistency, TreeIdentity};
 pub use log_view::{Located, LogView, Standing};
 pub use merged::{ELEMENT_SEPARATOR, MergedChange};

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 
-use super::{SeedWish, Staging, TreeIdentity};
+use super::{SeedWish, Staging, TreeFeature, TreeIdentity};
 use crate::causal::{VersionVector, Watermarks};
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
@@ -201,6 +201,14 @@ pub trait ApplyTarget: Send + Sync + 'static {
     /// Returns the pending request for a seed, which applies regardless of the contents of the peers' logs.
     fn seed_wish(&self) -> Option<SeedWish> {
         None
+    }
+
+    /// Durably records that the tree uses a feature, because the sender of a seed says so.
+    ///
+    /// # Errors
+    /// Fails if the feature cannot be stored.
+    async fn adopt_feature(&self, _feature: TreeFeature) -> Result<(), Error> {
+        Ok(())
     }
 
     /// Starts receiving a seed. The target then keeps requesting a seed until one is imported, even after a crash.

@@ -18,6 +18,7 @@ const CAPABILITIES: &[&str] = &[
     wire::CONSUMERS,
     wire::REPORTS,
     wire::MERGE,
+    wire::CROSS_TREE,
 ];
 
 /// An inclusive range of protocol versions.

@@ -19,7 +19,7 @@ use crate::causal::VersionVector;
 use crate::contract::{Change, ChangeView, Start, decode_block_with_merged, decode_rows};
 use crate::error::{Error, ErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, FeedReader, KeyRange, StateRow, StateRows};
-use crate::id::{Lsn, OriginTag, SeedNumber, Version};
+use crate::id::{Lsn, OriginTag, SeedNumber, TreeTag, Version};
 use crate::record::Kind;
 use crate::record::merged::is_merged_key;
 use crate::tree::handle::Tree;
@@ -230,6 +230,7 @@ impl Tree {
                 lsn: place.lsn,
                 cursor: place,
                 part: None,
+                cross_tree: None,
                 merged: None,
             };
             let gaps = state.joined_gaps(after.as_deref(), found.after.as_deref(), ROWS_AT_ONCE);
@@ -400,6 +401,10 @@ impl ChangeView for Tree {
 
     fn origin_name(&self, origin: OriginTag) -> String {
         Self::origin_name(self, origin)
+    }
+
+    fn tree_name(&self, tree: TreeTag) -> String {
+        Self::tree_name(self, tree)
     }
 }
 

@@ -178,6 +178,7 @@ fn change_of(known_log: &LogIdentity, selection: &Selection, selected: &Selected
         lsn: selected.lsn,
         cursor: Cursor { lsn: selected.lsn.next(), ..end },
         part: None,
+        cross_tree: record.cross_tree(),
         merged: None,
     }
 }

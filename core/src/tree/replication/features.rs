@@ -1,20 +1,23 @@
 //! [`Features`]: what a tree uses that older versions do not support. A tree gains a feature at its first use, and never
 //! loses it.
 //!
-//! The only feature is `merge`. It is stored before the first record or row of a merged value is accepted, so that an
-//! older program refuses the data directory and shippers know which peers to refuse.
+//! A feature is stored before the first record or row that needs it is accepted, so that an older program refuses the
+//! data directory and shippers know which peers to refuse.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
+use crate::contract::TreeFeature;
 use crate::error::{Error, ErrorKind};
-use crate::id::ClusterId;
+use crate::id::{ClusterId, TreeTag};
+use crate::record::merged::is_merged_key;
+use crate::record::{ReadyGroup, RecordView, is_saga_key};
 use crate::tree::handle::Tree;
 
 /// For this long after a tree is opened, a first use waits for peers that have not answered yet instead of failing.
@@ -22,15 +25,22 @@ const CONNECT_GRACE: Duration = Duration::from_secs(3);
 /// How often it checks for their answers.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
-type StoreFeature = Box<dyn Fn() -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
+type StoreFeatures = Box<dyn Fn(&[TreeFeature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>;
+type FindTreeName = Box<dyn Fn(TreeTag) -> Option<String> + Send + Sync>;
 
 /// How an open tree stores its features, and which peers support them.
 pub(in crate::tree) struct Features {
     /// Unset for a tree that does not belong to a site, and therefore has no data directory.
-    store: OnceLock<StoreFeature>,
+    store: OnceLock<StoreFeatures>,
     storing: tokio::sync::Mutex<()>,
-    /// Whether each peer that has answered since the tree was opened supports merged values.
-    peers: Mutex<BTreeMap<ClusterId, bool>>,
+    /// The flag for `merge` is kept with the applied state, where the committer reads it.
+    has_cross_tree: AtomicBool,
+    /// Finds the other trees of the site.
+    find_tree_name: OnceLock<FindTreeName>,
+    /// The names that it has found.
+    tree_names: Mutex<BTreeMap<TreeTag, String>>,
+    /// The features of each peer that has answered since the tree was opened.
+    peers: Mutex<BTreeMap<ClusterId, Vec<TreeFeature>>>,
     opened: Instant,
 }
 
@@ -39,13 +49,16 @@ impl Features {
         Self {
             store: OnceLock::new(),
             storing: tokio::sync::Mutex::default(),
+            has_cross_tree: AtomicBool::new(false),
+            find_tree_name: OnceLock::new(),
+            tree_names: Mutex::default(),
             peers: Mutex::default(),
             opened: Instant::now(),
         }
     }
 
-    pub(super) fn note_peer(&self, peer: &ClusterId, is_supported: bool) {
-        self.peers.lock().insert(peer.clone(), is_supported);
+    pub(super) fn note_peer(&self, peer: &ClusterId, supported: &[TreeFeature]) {
+        self.peers.lock().insert(peer.clone(), supported.to_vec());
     }
 }
 
@@ -56,63 +69,164 @@ impl Tree {
         self.0.applied.has_merge.load(Ordering::Acquire)
     }
 
-    /// Returns the names of the features that this tree uses and older versions do not support.
-    pub fn features(&self) -> Vec<&'static str> {
-        self.has_merge_feature().then_some("merge").into_iter().collect()
+    /// Returns whether the tree has the feature `cross-tree`, which it gains with its first batch across trees or saga.
+    pub fn has_cross_tree_feature(&self) -> bool {
+        self.0.features.has_cross_tree.load(Ordering::Acquire)
     }
 
-    /// Sets the function that durably records the feature `merge`. `is_stored` says whether it is recorded already.
+    /// Returns the names of the features that this tree uses and older versions do not support.
+    pub fn features(&self) -> Vec<&'static str> {
+        TreeFeature::all().filter(|feature| self.has_feature(*feature)).map(TreeFeature::name).collect()
+    }
+
+    pub(super) fn has_feature(&self, feature: TreeFeature) -> bool {
+        self.feature_flag(feature).load(Ordering::Acquire)
+    }
+
+    fn feature_flag(&self, feature: TreeFeature) -> &AtomicBool {
+        match feature {
+            TreeFeature::Merge => &self.0.applied.has_merge,
+            TreeFeature::CrossTree => &self.0.features.has_cross_tree,
+        }
+    }
+
+    /// Sets the function that durably records the complete list of features. `stored` are those that are recorded
+    /// already.
     #[doc(hidden)]
     pub fn declare_feature_store(
         &self,
-        is_stored: bool,
-        store: impl Fn() -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
+        stored: &[TreeFeature],
+        store: impl Fn(&[TreeFeature]) -> BoxFuture<'static, Result<(), Error>> + Send + Sync + 'static,
     ) {
-        self.0.applied.has_merge.fetch_or(is_stored, Ordering::AcqRel);
+        for feature in stored {
+            self.feature_flag(*feature).store(true, Ordering::Release);
+        }
         self.0.features.store.get_or_init(|| Box::new(store));
+    }
+
+    /// Sets the function that finds another tree of the site by its tag.
+    #[doc(hidden)]
+    pub fn declare_tree_names(&self, find: impl Fn(TreeTag) -> Option<String> + Send + Sync + 'static) {
+        self.0.features.find_tree_name.get_or_init(|| Box::new(find));
+    }
+
+    /// Returns the name of a tree in [`Change::cross_tree`](crate::tree::Change::cross_tree), or its
+    /// [placeholder](TreeTag::placeholder) if this site does not have that tree.
+    pub fn tree_name(&self, tree: TreeTag) -> String {
+        let features = &self.0.features;
+        if tree == self.0.identity.tree.tag() {
+            return self.0.identity.tree.to_string();
+        }
+        if let Some(name) = features.tree_names.lock().get(&tree) {
+            return name.clone();
+        }
+        let Some(name) = features.find_tree_name.get().and_then(|find| find(tree)) else {
+            return tree.placeholder();
+        };
+        features.tree_names.lock().insert(tree, name.clone());
+        name
     }
 
     /// Gains the feature `merge` for a local write, provided that every peer that receives the tree supports it.
     pub(in crate::tree) async fn enable_merge(&self) -> Result<(), Error> {
         self.check_writable()?;
-        let features = &self.0.features;
-        while !self.has_merge_feature() {
+        self.enable_feature(TreeFeature::Merge).await
+    }
+
+    /// Gains the feature `cross-tree` for a local batch across trees or saga.
+    ///
+    /// # Errors
+    /// Returns `Conflict`, with the peer's name, unless every peer that receives the tree supports the feature. Also
+    /// fails if the tree takes no writes, or if the feature cannot be stored.
+    #[doc(hidden)]
+    pub async fn enable_cross_tree(&self) -> Result<(), Error> {
+        if self.has_cross_tree_feature() {
+            return Ok(());
+        }
+        self.check_writable()?;
+        self.enable_feature(TreeFeature::CrossTree).await
+    }
+
+    async fn enable_feature(&self, feature: TreeFeature) -> Result<(), Error> {
+        let (features, used) = (&self.0.features, feature.description());
+        while !self.has_feature(feature) {
             let (receivers, tree) = (self.0.streams.receivers(), &self.0.identity.tree);
             let answers = features.peers.lock().clone();
-            let find =
-                |answer: Option<bool>| receivers.iter().find(|peer| answers.get(*peer).copied() == answer);
+            let supports = |peer: &ClusterId| answers.get(peer).map(|supported| supported.contains(&feature));
+            let find = |answer: Option<bool>| receivers.iter().find(|peer| supports(peer) == answer);
             let message = match (find(Some(false)), find(None)) {
-                (None, None) => return self.adopt_merge_feature().await,
+                (None, None) => return self.adopt_feature(feature).await,
                 (None, Some(_)) if features.opened.elapsed() < CONNECT_GRACE => {
                     sleep(CHECK_INTERVAL).await;
                     continue;
                 }
                 (None, Some(peer)) => format!(
-                    "{peer} has not confirmed that it supports merged values; every peer must connect once before \
-                     tree {tree} gets its first counter, collection or extended deadline"
+                    "{peer} has not confirmed that it supports {used}; every peer must connect once before tree \
+                     {tree} first uses them"
                 ),
-                (Some(peer), _) => format!(
-                    "{peer} does not support merged values (counters, collections and extended deadlines); \
-                     upgrade {peer} before you use them in tree {tree}"
-                ),
+                (Some(peer), _) => {
+                    format!(
+                        "{peer} does not support {used}; upgrade {peer} before you use them in tree {tree}"
+                    )
+                }
             };
             return Err(Error::new(ErrorKind::Conflict, message));
         }
         Ok(())
     }
 
-    /// Gains the feature `merge` regardless of the peers, because another site already uses it.
-    pub(in crate::tree) async fn adopt_merge_feature(&self) -> Result<(), Error> {
+    /// Gains a feature regardless of the peers, because it is already in use.
+    ///
+    /// # Errors
+    /// Fails if the feature cannot be stored.
+    #[doc(hidden)]
+    pub async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
         let features = &self.0.features;
         let _one = features.storing.lock().await;
-        if self.has_merge_feature() {
+        if self.has_feature(feature) {
             return Ok(());
         }
         if let Some(store) = features.store.get() {
-            store().await?;
+            let all: Vec<_> =
+                TreeFeature::all().filter(|each| *each == feature || self.has_feature(*each)).collect();
+            store(&all).await?;
         }
-        self.0.applied.has_merge.store(true, Ordering::Release);
-        tracing::info!(tree = %self.0.identity.tree, "the tree now uses merged values, which older versions do not support");
+        self.feature_flag(feature).store(true, Ordering::Release);
+        tracing::info!(
+            tree = %self.0.identity.tree,
+            feature = feature.name(),
+            "the tree now uses a feature that older versions do not support"
+        );
         Ok(())
+    }
+
+    /// Gains the features that the records of another site need. Call it before they are added to the log.
+    pub(crate) async fn adopt_features_of(&self, groups: &[ReadyGroup]) -> Result<(), Error> {
+        let missing = {
+            let blocks = groups.iter().flat_map(|group| &group.blocks);
+            self.missing_features(blocks.flat_map(|(block, _)| block.records().flatten()))
+        };
+        for feature in missing {
+            self.adopt_feature(feature).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the features that `records` need and the tree does not have yet.
+    pub(super) fn missing_features<'a>(
+        &self,
+        records: impl Iterator<Item = RecordView<'a>>,
+    ) -> BTreeSet<TreeFeature> {
+        let (lacks_merge, lacks_cross_tree) = (!self.has_merge_feature(), !self.has_cross_tree_feature());
+        let mut missing = BTreeSet::new();
+        for record in records.take_while(|_| lacks_merge || lacks_cross_tree) {
+            if lacks_merge && is_merged_key(record.key) {
+                missing.insert(TreeFeature::Merge);
+            }
+            if lacks_cross_tree && (record.is_part() || is_saga_key(record.key)) {
+                missing.insert(TreeFeature::CrossTree);
+            }
+        }
+        missing
     }
 }

@@ -124,8 +124,9 @@ impl Tree {
         checked: Vec<Letter>,
         restarts_readers: bool,
     ) -> Result<(), Error> {
-        if checked.iter().flat_map(Letter::parsed).any(|record| is_merged_key(record.key)) {
-            self.adopt_merge_feature().await?;
+        let missing = self.missing_features(checked.iter().flat_map(Letter::parsed));
+        for feature in missing {
+            self.adopt_feature(feature).await?;
         }
         let seeds = self.0.seeds.clone();
         self.0.tasks.blocking(move || seeds.count_replay(restarts_readers)).await??;

@@ -8,14 +8,13 @@ use async_trait::async_trait;
 
 use crate::causal::{OriginMarks, VersionVector};
 use crate::contract::{
-    Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeIdentity,
+    Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeFeature, TreeIdentity,
 };
 use crate::dead_letters::Letter;
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
 use crate::limits::MAX_KNOWN_CLUSTERS;
-use crate::record::merged::is_merged_key;
 use crate::record::{Block, Group, Interest, Kind, PartitionRun, ReadyGroup};
 use crate::reports::ReportBoard;
 use crate::tree::handle::Tree;
@@ -137,9 +136,7 @@ impl ApplyTarget for Tree {
         {
             return Err(full);
         }
-        if !self.has_merge_feature() && blocks_of(&groups).any(|(block, _)| has_merged_record(block)) {
-            self.adopt_merge_feature().await?;
-        }
+        self.adopt_features_of(&groups).await?;
         let late = self.late_removals(&groups).map(|removals| (self.clone(), removals));
         let handed = self.0.writer.hand_over(groups, behind).await?;
         let chain = handed.chain();
@@ -173,6 +170,10 @@ impl ApplyTarget for Tree {
         Self::seed_wish(self)
     }
 
+    async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
+        Self::adopt_feature(self, feature).await
+    }
+
     async fn stage(&self) -> Result<Box<dyn Staging>, Error> {
         self.stage_seed().await
     }
@@ -196,12 +197,12 @@ impl LogView for Tree {
         Self::meet(self, peer, knows_streams);
     }
 
-    fn note_merge_support(&self, peer: &ClusterId, is_supported: bool) {
-        self.0.features.note_peer(peer, is_supported);
+    fn note_peer_features(&self, peer: &ClusterId, supported: &[TreeFeature]) {
+        self.0.features.note_peer(peer, supported);
     }
 
-    fn requires_merge_support(&self) -> bool {
-        self.has_merge_feature()
+    fn uses_feature(&self, feature: TreeFeature) -> bool {
+        self.has_feature(feature)
     }
 
     fn hear_clock(&self, peer: &ClusterId, millis: u64) {
@@ -351,8 +352,4 @@ fn blocks_of(groups: &[ReadyGroup]) -> impl Iterator<Item = &(Block, u16)> {
 
 fn has((block, _): &(Block, u16), kind: Kind) -> bool {
     block.records().flatten().any(|record| record.kind == kind)
-}
-
-fn has_merged_record(block: &Block) -> bool {
-    block.records().flatten().any(|record| is_merged_key(record.key))
 }

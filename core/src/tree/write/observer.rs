@@ -193,6 +193,7 @@ fn show_merged(observer: &dyn Observer, write: ObservedWrite<'_>, applied: &Appl
         lsn,
         cursor: Cursor { incarnation, lsn },
         part: None,
+        cross_tree: None,
         merged: None,
     }];
     applied.read().present(&mut changes, now);

@@ -1,49 +1,71 @@
 //! Stores the features of trees: first the layout version of the data directory, then `features/<tree>` in the metadata.
 
+use std::sync::Arc;
+
 use futures::FutureExt;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::TreeTag;
 use tidewire_core::meta::MetaChange;
-use tidewire_core::transport::wire::MERGE;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{LogView, Tree, TreeFeature};
 
-use crate::cluster::handle::Cluster;
+use crate::cluster::handle::{Cluster, Inner};
 
 pub(super) fn features_key(tree: &str) -> String {
     format!("features/{tree}")
 }
 
+fn parse_features(tree: &str, stored: &[u8]) -> Result<Vec<TreeFeature>, Error> {
+    let parse = |name: &str| {
+        TreeFeature::from_name(name).ok_or_else(|| {
+            let message = format!(
+                "tree {tree} uses the feature {name:?}, which this program does not support; \
+                 use the version of Tidewire that wrote it"
+            );
+            Error::new(ErrorKind::Refused, message)
+        })
+    };
+    String::from_utf8_lossy(stored).split_whitespace().map(parse).collect()
+}
+
+impl Inner {
+    /// Finds a tree that is open, or is configured and may not have opened yet.
+    fn find_tree_name(&self, tag: TreeTag) -> Option<String> {
+        let config = self.config();
+        if let Some(tree) = config.trees.iter().find(|tree| TreeTag::of(&tree.name) == tag) {
+            return Some(tree.name.clone());
+        }
+        self.trees.iter().find(|tree| TreeTag::of(tree.key()) == tag).map(|tree| tree.key().clone())
+    }
+}
+
 impl Cluster {
-    /// Tells a newly opened tree which features it has, and how to store them.
+    /// Tells a newly opened tree which features it has, how to store them, and how to name the site's other trees.
     pub(in crate::cluster) async fn load_features(&self, tree: &Tree) -> Result<(), Error> {
         let name = tree.identity().tree.as_str();
         let (meta, key) = (self.0.meta.store(), features_key(name));
-        let stored = meta.get(&key).await?.unwrap_or_default();
-        let stored = String::from_utf8_lossy(&stored);
-        if let Some(unknown) = stored.split_whitespace().find(|feature| *feature != MERGE) {
-            let message = format!(
-                "tree {name} uses the feature {unknown:?}, which this program does not support; \
-                 use the version of Tidewire that wrote it"
-            );
-            return Err(Error::new(ErrorKind::Refused, message));
-        }
+        let stored = parse_features(name, &meta.get(&key).await?.unwrap_or_default())?;
         let (layout, disk, tasks) =
             (self.0.directory.layout.clone(), self.0.disk.clone(), self.0.tasks.clone());
-        let store = move || {
+        let store = move |features: &[TreeFeature]| {
             let (layout, disk, tasks) = (layout.clone(), disk.clone(), tasks.clone());
-            let (meta, change) = (meta.clone(), MetaChange::put(key.clone(), MERGE));
+            let names: Vec<&str> = features.iter().map(|feature| feature.name()).collect();
+            let (meta, change) = (meta.clone(), MetaChange::put(key.clone(), names.join(" ").into_bytes()));
             async move {
                 tasks.blocking(move || layout.allow_features(disk.as_ref())).await??;
                 meta.commit(vec![change]).await.map_err(Error::from)
             }
             .boxed()
         };
-        let is_stored = !stored.trim().is_empty();
-        // A tree that was adopted without the metadata or without `VERSION` has the feature too.
-        let is_complete = is_stored && self.0.directory.layout.allows_features();
-        if !is_complete && (is_stored || tree.has_merge_feature()) {
-            store().await?;
+        // A tree that was adopted without the metadata or without `VERSION` keeps its features too.
+        let used: Vec<TreeFeature> = TreeFeature::all()
+            .filter(|feature| stored.contains(feature) || tree.uses_feature(*feature))
+            .collect();
+        if !used.is_empty() && (used != stored || !self.0.directory.layout.allows_features()) {
+            store(&used).await?;
         }
-        tree.declare_feature_store(is_stored, store);
+        tree.declare_feature_store(&used, store);
+        let site = Arc::downgrade(&self.0);
+        tree.declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
         Ok(())
     }
 }

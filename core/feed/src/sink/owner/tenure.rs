@@ -15,7 +15,7 @@ use super::rewind::rewind_to;
 use crate::contract::{Change, ChangeView, Standing};
 use crate::error::{Error, SinkError, SinkErrorKind};
 use crate::feed::{Batch, Cursor, FeedError, KeyRange, StateRows};
-use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber};
+use crate::id::{Incarnation, Lsn, OriginTag, SeedNumber, TreeTag};
 
 /// The ownership under which a run delivers, in [`SinkContext::tenure`](crate::sink::SinkContext::tenure).
 ///
@@ -256,5 +256,9 @@ impl ChangeView for TenureView {
 
     fn origin_name(&self, origin: OriginTag) -> String {
         self.0.owned.log.origin_name(origin)
+    }
+
+    fn tree_name(&self, tree: TreeTag) -> String {
+        self.0.owned.log.tree_name(tree)
     }
 }

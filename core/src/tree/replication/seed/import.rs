@@ -56,8 +56,8 @@ impl Tree {
         let rules = Arc::new(self.rules(&file, &theirs, dropped).await?);
         let repeats_recovered = self.has_sent_past_loss(rules.theirs.watermarks.origin(rules.own));
         let reservation = self.reserve_for_seed(&file, &rules, began).await?;
-        if theirs.has_merged_values {
-            self.adopt_merge_feature().await?;
+        for feature in &theirs.features {
+            self.adopt_feature(*feature).await?;
         }
         self.0.merging.instances.await_seed(self.0.clock.last());
         let line = self.step_above(&theirs, &rules).await?;

@@ -1,17 +1,18 @@
 //! [`SeedSummary`]: validates every row of a staged seed and collects its metadata.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lacking::covered_by;
 use super::late::{LateRows, has_reaped_deletes};
 use super::rules::comes_too_late;
 use crate::causal::VersionVector;
-use crate::contract::Progress;
+use crate::contract::{Progress, TreeFeature};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Incarnation, Lsn, OriginTag, Version};
 use crate::limits::MAX_KNOWN_CLUSTERS;
-use crate::record::FormatError;
 use crate::record::merged::{self, is_merged_key};
+use crate::record::{FormatError, is_saga_key};
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotName,
@@ -31,7 +32,8 @@ pub(super) struct SeedSummary {
     /// The highest HLC of anything in it.
     pub(super) newest: Hlc,
     pub(super) rows: u64,
-    pub(super) has_merged_values: bool,
+    /// The features that its rows need.
+    pub(super) features: BTreeSet<TreeFeature>,
     /// The first stale row, and how many there are.
     late: Option<(Version, u64)>,
 }
@@ -148,7 +150,7 @@ impl SeedSummary {
             cuts,
             newest: header.clock,
             rows: 0,
-            has_merged_values: false,
+            features: BTreeSet::new(),
             late: None,
         }
     }
@@ -159,7 +161,7 @@ impl SeedSummary {
             return Err(FormatError::Field("a row of a merged value is a tombstone or has a deadline"));
         };
         merged::check(row.key, value, row.version.hlc)?;
-        self.has_merged_values = true;
+        self.features.insert(TreeFeature::Merge);
         for contribution in merged::contributions(value) {
             let removal = contribution.removal.map(|removal| removal.by);
             for version in removal.into_iter().chain([contribution.version()]) {
@@ -189,6 +191,8 @@ impl SeedSummary {
                     self.observed.raise(entry.version.origin, entry.version.hlc);
                     if is_merged_key(entry.key) {
                         self.read_contributions(&entry)?;
+                    } else if is_saga_key(entry.key) {
+                        self.features.insert(TreeFeature::CrossTree);
                     }
                     if self.observed.len() > MOST_ORIGINS {
                         return Err(

@@ -221,7 +221,14 @@ impl State {
                 self.entries_of(&joined).iter().map(|entry| entry.version).max().unwrap_or_default();
             // Readers keep a key whose last change is newer than the range delete, so such a key needs a delete.
             if current.value.is_some() || current.merged.element.is_none() && version > change.version {
-                let mut row = Change { end_key: None, version, dot: None, part: None, ..change.clone() };
+                let mut row = Change {
+                    end_key: None,
+                    version,
+                    dot: None,
+                    part: None,
+                    cross_tree: None,
+                    ..change.clone()
+                };
                 current.apply_to(&mut row);
                 rows.push(row);
             }
