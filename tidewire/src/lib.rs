@@ -92,10 +92,10 @@ pub use tidewire_core::causal::VersionVector;
 pub use tidewire_core::cursors::ReaderInfo;
 pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 pub use tidewire_core::feed::{Cursor, KeyRange};
-pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, Version};
+pub use tidewire_core::id::{ClusterId, Dot, Hlc, ReaderName, TreeTag, Version};
 pub use tidewire_core::limits::{Limits, MemoryBound, StreamRule};
 pub use tidewire_core::record::merged::Number;
-pub use tidewire_core::record::{Interest, InterestError, Kind};
+pub use tidewire_core::record::{CrossTree, Interest, InterestError, Kind, TreeTags};
 pub use tidewire_core::tree::{
     Append, Appended, Batch, BatchPart, Change, Changes, Claimed, Committed, Condition, Consumer,
     ConsumerInfo, ConsumerOptions, ConsumerState, ConsumerStream, Delivery, Difference, Digest, Effects,

@@ -117,7 +117,7 @@ pub use tidewire_core::transport::{
     DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, Transport,
 };
 pub use tidewire_core::tree::{
-    ChangeView, Consistency, Located, LogView, Progress, SeedReader, Standing, TreeIdentity,
+    ChangeView, Consistency, Located, LogView, Progress, SeedReader, Standing, TreeFeature, TreeIdentity,
 };
 
 pub use tidewire_core::wal::{

@@ -209,11 +209,8 @@ impl Session {
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
         }
         self.seed = Seed::Coming { bytes: 0, acknowledged: 0 };
-        Ok(Event::SeedBegin(SeedFront {
-            origins,
-            dropped: begin.dropped.clone(),
-            cross_tree: begin.cross_tree,
-        }))
+        let (dropped, cross_tree) = (begin.dropped.clone(), begin.cross_tree);
+        Ok(Event::SeedBegin(SeedFront { origins, dropped, cross_tree }))
     }
 
     fn receive_seed(&mut self, body: Option<Body>) -> Result<Event, Refusal> {

@@ -46,11 +46,11 @@ pub const REPORTS: &str = "reports";
 
 /// The capability of a site that supports merged values, and the name of the feature of a tree that uses them. Older
 /// versions would keep only the last write of a counter or an element.
-pub const MERGE: &str = crate::contract::TreeFeature::Merge.name();
+pub const MERGE: &str = "merge";
 
 /// The capability of a site that supports batches across trees and sagas, and the name of the feature of a tree that
 /// uses them. Older versions would show one part of a batch without the others.
-pub const CROSS_TREE: &str = crate::contract::TreeFeature::CrossTree.name();
+pub const CROSS_TREE: &str = "cross-tree";
 
 impl Frame {
     /// Creates a frame for the given session.

@@ -124,7 +124,7 @@ impl Inherited {
     fn repeat_as_row(&self, change: &mut Change) -> bool {
         let follows_range = self.first_uncovered_range.is_some_and(|range| range < change.lsn);
         let Some(merged) = change.merged.as_mut().filter(|_| follows_range) else { return false };
-        (merged.increment, change.dot, change.part) = (None, None, None);
+        (merged.increment, change.dot, change.part, change.cross_tree) = (None, None, None, None);
         true
     }
 
