@@ -76,6 +76,8 @@ pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport
 pub use write::batch::{Batch, Committed};
 pub use write::conditions::Condition;
 #[doc(hidden)]
+pub use write::conditions::FailedCondition;
+#[doc(hidden)]
 pub use write::key_changes::FailedMerge;
 pub use write::observer::{ObservedWrite, Observer, Observing};
 pub use write::operation::{Operation, PutOptions};

@@ -119,6 +119,16 @@ impl Tree {
     }
 }
 
+/// The source of the error of a batch that has several conditions, one of which does not hold.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct FailedCondition {
+    /// The position of the condition in the batch.
+    pub index: usize,
+    message: String,
+}
+
 /// Fails with the first condition that does not hold.
 pub(super) fn require_all(
     transaction: &Transaction<'_>,
@@ -126,9 +136,12 @@ pub(super) fn require_all(
 ) -> Result<(), Error> {
     for (at, (key, condition)) in conditions.iter().enumerate() {
         if let Some(why) = condition.broken_in(transaction, key) {
-            let place =
-                if conditions.len() == 1 { String::new() } else { format!("condition {at} (from 0): ") };
-            return Err(Error::condition_failed(format!("{place}{why}; nothing was written")));
+            let message = format!("{why}; nothing was written");
+            if conditions.len() == 1 {
+                return Err(Error::condition_failed(message));
+            }
+            let error = Error::condition_failed(format!("condition {at} (from 0)"));
+            return Err(error.with_source(FailedCondition { index: at, message }));
         }
     }
     Ok(())
