@@ -42,26 +42,52 @@ pub(super) fn allowed(methods: &str) -> HeaderValue {
     HeaderValue::from_str(&format!("{methods}, OPTIONS")).expect("methods are plain ASCII")
 }
 
-/// The cause of an error that concerns one operation of a request.
-#[derive(Debug, thiserror::Error)]
+/// The cause of an error that concerns one place in a request.
+#[derive(Clone, Debug, Default, thiserror::Error)]
 #[error("{message}")]
-struct FailedOperation {
-    index: usize,
+struct FailedPlace {
+    tree: Option<String>,
+    operation: Option<usize>,
+    condition: Option<usize>,
     message: String,
+}
+
+impl FailedPlace {
+    /// Returns the place that an error names so far, with the error's whole message.
+    fn of(error: &Error) -> Self {
+        let known = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Self>());
+        Self { message: error.to_string(), ..known.cloned().unwrap_or_default() }
+    }
 }
 
 /// Attributes an error to the operation with this index in the request's `ops`.
 pub(super) fn in_operation(index: usize, error: &Error) -> Error {
-    error.reworded(format!("ops[{index}]")).with_source(FailedOperation { index, message: error.to_string() })
+    let place = FailedPlace { operation: Some(index), ..FailedPlace::of(error) };
+    error.reworded(format!("ops[{index}]")).with_source(place)
+}
+
+/// Attributes an error to the condition on `key` with this index in the request's `if`.
+pub(super) fn in_condition(index: usize, key: &[u8], error: &Error) -> Error {
+    let place = FailedPlace { condition: Some(index), ..FailedPlace::of(error) };
+    error.reworded(format!("if[{index}] on {:?}", String::from_utf8_lossy(key))).with_source(place)
+}
+
+/// Attributes an error to one of the request's `trees`.
+pub(super) fn in_tree(tree: &str, error: &Error) -> Error {
+    let place = FailedPlace { tree: Some(tree.to_owned()), ..FailedPlace::of(error) };
+    error.reworded(format!("tree {tree}")).with_source(place)
 }
 
 /// An error as it appears in JSON.
 pub(super) fn error_json(error: &Error) -> serde_json::Value {
-    let mut json = json!({"error": {"kind": error.name(), "message": error.to_string()}});
-    if let Some(failed) =
-        std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedOperation>())
+    let FailedPlace { tree, operation, condition, message } = FailedPlace::of(error);
+    let mut json = json!({"error": {"kind": error.name(), "message": message}});
+    for (name, value) in
+        [("tree", json!(tree)), ("operation", json!(operation)), ("condition", json!(condition))]
     {
-        json["error"]["operation"] = failed.index.into();
+        if !value.is_null() {
+            json["error"][name] = value;
+        }
     }
     json
 }

@@ -1,7 +1,8 @@
 //! The endpoint that runs several operations in one request.
 
-pub(super) mod merges;
+pub(in crate::http) mod merges;
 mod operation_list;
+pub(in crate::http) mod parts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,21 +12,20 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tree::{
     Batch, Committed, Condition, FailedMerge, MergeOperation, Operation, PutOptions, Tree,
 };
 
-use self::merges::{CollectionJson, EndJson, result_json, result_name};
+use self::merges::{CollectionJson, EndJson, result_name};
 pub(in crate::http) use self::operation_list::OperationList;
+use self::parts::PartShape;
 use crate::http::api::Api;
 use crate::http::conditions::ConditionJson;
 use crate::http::failure::{RequestFailure, in_operation, invalid};
 use crate::http::json::{bytes_of, json_answer};
-use crate::http::preconditions::times_packed;
 use crate::http::streams::stream_path;
-use crate::record_text::version_text;
 
 /// The most pops in a batch. Each returns less than 4 MiB of items, so this bounds the response.
 const MAX_POPS: usize = 16;
@@ -140,16 +140,12 @@ impl Api {
         headers: &HeaderMap,
         body: &mut Body,
     ) -> Result<Response, RequestFailure> {
-        let (most, bound) = (self.config.max_batch_bytes, "the limit for a batch");
-        let mut received = self.receive(body, most, bound).await?;
-        for _ in 0..times_packed(headers) {
-            received = self.unpack(&received, most, bound).await?;
-        }
+        let received = self.receive_batch(headers, body).await?;
         let bytes = received.bytes.clone();
         let BatchRequest { atomic, conditions, steps } = self.tasks.blocking(move || parse(&bytes)).await??;
-        let (count, result_names) = (steps.len(), result_names(&steps));
+        let shape = PartShape::of(&steps);
         let wanted = self.replica_wait(tree, headers)?;
-        let Committed { version, appended, answers, .. } = if atomic {
+        let committed = if atomic {
             let mut batch = joined(tree, steps)?;
             for (key, condition) in conditions {
                 batch.require(key, condition);
@@ -158,7 +154,13 @@ impl Api {
                 Ok(committed) => committed,
                 Err(error) if may_concern_one_operation(&error) => {
                     let (tree, bytes) = (tree.clone(), received.bytes.clone());
-                    let attributed = move || find_rejected(&tree, &bytes, &error).unwrap_or(error);
+                    let attributed = move || {
+                        // The request is parsed again, so that a batch that succeeds need not keep a copy of its operations.
+                        let request = parse(&bytes).ok();
+                        request
+                            .and_then(|request| find_rejected(&tree, request.steps, &error))
+                            .unwrap_or(error)
+                    };
                     return Err(self.tasks.blocking(attributed).await?.into());
                 }
                 Err(error) => return Err(error.into()),
@@ -166,24 +168,10 @@ impl Api {
         } else {
             one_by_one(tree, steps).await?
         };
-        let mut answer = json!({
-            "version": version_text(tree, version),
-            "token": tree.token(version).to_string(),
-            "count": count,
-        });
-        if !appended.is_empty() {
-            answer["appended"] = appended.iter().map(ToString::to_string).collect();
-        }
-        if !result_names.is_empty() {
-            let mut results = vec![Value::Null; count];
-            for ((index, name), result) in result_names.into_iter().zip(&answers) {
-                results[index] = result_json(name, result);
-            }
-            answer["results"] = results.into();
-        }
+        let answer = shape.answer(tree, &committed);
         // Release the budget for bodies before waiting. A site that has the last operation has all earlier ones.
         drop(received);
-        Ok(self.confirm(wanted, (tree, version), json_answer(&answer)).await)
+        Ok(self.confirm(wanted, (tree, committed.version), json_answer(&answer)).await)
     }
 }
 
@@ -203,10 +191,7 @@ fn may_concern_one_operation(error: &Error) -> bool {
 }
 
 /// Finds the operation for which the tree rejected a batch with `error`, and returns the error with its index.
-///
-/// The request is parsed again, so that a batch that succeeds need not keep a copy of its operations.
-fn find_rejected(tree: &Tree, request: &[u8], error: &Error) -> Option<Error> {
-    let steps = parse(request).ok()?.steps;
+fn find_rejected(tree: &Tree, steps: Vec<BatchStep>, error: &Error) -> Option<Error> {
     if let Some(failed) =
         std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedMerge>())
     {
@@ -284,21 +269,30 @@ fn parse(bytes: &[u8]) -> Result<BatchRequest, Error> {
     }
     let batch: BatchJson =
         serde_json::from_slice(bytes).map_err(|error| invalid(format!("cannot parse the batch: {error}")))?;
-    if !batch.atomic && !batch.conditions.is_empty() {
-        return Err(invalid("conditions require an atomic batch; remove \"atomic\":false"));
+    batch.check()
+}
+
+impl BatchJson {
+    fn check(self) -> Result<BatchRequest, Error> {
+        if !self.atomic && !self.conditions.is_empty() {
+            return Err(invalid("conditions require an atomic batch; remove \"atomic\":false"));
+        }
+        let conditions = self.conditions.into_iter().enumerate().map(|(at, condition)| {
+            condition.check().map_err(|error| error.reworded(format!("if[{at}]: {error}")))
+        });
+        let steps = steps_of(self.ops)?;
+        check_pops(steps.iter())?;
+        Ok(BatchRequest { atomic: self.atomic, steps, conditions: conditions.collect::<Result<_, _>>()? })
     }
-    let conditions = batch.conditions.into_iter().enumerate().map(|(at, condition)| {
-        condition.check().map_err(|error| error.reworded(format!("if[{at}]: {error}")))
-    });
-    let steps = steps_of(batch.ops)?;
-    if steps.iter().filter(|step| matches!(step, BatchStep::Merge(_, MergeOperation::Pop(..)))).count()
-        > MAX_POPS
-    {
+}
+
+fn check_pops<'a>(steps: impl Iterator<Item = &'a BatchStep>) -> Result<(), Error> {
+    if steps.filter(|step| matches!(step, BatchStep::Merge(_, MergeOperation::Pop(..)))).count() > MAX_POPS {
         let message =
             format!("a batch may have at most {MAX_POPS} pops; use count to pop several items at once");
         return Err(Error::new(ErrorKind::TooLarge, message));
     }
-    Ok(BatchRequest { atomic: batch.atomic, steps, conditions: conditions.collect::<Result<_, _>>()? })
+    Ok(())
 }
 
 impl OperationJson {

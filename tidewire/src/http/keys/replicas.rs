@@ -5,6 +5,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
+use futures::future::join_all;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
 use tidewire_core::tree::Tree;
@@ -15,10 +16,20 @@ use crate::http::api::Api;
 use crate::http::failure::{RequestFailure, invalid};
 
 /// A request's wish for replicas, with its place among the waiting requests.
-pub(super) struct ReplicaWait<'a> {
+pub(in crate::http) struct ReplicaWait<'a> {
     replicas: usize,
     wait: Duration,
     _place: Option<SemaphorePermit<'a>>,
+}
+
+impl ReplicaWait<'_> {
+    fn report(&self, reached: usize, mut response: Response) -> Response {
+        response.headers_mut().insert(REPLICAS, reached.into());
+        if reached < self.replicas {
+            *response.status_mut() = StatusCode::ACCEPTED;
+        }
+        response
+    }
 }
 
 impl Api {
@@ -29,12 +40,24 @@ impl Api {
         tree: &Tree,
         headers: &HeaderMap,
     ) -> Result<Option<ReplicaWait<'_>>, Error> {
+        self.replica_wait_all(std::slice::from_ref(tree), headers)
+    }
+
+    /// Like [`replica_wait`](Self::replica_wait), for a write to several trees.
+    pub(in crate::http) fn replica_wait_all(
+        &self,
+        trees: &[Tree],
+        headers: &HeaderMap,
+    ) -> Result<Option<ReplicaWait<'_>>, Error> {
         let Some(text) = text_of(headers, &REPLICAS)? else { return Ok(None) };
         let replicas = text.trim().parse::<usize>();
         let replicas = replicas
             .map_err(|_| invalid("Tidewire-Replicas must be a number of sites, including this one"))?;
         let wait = wait_of(headers)?;
-        tree.check_replicas(replicas).map_err(|error| invalid(format!("nothing was written: {error}")))?;
+        for tree in trees {
+            tree.check_replicas(replicas)
+                .map_err(|error| invalid(format!("nothing was written: {error}")))?;
+        }
         let busy =
             "nothing was written, because too many requests are waiting for other sites; retry in a moment";
         let place = (replicas > 1).then(|| self.waits.try_acquire()).transpose();
@@ -51,16 +74,26 @@ impl Api {
         &self,
         wanted: Option<ReplicaWait<'_>>,
         (tree, version): (&Tree, Version),
-        mut response: Response,
+        response: Response,
     ) -> Response {
         let Some(wanted) = wanted else { return response };
         // The future is boxed so that it does not enlarge that of every plain write.
         let reached = Box::pin(self.reached(&wanted, tree, version)).await;
-        response.headers_mut().insert(REPLICAS, reached.into());
-        if reached < wanted.replicas {
-            *response.status_mut() = StatusCode::ACCEPTED;
-        }
-        response
+        wanted.report(reached, response)
+    }
+
+    /// Like [`confirm`](Self::confirm), for a write to several trees. Reports the lowest number that a tree reached.
+    pub(in crate::http) async fn confirm_all(
+        &self,
+        wanted: Option<ReplicaWait<'_>>,
+        writes: &[(Tree, Version)],
+        response: Response,
+    ) -> Response {
+        let Some(wanted) = wanted else { return response };
+        let waits: Vec<_> =
+            writes.iter().map(|(tree, version)| self.reached(&wanted, tree, *version)).collect();
+        let reached = join_all(waits).await.into_iter().min().unwrap_or(wanted.replicas);
+        wanted.report(reached, response)
     }
 
     async fn reached(&self, wanted: &ReplicaWait<'_>, tree: &Tree, version: Version) -> usize {

@@ -227,7 +227,7 @@ fn float(what: &str, number: &Value) -> Result<f64, Error> {
 }
 
 /// Returns the name of the field that holds the result of an operation.
-pub(in crate::http::keys) fn result_name(operation: &MergeOperation) -> &'static str {
+pub(in crate::http) fn result_name(operation: &MergeOperation) -> &'static str {
     match operation {
         MergeOperation::Add(_) | MergeOperation::SetFields(_) | MergeOperation::SetScores(_) => "added",
         MergeOperation::Remove(_) | MergeOperation::RemoveFrom(..) => "removed",
@@ -239,7 +239,7 @@ pub(in crate::http::keys) fn result_name(operation: &MergeOperation) -> &'static
 }
 
 /// Returns the result of an operation as an object with the one field `name`.
-pub(in crate::http::keys) fn result_json(name: &str, answer: &MergeAnswer) -> Value {
+pub(in crate::http) fn result_json(name: &str, answer: &MergeAnswer) -> Value {
     let item = |value: &Bytes| {
         let mut item = Map::new();
         insert_bytes(&mut item, "value", value);

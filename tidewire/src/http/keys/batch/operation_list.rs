@@ -21,6 +21,11 @@ impl OperationList {
         self.operations.is_empty()
     }
 
+    /// Returns the number of operations, including those that were only counted.
+    pub(super) fn len(&self) -> usize {
+        self.operations.len() + self.excess
+    }
+
     /// Returns the operations, or `TooLarge` if there are too many.
     pub(super) fn checked(self) -> Result<Vec<OperationJson>, Error> {
         if self.excess == 0 {
