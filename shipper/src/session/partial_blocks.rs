@@ -42,8 +42,8 @@ pub(super) fn uncovered_part(block: &Block, held: &OriginMarks, partitions: u16)
 #[cfg(test)]
 mod tests {
     use tidewire_core::causal::VersionVector;
-    use tidewire_core::id::{Hlc, Incarnation, OriginTag, PartitionId};
-    use tidewire_core::record::Mutation;
+    use tidewire_core::id::{Hlc, Incarnation, OriginTag, PartitionId, TreeTag};
+    use tidewire_core::record::{CrossTree, Mutation, RecordView};
 
     use super::*;
 
@@ -52,9 +52,12 @@ mod tests {
         let (incarnation, deps) =
             (Incarnation::new(1), VersionVector::from_iter([(OriginTag::new(9), Hlc::new(3))]));
         let mut builder = BlockBuilder::new(OriginTag::new(3), 2, 1, 64);
+        let trees = CrossTree::new([1, 2].map(TreeTag::new)).expect("two trees");
         for (key, partition, offset) in [("a", 0, 0), ("b", 1, 0), ("c", 0, 1), ("d", 1, 1)] {
             let (partition, offset) = (PartitionId::new(partition), Offset::new(offset));
-            builder.push(&Mutation::set(key, "v"), partition, offset, Hlc::new(7), true);
+            let write = Mutation::set(key, "v");
+            builder
+                .push_record(&RecordView { partition, hlc: Hlc::new(7), ..trees.mark(write.view()) }, offset);
         }
         let block = builder.seal(&deps, incarnation);
         let part = |covered: [u64; 2]| {
@@ -70,5 +73,8 @@ mod tests {
         assert_eq!(keys, [b"a", b"c", b"d"]);
         assert_eq!(rest.run(PartitionId::new(1)).map(|run| run.first), Some(Offset::new(1)));
         assert_eq!(rest.deps(), deps);
+        assert!(
+            rest.records().flatten().all(|record| record.in_batch && record.trees() == Some(trees.trees()))
+        );
     }
 }

@@ -3,10 +3,11 @@
 use bytes::Bytes;
 
 use super::{
-    Block, BlockBuilder, Coverage, FRAME_BYTES, Frame, Interest, Mutation, RecordView, checksum, view,
+    Block, BlockBuilder, Coverage, CrossTree, FRAME_BYTES, Frame, Interest, Mutation, RecordView, checksum,
+    view,
 };
 use crate::causal::VersionVector;
-use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId};
+use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeTag};
 use crate::testing::Decoder;
 
 const PARTITIONS: u16 = 8;
@@ -80,23 +81,49 @@ fn samples() -> Vec<Block> {
     sample_blocks(INCARNATION, OriginTag::new(0xAB))
 }
 
+fn two_trees() -> CrossTree {
+    CrossTree::new([5, 9].map(TreeTag::new)).expect("two trees")
+}
+
+/// Returns a block with a part of two records, an ordinary write, and a part of one record with 16 trees.
+pub(super) fn block_with_parts() -> Block {
+    let (two, many) = (two_trees(), CrossTree::new((1..=16).map(TreeTag::new)).expect("within the limit"));
+    let writes = [
+        (Mutation { deadline_ms: Some(3), ..Mutation::set("a", "v") }, 7, Some(&two)),
+        (Mutation::delete_range("c", "d"), 7, Some(&two)),
+        (Mutation::set("b", "w"), 8, None),
+        (Mutation::delete("a"), 9, Some(&many)),
+    ];
+    let mut next = [Offset::ZERO; PARTITIONS as usize];
+    let mut builder = BlockBuilder::new(OriginTag::new(0xAB), PARTITIONS, 0, 64);
+    for (mutation, hlc, trees) in writes {
+        let (partition, hlc) = (PartitionId::of(&mutation.key, PARTITIONS), Hlc::new(hlc));
+        let record =
+            RecordView { partition, hlc, extended: trees.map(CrossTree::encoded), ..mutation.view() };
+        builder.push_record(&record, next[partition.index()]);
+        next[partition.index()] = next[partition.index()].next();
+    }
+    builder.seal(&VersionVector::default(), INCARNATION)
+}
+
 fn blocks() -> Vec<Vec<u8>> {
     let whole = samples();
     let interest = Interest::new(["key-1", "c"]).expect("prefixes");
     let part = |block: &Block| Coverage::of(&whole[0]).filter(block, &interest, INCARNATION);
     let filtered = whole[1..].iter().map(part);
     let cover = Coverage::of(&whole[2]).cover(whole[2].origin(), INCARNATION);
-    let all = whole.iter().cloned().chain(filtered).chain([cover]);
+    let all = whole.iter().cloned().chain(filtered).chain([cover, block_with_parts()]);
     all.map(|block| block.bytes().to_vec()).collect()
 }
 
 fn records() -> Vec<Vec<u8>> {
     let ttl = Mutation { deadline_ms: Some(9), ..Mutation::set("key", "value") };
     let all = [ttl, Mutation::set("k", ""), Mutation::delete("a key"), Mutation::delete_range("from", "to")];
-    let encoded = all.iter().map(|mutation| {
+    let (trees, part) = (two_trees(), Mutation::set("k", "v"));
+    let encoded = all.iter().map(Mutation::view).chain([trees.mark(part.view())]).map(|record| {
         let mut bytes = Vec::new();
         let (partition, hlc) = (PartitionId::new(3), Hlc::new(99));
-        view::encode(&mut bytes, &view::RecordView { partition, hlc, in_batch: true, ..mutation.view() });
+        view::encode(&mut bytes, &view::RecordView { partition, hlc, in_batch: true, ..record });
         bytes
     });
     encoded.collect()

@@ -25,6 +25,8 @@ mod ready;
 mod view;
 
 #[cfg(test)]
+mod cross_tree_tests;
+#[cfg(test)]
 mod tests;
 
 pub use block::FILTERED_RECORD_BYTES;
