@@ -6,6 +6,7 @@ use tidewire_core::id::OriginTag;
 use tidewire_core::record::Kind;
 use tidewire_core::tree::{BatchPart, Change, ChangeView};
 
+use super::json::tree_names;
 use super::settings::HeaderName;
 
 /// The header that names the site where the write was made.
@@ -23,6 +24,8 @@ pub const DEADLINE: &str = "tw-deadline";
 /// The header that marks a change of an atomic batch. It contains the version that the changes share, the number of
 /// this change, and the total, as in `117704279814504448@eu-west 2/5`.
 pub const TX: &str = "tw-tx";
+/// The header that follows [`TX`] in a batch across trees. It contains the names of the trees, as in `orders,stock`.
+pub const TX_TREES: &str = "tw-tx-trees";
 
 /// The headers of a message, as names and values in the order in which they are sent.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -120,6 +123,9 @@ impl Stamp {
         }
         if let Some(BatchPart { index, total }) = change.part.filter(|_| is_chosen(HeaderName::Tx)) {
             into.push(TX, format_args!("{}@{name} {index}/{total}", change.version.hlc));
+            if let Some(trees) = tree_names(view, change) {
+                into.push(TX_TREES, format_args!("{}", trees.join(",")));
+            }
         }
     }
 

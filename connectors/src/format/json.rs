@@ -94,6 +94,17 @@ struct TxJson<'a> {
     id: &'a str,
     total: u32,
     index: u32,
+    /// The trees of a batch across trees.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trees: Option<Vec<String>>,
+}
+
+/// Returns the sorted names of the trees that the change's batch wrote to, if it is a batch across trees.
+pub(super) fn tree_names(view: &dyn ChangeView, change: &Change) -> Option<Vec<String>> {
+    let mut names: Vec<String> =
+        change.cross_tree.as_ref()?.trees().map(|tree| view.tree_name(tree)).collect();
+    names.sort_unstable();
+    Some(names)
 }
 
 /// Appends a change to `into` as one JSON object, without a line break.
@@ -126,7 +137,12 @@ pub fn write_change_at(
     let (end_key, end_key_base64) = change.end_key.as_deref().map_or((None, None), text_or_base64);
     let (value, value_base64) = if has_value { text_or_base64(&change.value) } else { (None, None) };
     let version = format!("{}@{origin}", change.version.hlc);
-    let tx = change.part.map(|BatchPart { index, total }| TxJson { id: &version, total, index });
+    let tx = change.part.map(|BatchPart { index, total }| TxJson {
+        id: &version,
+        total,
+        index,
+        trees: tree_names(view, change),
+    });
     let json = ChangeJson {
         tree: tree.as_str(),
         key,

@@ -21,6 +21,6 @@ mod tests;
 
 pub use contract::Format;
 pub use encoder::Encoder;
-pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TX};
+pub use headers::{DEADLINE, DOT, HLC, Headers, OP, ORIGIN, TX, TX_TREES};
 pub use message::Message;
 pub use settings::{ColumnType, FormatName, FormatSettings, HeaderName};

@@ -82,7 +82,7 @@ pub enum HeaderName {
     Op,
     /// `tw-deadline`.
     Deadline,
-    /// `tw-tx`.
+    /// `tw-tx` and `tw-tx-trees`.
     Tx,
 }
 

@@ -13,9 +13,9 @@ use tidewire_core::disk::{RealDisk, read_whole, write_atomically};
 use tidewire_core::error::SinkErrorKind;
 use tidewire_core::feed::{Batch, Cursor};
 use tidewire_core::id::{
-    ClusterId, Dot, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName, Version,
+    ClusterId, Dot, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName, TreeTag, Version,
 };
-use tidewire_core::record::Kind;
+use tidewire_core::record::{CrossTree, Kind};
 use tidewire_core::tree::{
     BatchPart, Change, ChangeView, Consistency, MergeMode, MergedChange, TreeIdentity, ValueType,
 };
@@ -41,6 +41,11 @@ impl ChangeView for View {
 
     fn origin_name(&self, _: OriginTag) -> String {
         "us-east".to_owned()
+    }
+
+    fn tree_name(&self, tree: TreeTag) -> String {
+        let known = ["orders", "stock"].into_iter().find(|name| TreeTag::of(name) == tree);
+        known.map_or_else(|| tree.placeholder(), str::to_owned)
     }
 }
 
@@ -127,6 +132,29 @@ fn json_names_the_element_and_the_other_formats_use_the_joined_key() {
         assert!(line.contains(expected), "{line} lacks {expected}");
         assert!(line.starts_with("cart\x1fapples\t") || line.starts_with(r"tags\x1f\xff"), "{line}");
     }
+}
+
+#[test]
+fn every_message_of_a_batch_across_trees_names_its_trees() {
+    let trees = [TreeTag::of("stock"), TreeTag::of("orders"), TreeTag::new(0xab)];
+    let changes =
+        [change(Kind::Set, b"k", b"{}"), change(Kind::DeleteRange, b"b", b"")].map(|change| Change {
+            part: Some(BatchPart { index: 1, total: 2 }),
+            cross_tree: Some(CrossTree::new(trees).expect("three trees")),
+            ..change
+        });
+    let headers = "tw-tx=117704279814504448@us-east 1/2, tw-tx-trees=#00000000000000ab,orders,stock";
+    let field = r##""tx":{"id":"117704279814504448@us-east","total":2,"index":1,"trees":["#00000000000000ab","orders","stock"]}"##;
+    let encode = |settings: &FormatSettings| {
+        lines(&mut Encoder::new(settings, &identity(), Arc::new(View)).with_tombstones(), &changes)
+    };
+    for format in [FormatName::Value, FormatName::Json, FormatName::Flat, FormatName::Debezium] {
+        let all = encode(&FormatSettings::new(format));
+        assert!(all.lines().count() >= 2 && all.lines().all(|line| line.ends_with(headers)), "{all}");
+    }
+    let json = FormatSettings { message_headers: Some(Vec::new()), ..FormatSettings::new(FormatName::Json) };
+    let all = lines(&mut Encoder::new(&json, &identity(), Arc::new(View)), &changes);
+    assert_eq!((all.matches(field).count(), all.contains("tw-tx")), (2, false), "{all}");
 }
 
 /// One with bytes that are no text, which columns cannot show.
