@@ -84,11 +84,27 @@ impl Tree {
                 reason = letter.reason,
                 "a record cannot be applied and is stored as a dead letter"
             );
+            self.log_incomplete_batches(letter);
         }
         self.end_instances_removed_by(&letters);
         own.park(letters).await?;
         self.0.applied.write().set_parked(own.parked());
         Ok(())
+    }
+
+    /// Names the batches across trees that lack a record on this site because of a dead letter. Their other records are
+    /// applied, as those of a batch in one tree are.
+    pub(super) fn log_incomplete_batches(&self, letter: &Letter) {
+        let batches: BTreeMap<_, _> =
+            letter.parsed().filter_map(|record| Some((record.hlc, record.trees()?))).collect();
+        for (hlc, trees) in batches {
+            tracing::warn!(
+                tree = %self.0.identity.tree,
+                version = format!("{hlc}@{}", self.origin_name(letter.origin)),
+                trees = self.tree_list(trees),
+                "a batch across trees is incomplete on this site, because one of its records is a dead letter"
+            );
+        }
     }
 
     pub(super) fn cannot_park(&self, letters: &[Letter]) -> Option<Error> {

@@ -75,6 +75,7 @@ impl Tree {
             offset = %dot.offset,
             "a dead letter was dropped; its record will never be applied on this site"
         );
+        self.log_incomplete_batches(&letter);
         Ok(())
     }
 

@@ -127,6 +127,13 @@ impl Tree {
         name
     }
 
+    /// Returns the sorted names of a batch's trees, for a log line.
+    pub(crate) fn tree_list(&self, trees: impl Iterator<Item = TreeTag>) -> String {
+        let mut names: Vec<String> = trees.map(|tree| self.tree_name(tree)).collect();
+        names.sort_unstable();
+        names.join(",")
+    }
+
     /// Gains the feature `merge` for a local write, provided that every peer that receives the tree supports it.
     pub(in crate::tree) async fn enable_merge(&self) -> Result<(), Error> {
         self.check_writable()?;

@@ -183,10 +183,9 @@ impl Tree {
 
     /// Wraps a replayed record in a block, for the components that expect a group. The block is never stored or sent.
     fn framed(&self, letter: &Letter, record: &RecordView<'_>) -> FramedBlock {
-        let mutation = record.to_mutation();
         let mut builder =
-            BlockBuilder::new(letter.origin, self.0.identity.partitions, 0, mutation.record_bytes());
-        builder.push(&mutation, record.partition, Offset::ZERO, record.hlc, record.in_batch);
+            BlockBuilder::new(letter.origin, self.0.identity.partitions, 0, record.record_bytes());
+        builder.push_record(record, Offset::ZERO);
         let frame = Frame {
             sequence: GroupSequence::default(),
             index: 0,

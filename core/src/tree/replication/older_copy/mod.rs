@@ -10,6 +10,7 @@
 mod backdated;
 mod history;
 mod runs;
+mod split_batches;
 
 pub(crate) use runs::RunFile;
 

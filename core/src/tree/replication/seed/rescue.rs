@@ -71,6 +71,11 @@ impl Tree {
         line: Hlc,
         repeats_recovered: bool,
     ) -> Result<u64, Error> {
+        if self.has_cross_tree_feature() {
+            let held = rules.theirs.watermarks.origin(rules.own);
+            let unshared = self.first_unshared_write(file, held).await?;
+            self.log_split_batches(held, unshared, line).await;
+        }
         let (mut ranges, mut rewritten) = (self.lost_ranges(rules, theirs, line), 0);
         // Range deletes and recovered writes are not conditional, so they would undo what a client writes behind the
         // walk.
