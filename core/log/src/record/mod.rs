@@ -33,7 +33,8 @@ pub use block::FILTERED_RECORD_BYTES;
 #[doc(hidden)]
 pub use block::FIXED_BYTES as BLOCK_HEADER_BYTES;
 pub use block::{Block, Checked, PartitionRun, Records, Runs};
-pub(crate) use buffer::RecordBuffer;
+#[doc(hidden)]
+pub use buffer::RecordBuffer;
 pub use builder::BlockBuilder;
 pub use checksum::checksum;
 pub use coverage::Coverage;

@@ -142,14 +142,7 @@ impl Committer {
     fn apply(&self, landed: &Landed) {
         let (shared, group) = (&self.shared, &landed.group);
         shared.groups.apply(group);
-        let (whole, waited) = (landed.opened.elapsed(), landed.since - landed.opened);
-        shared.metrics.commit.observe(whole.as_secs_f64());
-        shared.metrics.wait.observe(waited.as_secs_f64());
-        shared.metrics.flush.observe(landed.took.as_secs_f64());
-        shared.metrics.apply.observe(whole.saturating_sub(waited + landed.took).as_secs_f64());
-        shared.metrics.groups.inc();
-        let local = group.blocks().iter().filter(|framed| framed.block.origin() == shared.origin);
-        shared.metrics.committed.inc_by(local.map(|framed| framed.records()).sum());
+        shared.count_commit(landed);
         let writers = {
             let mut state = shared.state.lock();
             state.queue.gathering.note_sync(landed.took);
@@ -206,6 +199,18 @@ impl Committer {
 }
 
 impl WriterShared {
+    /// Updates the metrics for a group that was applied.
+    pub(super) fn count_commit(&self, landed: &Landed) {
+        let (whole, waited) = (landed.opened.elapsed(), landed.since - landed.opened);
+        self.metrics.commit.observe(whole.as_secs_f64());
+        self.metrics.wait.observe(waited.as_secs_f64());
+        self.metrics.flush.observe(landed.took.as_secs_f64());
+        self.metrics.apply.observe(whole.saturating_sub(waited + landed.took).as_secs_f64());
+        self.metrics.groups.inc();
+        let local = landed.group.blocks().iter().filter(|framed| framed.block.origin() == self.origin);
+        self.metrics.committed.inc_by(local.map(|framed| framed.records()).sum());
+    }
+
     /// Returns the completion for an append. `beside` means that the append runs in parallel with the committer.
     pub(super) fn answered(self: &Arc<Self>, attempt: u64, beside: bool) -> Completion {
         let shared = self.clone();

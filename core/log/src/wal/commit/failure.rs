@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::state::WriterState;
 use super::ticket::Unanswered;
 use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind, io_causes};
 use crate::id::GroupSequence;
@@ -40,6 +41,29 @@ pub enum LogState {
         /// The cause.
         cause: Error,
     },
+}
+
+impl WriterState {
+    /// Whether it takes writes.
+    pub(super) fn log_state(&self) -> LogState {
+        if let Some(cause) = &self.halted {
+            return LogState::Broken { cause: cause.clone() };
+        }
+        match &self.failure {
+            None => LogState::Working,
+            Some(failure) if !failure.is_repairable() => {
+                LogState::Broken { cause: failure.cause.undone.clone() }
+            }
+            Some(failure) if failure.failed() == 0 => {
+                LogState::Repairing { cause: failure.cause.undone.clone() }
+            }
+            Some(failure) => LogState::Failed {
+                cause: failure.cause.undone.clone(),
+                repairs: failure.failed(),
+                next_try: failure.next_try().saturating_duration_since(Instant::now()),
+            },
+        }
+    }
 }
 
 /// The errors for a failure: one for writes that did not happen, and one for writes that may have happened.
@@ -150,7 +174,7 @@ impl LogFailure {
 pub(super) struct FailureStreak {
     first: Instant,
     last: Instant,
-    cause: Error,
+    pub(super) cause: Error,
 }
 
 impl FailureStreak {

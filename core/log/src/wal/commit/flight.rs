@@ -129,6 +129,11 @@ impl Flights {
         self.list.front().is_some_and(|head| head.answer.is_some())
     }
 
+    /// Whether the oldest one is durable and not being applied yet.
+    pub(super) fn head_is_durable(&self) -> bool {
+        self.list.front().is_some_and(|head| matches!(head.answer, Some(Ok(()))))
+    }
+
     /// The group in flight, if it is the only one, durable, and not applied yet.
     pub(super) fn only_landed(&self) -> Option<&Group> {
         match self.list.as_slices() {

@@ -13,7 +13,7 @@ use crate::record::ReadyGroup;
 /// A token that links groups to earlier, unfinished groups of the same caller. If the earlier groups fail, the later
 /// ones fail too, even if the log has recovered in between.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Chain(u64);
+pub struct Chain(pub(super) u64);
 
 /// A handle to groups that a writer has accepted. They are written even if the caller does not wait for them.
 pub struct Handed {

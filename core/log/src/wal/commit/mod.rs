@@ -3,6 +3,7 @@
 //! [`Writer`] assigns positions and fills groups. A committer writes, syncs and applies them in order. After a failure,
 //! no group is written until the end of the log is consistent again.
 
+mod closing;
 mod committer;
 mod committer_slot;
 mod failure;
@@ -21,6 +22,7 @@ mod unapplied;
 mod watch;
 mod writer;
 
+pub use closing::{ClosedLog, LogPart, RestingGroup};
 pub use failure::LogState;
 pub use foreign::{Chain, Handed};
 pub use job::{Decider, Job, JobProgress, SubmittedJob};

@@ -341,6 +341,7 @@ impl WriterState {
         // The next round waits already, but this one may have nothing to write.
         if self.pending.is_empty() || !self.can_seal(shared) {
             self.company = count + self.queue.len();
+            self.closure.end_turn();
             return None;
         }
         Some(self.send_off(shared, false))

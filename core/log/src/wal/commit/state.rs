@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::closing::Closure;
 use super::committer_slot::CommitterSlot;
-use super::failure::{FailureCause, FailureStreak, LogFailure, LogState, Repair};
+use super::failure::{FailureCause, FailureStreak, LogFailure, Repair};
 use super::flight::{Flights, InFlight, Landed, OldestGroup};
 use super::group_commit::BRIEF;
 use super::pending::{Pending, Seal};
@@ -57,6 +58,7 @@ pub(super) struct WriterState {
     pub(super) round_is_stale: bool,
     /// Whether the first queued write did not fit in the pending group. No other write gets a position before it.
     pub(super) is_held: bool,
+    pub(super) closure: Closure,
     pub(super) flights: Flights,
     pub(super) repair: Option<Repair>,
     pub(super) failure: Option<LogFailure>,
@@ -99,6 +101,7 @@ impl WriterState {
             round_floor: Hlc::ZERO,
             round_is_stale: false,
             is_held: false,
+            closure: Closure::default(),
             flights: Flights::default(),
             repair: None,
             failure: None,
@@ -138,8 +141,9 @@ impl WriterState {
         self.pending.push(&RecordView { partition, hlc, in_batch, ..*record }, offset, self.observed.len());
     }
 
-    pub(super) fn has_room(&self, bytes: usize, frames: usize, limits: &Limits) -> bool {
-        let is_open = !self.in_round && (!self.is_held || self.queue.is_empty());
+    pub(super) fn has_room(&mut self, bytes: usize, frames: usize, limits: &Limits) -> bool {
+        let is_open =
+            self.closure.admits_write() && !self.in_round && (!self.is_held || self.queue.is_empty());
         is_open
             && (self.pending.is_empty()
                 || self.fits(bytes, frames, limits.pending_records.max(frames), limits))
@@ -166,27 +170,31 @@ impl WriterState {
             && self.flights.len() < shared.in_flight
             && bytes <= FLIGHT_BYTES * shared.limits.pending_bytes as u64
             && !self.flights.has_failed();
-        let waits = !self.pending.is_empty() || !self.queue.is_empty();
+        let waits = !self.pending.is_empty() || self.awaits_round();
         waits && !self.in_round && self.failure.is_none() && (self.flights.is_empty() || follows)
     }
 
     /// Whether a committer would find something to do.
     pub(super) fn has_work(&self, shared: &WriterShared) -> bool {
         let repair = self.repair.as_ref().filter(|_| self.flights.is_empty());
-        self.flights.head_is_answered()
+        (self.flights.head_is_answered() && !self.is_resting())
             || repair.is_some_and(|repair| repair.asked.is_none() || repair.answer.is_some())
             || self.can_seal(shared)
     }
 
     /// Whether no group is in flight and no writer waits for an answer.
     pub(super) fn is_settled(&self) -> bool {
-        let is_written = self.flights.is_empty() && self.pending.is_empty() && self.queue.is_empty();
+        let is_durable = self.flights.is_empty() || self.is_resting();
+        let is_written = is_durable && self.pending.is_empty() && self.queue.is_empty();
         is_written && self.repair.is_none() && !self.slot.is_on()
     }
 
     /// The next step of the active committer: the oldest group first, then a repair, then the pending group. `lent`: in
     /// the thread of a caller.
     pub(super) fn next_step(&mut self, shared: &Arc<WriterShared>, lent: bool) -> Step {
+        if self.is_resting() {
+            return Step::Rest;
+        }
         if !lent && self.goes_beside(shared) {
             let (group, done) = self.send_off(shared, true);
             return Step::AppendBeside(group, done);
@@ -218,7 +226,7 @@ impl WriterState {
         if !self.can_seal(shared) {
             return Step::Rest;
         }
-        if !self.queue.is_empty() {
+        if self.awaits_round() {
             return Step::Decide(self.begin_round(shared));
         }
         let (group, done) = self.send_off(shared, false);
@@ -300,10 +308,11 @@ impl WriterState {
             && self.flights.is_empty()
             && self.repair.is_none()
             && !self.stopping
+            && self.closure.is_open()
     }
 
     /// From here on local writes may have seen the group's records of other origins.
-    fn observe(&mut self, group: &Group, own: OriginTag) {
+    pub(super) fn observe(&mut self, group: &Group, own: OriginTag) {
         let foreign = group.blocks().iter().filter(|framed| framed.block.origin() != own);
         for framed in foreign {
             self.observed.raise(framed.block.origin(), framed.block.last_hlc());
@@ -314,6 +323,7 @@ impl WriterState {
     pub(super) fn applied(&mut self, landed: &Landed) -> usize {
         self.is_brief = landed.since.elapsed() < BRIEF;
         self.streak = None;
+        self.closure.end_turn();
         let writers = self.flights.applied();
         self.company = writers + self.pending.writers() + self.queue.len();
         writers
@@ -421,30 +431,9 @@ impl WriterState {
         waiting
     }
 
-    /// Whether it takes writes.
-    pub(super) fn log_state(&self) -> LogState {
-        if let Some(cause) = &self.halted {
-            return LogState::Broken { cause: cause.clone() };
-        }
-        match &self.failure {
-            None => LogState::Working,
-            Some(failure) if !failure.is_repairable() => {
-                LogState::Broken { cause: failure.cause.undone.clone() }
-            }
-            Some(failure) if failure.failed() == 0 => {
-                LogState::Repairing { cause: failure.cause.undone.clone() }
-            }
-            Some(failure) => LogState::Failed {
-                cause: failure.cause.undone.clone(),
-                repairs: failure.failed(),
-                next_try: failure.next_try().saturating_duration_since(Instant::now()),
-            },
-        }
-    }
-
     /// Whether anything happened since the last call, or may still happen.
     pub(super) fn stirs(&mut self) -> bool {
         let before = std::mem::replace(&mut self.seen_attempts, self.attempts);
-        before != self.attempts || self.failure.is_some() || !self.is_settled()
+        before != self.attempts || self.failure.is_some() || !self.is_settled() || !self.closure.is_open()
     }
 }

@@ -13,11 +13,24 @@ use tokio::time::Instant;
 use super::committer::Committer;
 use super::failure::FailureCause;
 use super::state::WriterState;
-use super::writer::WriterShared;
-use crate::error::{StorageError, StorageErrorKind};
+use super::writer::{Writer, WriterShared};
+use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 
 /// How often the watch looks at a log whose writers may commit in their own threads.
 const NOTICE: Duration = Duration::from_millis(50);
+
+impl Writer {
+    /// Returns for how long, and why, no write has succeeded, if writers have been trying for at least `after`.
+    ///
+    /// [`log_state`](Self::log_state) misses two such cases: every group fails but every repair succeeds, or the disk
+    /// hangs and the commit deadline is long.
+    pub fn stall(&self, after: Duration) -> Option<(Duration, Error)> {
+        let state = self.shared().state.lock();
+        let hangs = state.flights.oldest_age().filter(|age| *age >= after && !state.is_resting());
+        let hangs = hangs.map(|age| (age, Error::new(ErrorKind::Unavailable, "the disk does not respond")));
+        state.streak.as_ref().and_then(|streak| streak.lasts(after)).or(hangs)
+    }
+}
 
 impl WriterShared {
     /// Watches; runs until dropped.
@@ -70,6 +83,10 @@ impl WriterShared {
         }
         if state.repairable().is_some_and(|failure| failure.next_try() <= Instant::now()) {
             state.try_again();
+        }
+        if !state.closure.is_open() {
+            state.expire_closure(deadline);
+            self.changed.notify_waiters();
         }
         self.send_for_work(state);
     }

@@ -19,7 +19,7 @@ use super::runner::CommitRunner;
 use super::state::WriterState;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
-use crate::error::{Error, ErrorKind};
+use crate::error::Error;
 use crate::id::{GroupSequence, Hlc, Incarnation, Lsn, Offset, OriginTag, PartitionId, TreeName};
 use crate::limits::{Limits, MAX_GROUPS_IN_FLIGHT};
 use crate::record::{Group, Mutation};
@@ -249,6 +249,9 @@ impl Writer {
         {
             return Ok(None);
         }
+        if state.closure.withholds_promises() {
+            return Ok(None);
+        }
         // Taken under the lock that gives out positions: every later write gets a higher HLC.
         let Ok(closed) = self.0.clock.tick() else { return Ok(None) };
         Ok(Some((closed, state.next_lsn)))
@@ -260,7 +263,8 @@ impl Writer {
         let state = self.0.state.lock();
         let pending = state.pending.local().next().map(|record| record.hlc);
         let oldest = state.flights.oldest_of(self.0.origin).or(pending);
-        let may_be_in_round = state.in_round && hlc > state.round_floor;
+        let may_be_in_round =
+            (state.in_round && hlc > state.round_floor) || state.closure.may_write_up_to(hlc);
         state.failure.is_none() && !may_be_in_round && oldest.is_none_or(|oldest| oldest > hlc)
     }
 
@@ -276,7 +280,8 @@ impl Writer {
     /// writes in flight do not matter.
     pub async fn local_promise(&self) -> Option<Hlc> {
         self.0.clock.ready().await.ok()?;
-        let state = Some(self.0.state.lock()).filter(|state| !state.in_round)?;
+        let state = Some(self.0.state.lock())
+            .filter(|state| !state.in_round && !state.closure.withholds_promises())?;
         if state.flights.holds(self.0.origin) || state.failure.is_some() || state.pending.has_local() {
             return None;
         }
@@ -299,18 +304,8 @@ impl Writer {
     /// Returns the error that writes currently fail with, if any.
     pub fn failure(&self) -> Option<Error> {
         let state = self.0.state.lock();
-        state.halted.clone().or_else(|| state.failure.as_ref().map(|failure| failure.cause.undone.clone()))
-    }
-
-    /// Returns for how long, and why, no write has succeeded, if writers have been trying for at least `after`.
-    ///
-    /// [`log_state`](Self::log_state) misses two such cases: every group fails but every repair succeeds, or the disk
-    /// hangs and the commit deadline is long.
-    pub fn stall(&self, after: Duration) -> Option<(Duration, Error)> {
-        let state = self.0.state.lock();
-        let hangs = state.flights.oldest_age().filter(|age| *age >= after);
-        let hangs = hangs.map(|age| (age, Error::new(ErrorKind::Unavailable, "the disk does not respond")));
-        state.streak.as_ref().and_then(|streak| streak.lasts(after)).or(hangs)
+        let failure = || state.failure.as_ref().map(|failure| failure.cause.undone.clone());
+        state.halted.clone().or_else(failure).or_else(|| state.closure.refusal.clone())
     }
 
     /// Permanently rejects new writes, local and replicated, with `cause`. Writes that were already accepted finish.
@@ -382,6 +377,9 @@ impl WriterShared {
                 let _waits = self.start(state);
             }
             return Err(cause);
+        }
+        if let Some(refusal) = &state.closure.refusal {
+            return Err(refusal.clone());
         }
         Ok(state)
     }
