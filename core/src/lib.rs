@@ -5,9 +5,10 @@
 //! Everything that consumes the log, such as the shipper that replicates to another site, is a [`sink`] of the
 //! [`feed`].
 //!
-//! This crate contains the [`tree`] and garbage collection ([`gc`]). It re-exports the other modules from its two
-//! lower layers, `tidewire-core-log` and `tidewire-core-feed`. Use this crate to implement a disk, a metadata
-//! store, a transport or a sink. To embed Tidewire in a program, use the `tidewire` crate instead.
+//! This crate contains the [`tree`], batches across trees ([`cross_tree`]) and garbage collection ([`gc`]). It
+//! re-exports the other modules from its two lower layers, `tidewire-core-log` and `tidewire-core-feed`. Use this
+//! crate to implement a disk, a metadata store, a transport or a sink. To embed Tidewire in a program, use the
+//! `tidewire` crate instead.
 //!
 //! ```
 //! use tidewire_core::causal::VersionVector;
@@ -30,6 +31,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+pub mod cross_tree;
 pub mod gc;
 pub mod tree;
 

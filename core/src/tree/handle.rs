@@ -21,6 +21,7 @@ use super::streams::Streams;
 use super::write::applied_state::AppliedState;
 use super::write::known_origins::KnownOrigins;
 use super::write::observer::{Observer, Observing};
+use super::write::state_applier::StateApplier;
 use crate::causal::VersionVector;
 use crate::clock::HybridClock;
 use crate::contract::TreeIdentity;
@@ -76,6 +77,7 @@ pub(super) struct TreeInner {
     pub(super) storage: Arc<dyn WalStorage>,
     pub(super) known: Arc<KnownOrigins>,
     pub(super) applied: Arc<AppliedState>,
+    pub(super) applier: Arc<StateApplier>,
     pub(super) snapshots: Arc<Snapshots>,
     pub(super) seeds: Arc<SeedBook>,
     pub(super) runs: RunFile,

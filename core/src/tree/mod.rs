@@ -43,6 +43,7 @@ pub use lifecycle::backup::settle_restored;
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};
+pub(crate) use merged::PartDecider;
 pub use merged::{
     Collection, Decided, Element, ElementRef, Expiry, Finished, KeyWatch, Lane, ListEnd, MergeAnswer,
     MergeOperation, OperationError, Pipeline, Submitted, Transaction,
@@ -74,6 +75,9 @@ pub use streams::{
 #[doc(hidden)]
 pub use transfer::{CollectionExport, ElementRecord, ExportedRecord, StreamExport};
 pub use write::batch::{Batch, Committed};
+pub(crate) use write::closed::ClosedTree;
+#[doc(hidden)]
+pub use write::closed::DecidePart;
 pub use write::conditions::Condition;
 #[doc(hidden)]
 pub use write::conditions::FailedCondition;

@@ -22,7 +22,7 @@ const ROOMS: &[&[&str]] = &[
     &["contract"],
     &["sink"],
     &["tree"],
-    &["gc"],
+    &["gc", "cross_tree"],
 ];
 /// The words that a far side shares with this one; the transport uses nothing else.
 const TRANSPORT_USES: &[&str] = &["transport", "record", "causal", "reports"];

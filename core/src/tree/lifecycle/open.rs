@@ -144,7 +144,7 @@ impl TreeConfig {
     }
 
     /// Returns the settings of the writer whose groups `groups` applies.
-    fn writer(&self, groups: StateApplier) -> WriterConfig {
+    fn writer(&self, groups: Arc<StateApplier>) -> WriterConfig {
         WriterConfig {
             tree: self.name.clone(),
             origin: groups.own.0,
@@ -154,7 +154,7 @@ impl TreeConfig {
             clock: self.clock.clone(),
             storage: groups.storage.clone(),
             runner: self.runner.clone(),
-            groups: Arc::new(groups),
+            groups,
             metrics: self.wal_metrics.clone(),
         }
     }
@@ -168,6 +168,11 @@ impl Tree {
     /// `Unavailable` for I/O errors.
     #[doc(hidden)]
     pub async fn open(config: TreeConfig) -> Result<Self, Error> {
+        Ok(Self::open_quietly(config).await?.begun())
+    }
+
+    /// Opens a tree that writes nothing by itself until [`begun`](Self::begun) is called.
+    pub(crate) async fn open_quietly(config: TreeConfig) -> Result<Self, Error> {
         let incarnation = Incarnation::new(config.random.id());
         let new = LogIdentity {
             incarnation,
@@ -189,6 +194,7 @@ impl Tree {
         };
         let recovered = recovery.run().await?;
         let tree = Self::assemble(config, recovered);
+        tree.watch_deadlines();
         tree.restore_instance_floors();
         tree.0.runs.is_new_log.store(tree.0.identity.incarnation == incarnation, Ordering::Relaxed);
         Ok(tree)
@@ -209,7 +215,7 @@ impl Tree {
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
         let (seeds, now) = (recovered.seeds, config.clock.last());
         let merging = Arc::new(MergeContext::new(identity.clone(), &config.limits, seeds.clone(), now));
-        let groups = StateApplier {
+        let applier = Arc::new(StateApplier {
             merging: merging.clone(),
             overlay: Mutex::default(),
             mixed_types: config.tree_metrics.mixed_types.get_or_create(&labels).clone(),
@@ -224,8 +230,8 @@ impl Tree {
             conflicts: config.tree_metrics.conflicts.get_or_create(&labels).clone(),
             passed_over,
             forgotten: AtomicU64::new(0),
-        };
-        let writer = Writer::new(config.writer(groups), recovered.start);
+        });
+        let writer = Writer::new(config.writer(applier.clone()), recovered.start);
         let gauges = TreeGauges::new(&config.tree_metrics, &config.name);
         gauges.dropped.inc_by(unheld.keys);
         let inner = TreeInner {
@@ -240,6 +246,7 @@ impl Tree {
             storage,
             known,
             applied,
+            applier,
             snapshots: recovered.snapshots,
             seeds,
             merging,
@@ -256,12 +263,11 @@ impl Tree {
             tasks: config.tasks,
             deleted: CancellationToken::new(),
         };
-        Self(Arc::new(inner)).begun()
+        Self(Arc::new(inner))
     }
 
     /// Starts the background tasks.
-    fn begun(self) -> Self {
-        self.watch_deadlines();
+    pub(crate) fn begun(self) -> Self {
         self.keep_snapshots();
         self.unpack();
         self.watch_expiry_again();

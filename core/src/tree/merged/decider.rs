@@ -13,7 +13,7 @@ use crate::id::{Hlc, Version};
 use crate::record::merged::is_merged_key;
 use crate::record::{Mutation, RecordView};
 use crate::tree::store::State;
-use crate::wal::{Decider, JobProgress, OpenRound};
+use crate::wal::{Decider, JobProgress, Lookup, OpenRound};
 
 /// A round starts no more steps once its overlay is this many times as large as a batch.
 const OVERLAY_FACTOR: usize = 4;
@@ -92,10 +92,20 @@ impl<'a> RoundDecider<'a> {
         hlc: Hlc,
         body: Body<'_>,
     ) -> Result<Vec<Mutation>, Failure> {
-        let look = |key: &[u8]| round.look(key);
+        self.transact_on(&|key| round.look(key), round.shown_millis(), hlc, body)
+    }
+
+    /// Like [`transact`](Self::transact), outside a round. `shown_ms` is the time by which conditions judge expiry.
+    pub(super) fn transact_on(
+        &mut self,
+        look: Lookup<'_>,
+        shown_ms: u64,
+        hlc: Hlc,
+        body: Body<'_>,
+    ) -> Result<Vec<Mutation>, Failure> {
         let decision = DecisionState {
-            look: &look,
-            shown_ms: round.shown_millis(),
+            look,
+            shown_ms,
             instance_floor: self.instance_floor,
             overlay_bytes: self.overlay.bytes(),
             mutations: Vec::new(),

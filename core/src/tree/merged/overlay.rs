@@ -12,7 +12,7 @@ use std::cell::{Cell, RefCell};
 use hashbrown::HashTable;
 
 pub(super) use self::elements::FoundElement;
-pub(super) use self::writes::WriteSize;
+pub(super) use self::writes::{Savepoint, WriteSize};
 use super::order_delta::OrderDelta;
 use crate::id::Version;
 use crate::record::merged::Part;

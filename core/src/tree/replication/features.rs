@@ -135,7 +135,7 @@ impl Tree {
     }
 
     /// Gains the feature `merge` for a local write, provided that every peer that receives the tree supports it.
-    pub(in crate::tree) async fn enable_merge(&self) -> Result<(), Error> {
+    pub(crate) async fn enable_merge(&self) -> Result<(), Error> {
         self.check_writable()?;
         self.enable_feature(TreeFeature::Merge).await
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use super::late_removals::LateRemovals;
 use crate::causal::{OriginMarks, VersionVector};
 use crate::contract::{
     Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeFeature, TreeIdentity,
@@ -114,39 +115,16 @@ impl ApplyTarget for Tree {
     }
 
     async fn take_over(&self, groups: Vec<ReadyGroup>, behind: Option<Chain>) -> Result<Applying, Error> {
-        let own = self.0.identity.origin();
-        if groups.iter().any(|group| group.origin == own) {
-            return Err(Error::new(ErrorKind::Refused, "a peer sent this site one of its own writes"));
-        }
-        let records =
-            blocks_of(&groups).map(|(block, skip)| u64::from(block.count()) - u64::from(*skip)).sum();
+        let admitted = self.admit_groups(&groups).await?;
         if groups.iter().all(|group| group.blocks.is_empty()) {
             let (answer, chain) = (Box::pin(ready(Ok(Applied::default()))), self.0.writer.chain());
             return Ok(Applying { answer, chain });
         }
-        if self.0.applied.shown().unsettled && blocks_of(&groups).any(|block| has(block, Kind::DeleteRange)) {
-            self.0.applied.settle();
-        }
-        let bytes = blocks_of(&groups).map(|(block, _)| block.bytes().len() as u64).sum();
-        if let Err(full) = self.check_memory(bytes)
-            && blocks_of(&groups)
-                .flat_map(|(block, _)| block.records().flatten())
-                .any(|record| self.needs_memory(&record))
-            && !self.admits_above_limit(bytes)
-        {
-            return Err(full);
-        }
-        self.adopt_features_of(&groups).await?;
-        let late = self.late_removals(&groups).map(|removals| (self.clone(), removals));
         let handed = self.0.writer.hand_over(groups, behind).await?;
         let chain = handed.chain();
         let answer = Box::pin(async move {
             handed.applied().await?;
-            if let Some((tree, removals)) = late {
-                // Boxed, so that the future of every other group stays small. If it fails, the next pass tries again.
-                Box::pin(tree.run(removals)).await;
-            }
-            Ok::<_, Error>(Applied { records })
+            Ok::<_, Error>(admitted.finish().await)
         });
         Ok(Applying { answer, chain })
     }
@@ -308,7 +286,48 @@ impl LogView for Tree {
     }
 }
 
+/// What remains to be done for groups from a peer once they are applied.
+pub(crate) struct AdmittedGroups {
+    records: u64,
+    late: Option<(Tree, LateRemovals)>,
+}
+
+impl AdmittedGroups {
+    pub(crate) async fn finish(self) -> Applied {
+        if let Some((tree, removals)) = self.late {
+            // Boxed, so that the future of every other group stays small. If it fails, the next pass tries again.
+            Box::pin(tree.run(removals)).await;
+        }
+        Applied { records: self.records }
+    }
+}
+
 impl Tree {
+    /// Checks groups from a peer and prepares the tree for them, before they enter the log.
+    pub(crate) async fn admit_groups(&self, groups: &[ReadyGroup]) -> Result<AdmittedGroups, Error> {
+        let own = self.0.identity.origin();
+        if groups.iter().any(|group| group.origin == own) {
+            return Err(Error::new(ErrorKind::Refused, "a peer sent this site one of its own writes"));
+        }
+        let records =
+            blocks_of(groups).map(|(block, skip)| u64::from(block.count()) - u64::from(*skip)).sum();
+        if self.0.applied.shown().unsettled && blocks_of(groups).any(|block| has(block, Kind::DeleteRange)) {
+            self.0.applied.settle();
+        }
+        let bytes = blocks_of(groups).map(|(block, _)| block.bytes().len() as u64).sum();
+        if let Err(full) = self.check_memory(bytes)
+            && blocks_of(groups)
+                .flat_map(|(block, _)| block.records().flatten())
+                .any(|record| self.needs_memory(&record))
+            && !self.admits_above_limit(bytes)
+        {
+            return Err(full);
+        }
+        self.adopt_features_of(groups).await?;
+        let late = self.late_removals(groups).map(|removals| (self.clone(), removals));
+        Ok(AdmittedGroups { records, late })
+    }
+
     pub(crate) fn own_marks(&self) -> OriginMarks {
         self.own_marks_of(&self.0.applied.shown().claimed)
     }

@@ -7,6 +7,7 @@
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -23,6 +24,8 @@ use crate::wal::Log;
 /// The maximum number of steps spent on sorting new keys before a walk. No tree needs this many, but the limit ends the
 /// loop if writers add keys as fast as they are sorted.
 const SETTLING_STEPS: usize = 1 << 17;
+/// How long the first attempt to lock several states waits for each. The time doubles up to the second value.
+const LOCK_PATIENCE: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
 /// A consistent copy of the progress, taken when the state was last changed.
 #[derive(Debug)]
@@ -66,6 +69,14 @@ pub(crate) struct StateWriteGuard<'a> {
     has_merge: &'a AtomicBool,
     /// Held by [`AppliedState::decide`]: readers of the progress block until this is dropped.
     unseen: Option<MutexGuard<'a, Arc<PublishedProgress>>>,
+}
+
+impl StateWriteGuard<'_> {
+    /// Makes readers of the progress block until this guard has published the new one.
+    pub(crate) fn withhold_progress(&mut self) {
+        let shown = self.shown;
+        self.unseen.get_or_insert_with(|| shown.lock());
+    }
 }
 
 impl Deref for StateWriteGuard<'_> {
@@ -134,11 +145,23 @@ impl AppliedState {
 
     /// Locks the state for writing.
     pub(crate) fn write(&self) -> StateWriteGuard<'_> {
-        StateWriteGuard {
-            state: self.state.write(),
-            shown: &self.shown,
-            has_merge: &self.has_merge,
-            unseen: None,
+        self.guard(self.state.write())
+    }
+
+    fn guard<'a>(&'a self, state: RwLockWriteGuard<'a, State>) -> StateWriteGuard<'a> {
+        StateWriteGuard { state, shown: &self.shown, has_merge: &self.has_merge, unseen: None }
+    }
+
+    /// Locks several states for writing. Releases them all and starts over if one stays locked, because its reader may be
+    /// waiting for another one.
+    pub(crate) fn write_all<'a>(states: &[&'a Self]) -> Vec<StateWriteGuard<'a>> {
+        let mut patience = LOCK_PATIENCE.0;
+        loop {
+            let lock = |applied: &'a Self| Some(applied.guard(applied.state.try_write_for(patience)?));
+            if let Some(guards) = states.iter().copied().map(lock).collect() {
+                return guards;
+            }
+            patience = LOCK_PATIENCE.1.min(patience * 2);
         }
     }
 

@@ -3,6 +3,7 @@
 pub(super) mod applied_state;
 pub(super) mod batch;
 pub(super) mod checks;
+pub(super) mod closed;
 pub(super) mod conditions;
 pub(super) mod key_changes;
 mod keys;

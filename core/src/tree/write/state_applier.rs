@@ -15,7 +15,7 @@ use crate::id::{Incarnation, Lsn, OriginTag, TreeName};
 use crate::record::Group;
 use crate::tree::consumers::Consumers;
 use crate::tree::merged::{MergeContext, Overlay, RoundDecider};
-use crate::tree::store::{State, Value};
+use crate::tree::store::{GroupOutcome, State, Value};
 use crate::tree::streams::{Streams, path_of_state};
 use crate::wal::{Decider, DurableGroups, Found, Lookup, WalStorage};
 
@@ -43,29 +43,8 @@ impl DurableGroups for StateApplier {
     fn apply(&self, group: &Arc<Group>) {
         // Cache the group first, because feeds may read it as soon as it is applied to the state.
         self.applied.log.remember(group);
-        let known = self.known.get();
-        let (outcome, kept) = {
-            let mut state = self.applied.write();
-            let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
-            (outcome, state.stream_bytes())
-        };
-        if outcome.lost {
-            self.forget_trimmed();
-        }
-        if !self.applied.observers.is_empty() {
-            let part = group.first_lsn()..group.next_lsn();
-            let lost = self.applied.read().superseded_records().within(part);
-            self.applied.observers.show((&self.tree, self.own.0), (&self.applied, &self.clock), group, &lost);
-        }
-        self.streams.show(group, kept);
-        self.consumers.show(group);
-        self.merging.watchers.show(group);
-        self.mixed_types.inc_by(outcome.mixed);
-        self.passed_over.inc_by(outcome.unheld);
-        if outcome.conflicts > 0 {
-            self.conflicts.inc_by(outcome.conflicts);
-        }
-        self.applied.moved.modify(|moved| *moved = (group.next_lsn(), moved.1 + 1));
+        let applied = self.apply_locked(&mut self.applied.write(), group);
+        self.announce(group, applied);
     }
 
     fn show(&self, read: &mut dyn FnMut(Lookup<'_>)) {
@@ -103,6 +82,34 @@ fn found(state: &State, key: &[u8], now: u64) -> Option<Found> {
 }
 
 impl StateApplier {
+    /// Applies a group to the locked state. Returns the outcome and the size of the streams.
+    pub(super) fn apply_locked(&self, state: &mut State, group: &Group) -> (GroupOutcome, u64) {
+        let known = self.known.get();
+        let outcome = state.apply(group, |origin| known.incarnation_of(origin).unwrap_or(self.own.1));
+        (outcome, state.stream_bytes())
+    }
+
+    /// Tells observers, streams, consumers and feeds of a group that was applied. The state must not be locked.
+    pub(super) fn announce(&self, group: &Arc<Group>, (outcome, kept): (GroupOutcome, u64)) {
+        if outcome.lost {
+            self.forget_trimmed();
+        }
+        if !self.applied.observers.is_empty() {
+            let part = group.first_lsn()..group.next_lsn();
+            let lost = self.applied.read().superseded_records().within(part);
+            self.applied.observers.show((&self.tree, self.own.0), (&self.applied, &self.clock), group, &lost);
+        }
+        self.streams.show(group, kept);
+        self.consumers.show(group);
+        self.merging.watchers.show(group);
+        self.mixed_types.inc_by(outcome.mixed);
+        self.passed_over.inc_by(outcome.unheld);
+        if outcome.conflicts > 0 {
+            self.conflicts.inc_by(outcome.conflicts);
+        }
+        self.applied.moved.modify(|moved| *moved = (group.next_lsn(), moved.1 + 1));
+    }
+
     /// Forgets superseded positions that were trimmed. Called when a new one is added: the set grows nowhere else.
     fn forget_trimmed(&self) {
         let first = self.storage.bounds().first.get();

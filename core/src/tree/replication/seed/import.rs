@@ -179,7 +179,7 @@ impl Tree {
             .flat_map(|held| held.iter())
             .map(|(partition, mark)| (partition, mark.next))
             .collect();
-        self.0.writer.step_above(&offsets, &theirs.observed);
+        self.0.writer.step_above_when_open(&offsets, &theirs.observed).await;
         tick(&self.0.clock).await
     }
 

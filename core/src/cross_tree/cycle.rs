@@ -1,0 +1,224 @@
+//! [`Cycle`]: one pass of the coordinator, from closing the logs to opening them again, with its failures.
+
+use std::error::Error as _;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::sleep;
+
+use super::batch::in_tree;
+use super::coordinator::CoordinatorShared;
+use super::decision::{Decisions, decide};
+use super::intent::{self, Intent};
+use super::queue::{Outcome, Request, Work, blocked_by, in_doubt};
+use crate::error::{Error, ErrorKind, StorageError};
+use crate::tree::{ClosedTree, Tree};
+
+/// The pause before a failed step is tried again. It doubles up to the second value.
+const RETRY_PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+
+/// A closed tree and the group that it gets.
+struct Member {
+    closed: ClosedTree,
+    intent: Intent,
+}
+
+/// Decided requests on their way into the logs.
+///
+/// If a cycle is dropped before it has ended, the logs of its members stay closed, and the next start completes it.
+pub(super) struct Cycle<'a> {
+    shared: &'a CoordinatorShared,
+    members: Vec<Member>,
+    /// The trees that were only read. They stay closed too, so that no later write to them is visible before the batch.
+    only_read: Vec<ClosedTree>,
+    decided: Vec<(Request, Outcome)>,
+    /// Whether the coordinator's thread may wait for the disk.
+    may_block: bool,
+    /// Set once a step has failed.
+    retry_pause: Option<Duration>,
+}
+
+/// Returns the distinct trees of some requests, in the order of their names.
+pub(super) fn trees_of(requests: &[Request]) -> Vec<Tree> {
+    let mut trees: Vec<Tree> = Vec::new();
+    for tree in requests.iter().flat_map(|request| request.work.trees()) {
+        if !trees.iter().any(|known| known.is_same(tree)) {
+            trees.push(tree.clone());
+        }
+    }
+    trees.sort_by(|one, other| one.identity().tree.cmp(&other.identity().tree));
+    trees
+}
+
+impl<'a> Cycle<'a> {
+    /// Closes `trees` and decides the requests. Those that do not fit return to the front of the queue.
+    pub(super) async fn begin(
+        shared: &'a CoordinatorShared,
+        trees: Vec<Tree>,
+        mut requests: Vec<Request>,
+        may_block: bool,
+    ) -> Self {
+        let results = join_all(trees.iter().map(Tree::close_log)).await;
+        let mut closed = Vec::with_capacity(trees.len());
+        for (tree, result) in trees.iter().zip(results) {
+            match result {
+                Ok(tree) => closed.push(tree),
+                Err(error) => {
+                    let uses_tree =
+                        |request: &Request| request.work.trees().iter().any(|used| used.is_same(tree));
+                    let (failed, others): (Vec<_>, Vec<_>) = requests.into_iter().partition(uses_tree);
+                    let error = in_tree(tree, error);
+                    failed.into_iter().for_each(|request| request.answer(Outcome::Failed(error.clone())));
+                    requests = others;
+                }
+            }
+        }
+        let Decisions { parts, decided, mut deferred } =
+            decide(&closed, requests, &shared.clock, &shared.limits);
+        if !deferred.is_empty() {
+            let mut queue = shared.queue.lock();
+            deferred.append(&mut queue.waiting);
+            queue.waiting = deferred;
+        }
+        let (mut members, mut only_read) = (Vec::new(), Vec::new());
+        for (mut closed, part) in closed.into_iter().zip(parts) {
+            closed.log.bind(&part);
+            if part.is_empty() {
+                only_read.push(closed);
+                continue;
+            }
+            let (identity, end) = (closed.tree.identity(), closed.tree.applied_end());
+            let (tree, origin, incarnation) =
+                (identity.tree.clone(), identity.origin(), identity.incarnation);
+            members.push(Member { closed, intent: Intent { tree, origin, incarnation, end, part } });
+        }
+        Self { shared, members, only_read, decided, may_block, retry_pause: None }
+    }
+
+    /// Commits the batches and opens the logs. Returns the outcomes that the callers have not been given yet, or `None`
+    /// if a log has stopped before it got its part.
+    pub(super) async fn finish(mut self) -> Option<Vec<(Request, Outcome)>> {
+        if self.members.is_empty() {
+            return Some(self.decided);
+        }
+        match self.store_intents().await {
+            Ok(()) => {
+                self.append_parts().await?;
+                ClosedTree::apply_together(
+                    &self.members.iter().map(|member| &member.closed).collect::<Vec<_>>(),
+                );
+            }
+            Err(error) => {
+                self.decided.iter_mut().for_each(|(_, outcome)| *outcome = Outcome::Failed(error.clone()))
+            }
+        }
+        if self.retry_pause.is_some() {
+            tracing::info!("the trees of the unfinished batches across trees accept writes again");
+        }
+        self.members.into_iter().for_each(|member| member.closed.log.release());
+        Some(self.decided)
+    }
+
+    /// Makes the intents durable. Returns an error only once it is certain that no restart will find them.
+    async fn store_intents(&mut self) -> Result<(), Error> {
+        let shared = self.shared;
+        let bytes = intent::encode(self.members.iter().map(|member| &member.intent));
+        let log = &self.members[0].closed.log;
+        let written = self.may_block.then(|| log.run_on_this_thread(|| shared.file.write(&bytes))).flatten();
+        let written = match written {
+            Some(written) => written,
+            None => {
+                let file = shared.file.clone();
+                shared.tasks.blocking(move || file.write(&bytes)).await.flatten()
+            }
+        };
+        let Err(cause) = written else { return Ok(()) };
+        tracing::error!(error = %cause, "cannot store the intents of batches across trees; the batches fail");
+        // A write that came before a part would make the next start believe that the log has the part.
+        while let Err(error) = shared.file.clear(&shared.tasks).await {
+            self.wait_to_retry(error).await;
+        }
+        Err(Error::new(ErrorKind::Unavailable, "the batch did not happen").with_source(cause))
+    }
+
+    /// Makes all parts durable, however often a log fails. Returns `None` if a log stops.
+    async fn append_parts(&mut self) -> Option<()> {
+        let mut missing: Vec<usize> = (0..self.members.len()).collect();
+        loop {
+            let (mut started, last) = (Vec::with_capacity(missing.len()), missing.last().copied());
+            for at in std::mem::take(&mut missing) {
+                // This thread may write the last log, while committers write the others.
+                let Member { closed, intent } = &self.members[at];
+                started.push((at, closed.log.start_append(&intent.part, self.may_block && Some(at) == last)));
+            }
+            let mut cause = None;
+            for (at, started) in started {
+                let closed = &self.members[at].closed;
+                let durable = match started {
+                    Ok(()) => closed.log.durable().await,
+                    Err(error) => Err(error),
+                };
+                match durable {
+                    Ok(()) => {}
+                    Err(error) if error.is_shutting_down() => return None,
+                    Err(error) => {
+                        missing.push(at);
+                        cause = Some(log_failure(&closed.tree, error));
+                    }
+                }
+            }
+            let Some(cause) = cause else { return Some(()) };
+            self.wait_to_retry(cause).await;
+        }
+    }
+
+    /// Reports that a step has failed, so that nobody waits for the cycle, and pauses before the next attempt.
+    async fn wait_to_retry(&mut self, cause: Error) {
+        if self.retry_pause.is_none() {
+            let trees: Vec<&str> = self.members.iter().map(|member| member.intent.tree.as_str()).collect();
+            tracing::error!(
+                trees = trees.join(","),
+                error = %cause,
+                "cannot finish batches across trees; their trees reject writes, and the site retries automatically"
+            );
+        }
+        self.report_failure(&cause);
+        let pause = self.retry_pause.map_or(RETRY_PAUSES.0, |pause| RETRY_PAUSES.1.min(pause * 2));
+        (self.retry_pause, self.may_block) = (Some(pause), false);
+        sleep(pause).await;
+    }
+
+    fn report_failure(&mut self, cause: &Error) {
+        let blocked = blocked_by(cause.clone());
+        {
+            let mut queue = self.shared.queue.lock();
+            queue.cycle.iter_mut().for_each(|cycle| cycle.failure = Some(cause.clone()));
+            queue.fail(&blocked);
+        }
+        self.only_read.clear();
+        self.members.iter().for_each(|member| member.closed.log.refuse_writers(blocked.clone()));
+        for (request, outcome) in std::mem::take(&mut self.decided) {
+            let writes =
+                matches!(&outcome, Outcome::Done(_, parts) if parts.iter().any(|part| part.has_records));
+            if matches!(request.work, Work::Received(_)) {
+                self.decided.push((request, outcome));
+            } else if writes {
+                request.answer(Outcome::Failed(in_doubt(cause.clone())));
+            } else {
+                // The decision may rest on a batch that never happens.
+                request.answer(Outcome::Failed(blocked.clone()));
+            }
+        }
+    }
+}
+
+/// Describes the failure of a log without the log's own verdict, which is that the write did not happen.
+pub(super) fn log_failure(tree: &Tree, error: Error) -> Error {
+    let failure =
+        Error::new(ErrorKind::Unavailable, format!("the log of tree {} failed", tree.identity().tree));
+    let storage = error.source().and_then(|source| source.downcast_ref::<StorageError>()).cloned();
+    match storage {
+        Some(storage) => failure.with_source(storage),
+        None => failure.with_source(error),
+    }
+}

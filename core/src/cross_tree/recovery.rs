@@ -1,0 +1,126 @@
+//! Completes the batches that a crash has interrupted, while the site opens its trees.
+//!
+//! Nothing reads the trees yet, so each gets its part on its own. After another crash, the same intents are found again.
+
+use std::cmp::Ordering;
+use std::path::Path;
+
+use super::coordinator::Coordinator;
+use super::cycle::log_failure;
+use super::intent::Intent;
+use super::intent_file::{self, INTENTS_FILE};
+use crate::disk::Disk;
+use crate::error::{Error, ErrorKind};
+use crate::id::{TreeName, Version};
+use crate::tree::{ClosedTree, Tree, TreeConfig};
+
+/// The intents that the previous process has left.
+pub(super) struct Recovery {
+    intents: Vec<Intent>,
+    is_durable: bool,
+}
+
+impl Recovery {
+    pub(super) fn new(intents: Vec<Intent>) -> Self {
+        Self { intents, is_durable: false }
+    }
+}
+
+/// Returns the trees that the intents in the data directory `dir` name, each with the versions of its batches. The next
+/// start completes those that a log lacks. Blocks.
+///
+/// # Errors
+/// Returns `Unavailable` if the file cannot be read, and `Corrupt` if it cannot be decoded.
+pub fn read_intents(disk: &dyn Disk, dir: &Path) -> Result<Vec<(TreeName, Vec<Version>)>, Error> {
+    let intents = intent_file::read(disk, &dir.join(INTENTS_FILE))?.unwrap_or_default();
+    Ok(intents.iter().map(|intent| (intent.tree.clone(), intent.versions())).collect())
+}
+
+impl Coordinator {
+    /// Returns the trees that have to be opened before [`finish_recovery`](Self::finish_recovery).
+    pub fn trees_to_recover(&self) -> Vec<TreeName> {
+        self.0.unrecovered.lock().clone()
+    }
+
+    /// Opens a tree, and gives it the parts that a crash has kept from its log, before anything else can write to it.
+    ///
+    /// # Errors
+    /// Fails if the tree cannot be opened, and with `Unavailable` if the parts cannot be written.
+    pub async fn open_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
+        let tree = Tree::open_quietly(config).await?;
+        Box::pin(self.complete(&tree)).await.map_err(|error| {
+            let message =
+                format!("cannot complete the last batches across trees in {}", tree.identity().tree);
+            error.reworded(message).with_source(error)
+        })?;
+        self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
+        Ok(tree.begun())
+    }
+
+    async fn complete(&self, tree: &Tree) -> Result<(), Error> {
+        let mut recovery = self.0.recovery.lock().await;
+        let Recovery { intents, is_durable } = &mut *recovery;
+        let Some(at) = intents.iter().position(|intent| intent.tree == tree.identity().tree) else {
+            return Ok(());
+        };
+        if lacks_part(tree, &intents[at]) {
+            if !*is_durable {
+                let file = self.0.file.clone();
+                self.0.tasks.blocking(move || file.make_durable()).await??;
+                *is_durable = true;
+            }
+            append(tree, &intents[at]).await?;
+        }
+        intents.remove(at);
+        Ok(())
+    }
+
+    /// Ends the recovery. Call this before the site serves reads, starts links or commits batches.
+    ///
+    /// # Errors
+    /// Returns `Refused` if a tree of the last batches has not been opened.
+    pub async fn finish_recovery(&self) -> Result<(), Error> {
+        if let Some(tree) = self.trees_to_recover().first() {
+            let message = format!(
+                "the site stopped uncleanly, and its last batch across trees may be incomplete in tree {tree}, which is \
+                 not open; start the site once with that tree, or remove {} to give up that part of the batch",
+                self.0.file.path().display()
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        if let Err(error) = self.0.file.clear(&self.0.tasks).await {
+            tracing::warn!(%error, "cannot remove the intents of completed batches across trees; they do no harm");
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether a log ends exactly where its part belongs.
+fn lacks_part(tree: &Tree, intent: &Intent) -> bool {
+    let is_same_log = tree.identity().incarnation == intent.incarnation;
+    match tree.applied_end().cmp(&intent.end) {
+        Ordering::Greater if is_same_log => false,
+        Ordering::Equal if is_same_log => true,
+        // The part depends on writes that the log has lost.
+        _ => {
+            tracing::error!(
+                tree = %intent.tree,
+                versions = ?intent.versions(),
+                "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
+            );
+            false
+        }
+    }
+}
+
+async fn append(tree: &Tree, intent: &Intent) -> Result<(), Error> {
+    let mut closed = tree.close_log().await?;
+    closed.log.bind(&intent.part);
+    closed.log.start_append(&intent.part, false).map_err(|error| log_failure(tree, error))?;
+    closed.log.durable().await.map_err(|error| log_failure(tree, error))?;
+    ClosedTree::apply_together(&[&closed]);
+    closed.log.release();
+    let batches = intent.versions().len();
+    tracing::info!(tree = %intent.tree, batches, "completed batches across trees that a crash had interrupted");
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! [`Worker`]: the coordinator's task, which runs one cycle after the other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::yield_now;
+use tokio::time::Instant;
+
+use super::coordinator::CoordinatorShared;
+use super::cycle::{Cycle, trees_of};
+use super::queue::{CycleState, Request, Work};
+use crate::error::{Error, ErrorKind};
+use crate::tasks::Threads;
+use crate::tree::Tree;
+
+/// A cycle this short may block a thread of the runtime for several callers. It has two syncs, where a commit has one.
+const BRIEF: Duration = Duration::from_millis(2);
+/// For this long after a cycle, the logs' threads and watchdogs are still awake, so the next cycle may block its thread
+/// without delaying them.
+const RECENT: Duration = Duration::from_millis(50);
+/// The longest wait for the callers of the previous cycle, in time and in yields. Time may be paused in a test.
+const LONGEST_GATHERING: (Duration, usize) = (Duration::from_millis(1), 1_000);
+
+struct Worker {
+    shared: Arc<CoordinatorShared>,
+    /// An estimate of the number of concurrent callers: those of the last cycle, and those that waited then.
+    company: usize,
+    /// When the last cycle ended, and how long it took.
+    last: Option<(Instant, Duration)>,
+}
+
+/// Starts the task, which has no timer while it is idle.
+pub(super) fn spawn(shared: &Arc<CoordinatorShared>) {
+    let (mut worker, stop) =
+        (Worker { shared: shared.clone(), company: 0, last: None }, shared.tasks.stop_token());
+    shared.tasks.spawn("batches across trees", async move {
+        tokio::select! {
+            biased;
+            () = stop.cancelled() => {}
+            () = worker.run() => {}
+        }
+    });
+}
+
+impl Worker {
+    /// Runs until a cycle is interrupted.
+    async fn run(&mut self) {
+        let shared = self.shared.clone();
+        loop {
+            while self.waiting() == 0 {
+                shared.arrived.notified().await;
+            }
+            self.gather().await;
+            let _turn = shared.turn.lock().await;
+            let Some((trees, requests)) = self.take_requests() else { continue };
+            let (began, may_block) = (Instant::now(), self.may_block(&requests));
+            let cycle = Cycle::begin(&shared, trees, requests, may_block).await;
+            let Some(decided) = cycle.finish().await else { return };
+            shared.queue.lock().cycle = None;
+            self.company = decided.len() + self.waiting();
+            self.last = Some((Instant::now(), began.elapsed()));
+            decided.into_iter().for_each(|(request, outcome)| request.answer(outcome));
+        }
+    }
+
+    fn waiting(&self) -> usize {
+        self.shared.queue.lock().waiting.len()
+    }
+
+    /// Lets the callers of the last cycle submit again, so that they share the next one instead of forming two halves.
+    async fn gather(&mut self) {
+        let (Some((ended, took)), true) = (self.last, self.company > 1) else { return };
+        // A caller that was woken on this thread would otherwise wait while the thread blocks.
+        yield_now().await;
+        if self.shared.tasks.threads() == Threads::Inline || self.shared.limits.linger.is_zero() {
+            return;
+        }
+        let budget = LONGEST_GATHERING.0.min(took / 2);
+        for _ in 0..LONGEST_GATHERING.1 {
+            if self.waiting() >= self.company || ended.elapsed() >= budget {
+                return;
+            }
+            yield_now().await;
+        }
+    }
+
+    /// Takes all requests whose callers still wait, and notes the beginning of their cycle.
+    fn take_requests(&self) -> Option<(Vec<Tree>, Vec<Request>)> {
+        let mut queue = self.shared.queue.lock();
+        if queue.is_stopped {
+            queue.fail(&Error::shutting_down());
+        }
+        let mut requests = std::mem::take(&mut queue.waiting);
+        requests.retain(|request| !request.reply.is_closed());
+        if requests.is_empty() {
+            return None;
+        }
+        let trees = trees_of(&requests);
+        let names = trees.iter().map(|tree| tree.identity().tree.clone()).collect();
+        queue.cycle = Some(CycleState { began: Instant::now(), trees: names, failure: None });
+        Some((trees, requests))
+    }
+
+    /// Returns whether the cycle may wait for the disk on this thread, which saves waking others. As for a single log,
+    /// it may if its caller is alone or the disk is fast.
+    fn may_block(&self, requests: &[Request]) -> bool {
+        let Some((ended, took)) = self.last else { return false };
+        let is_local = requests.iter().all(|request| matches!(request.work, Work::Local(_)));
+        is_local && ended.elapsed() < RECENT && (took < BRIEF || self.company.max(requests.len()) == 1)
+    }
+}
+
+impl Drop for Worker {
+    /// Makes sure that nobody waits for a task that has ended, even by a panic.
+    fn drop(&mut self) {
+        let mut queue = self.shared.queue.lock();
+        queue.is_stopped = true;
+        queue.fail(&Error::shutting_down());
+        if let Some(cycle) = &mut queue.cycle {
+            let message = "the batch was interrupted; restart the node, which completes it";
+            cycle.failure = Some(Error::new(ErrorKind::Unavailable, message));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! [`PartDecider`]: decides what batches across trees do in one tree, while its log is closed.
+//!
+//! It works like a round, except that a decision can still be undone after it has succeeded, because the same batch may
+//! fail in another tree.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use parking_lot::RwLockReadGuard;
+
+use super::decider::RoundDecider;
+use super::overlay::{Overlay, Savepoint};
+use super::transaction::Transaction;
+use crate::error::Error;
+use crate::id::Hlc;
+use crate::record::merged::is_merged_key;
+use crate::record::{Kind, Mutation, RecordView};
+use crate::tree::Tree;
+use crate::tree::store::{State, Value};
+use crate::wal::Found;
+
+/// The mutations that bypass the overlay, for the lookups of later decisions.
+#[derive(Default)]
+struct UnappliedMutations {
+    keys: BTreeMap<Bytes, Mutation>,
+    /// Deleted ranges. Later writes into a range are in `keys`.
+    ranges: Vec<Mutation>,
+}
+
+impl UnappliedMutations {
+    fn add(&mut self, mutation: Mutation) {
+        if mutation.kind == Kind::DeleteRange {
+            self.keys.retain(|key, _| !mutation.view().affects(key));
+            self.ranges.push(mutation);
+        } else {
+            self.keys.insert(mutation.key.clone(), mutation);
+        }
+    }
+
+    fn look(&self, state: &State, key: &[u8], now: u64) -> Option<Found> {
+        if let Some(mutation) = self.keys.get(key) {
+            let is_live =
+                mutation.kind == Kind::Set && mutation.deadline_ms.is_none_or(|deadline| deadline > now);
+            return is_live.then(|| Found { value: mutation.value.clone(), version: None });
+        }
+        if self.ranges.iter().any(|range| range.view().affects(key)) {
+            return None;
+        }
+        let Value { value, version, .. } = state.get(key, || now)?;
+        Some(Found { value, version: Some(version) })
+    }
+}
+
+/// Runs transactions one after the other on a state that stays locked. Each is then kept or rolled back.
+pub(crate) struct PartDecider<'a> {
+    tree: &'a Tree,
+    state: RwLockReadGuard<'a, State>,
+    shown_ms: u64,
+    overlay: Overlay,
+    unapplied: UnappliedMutations,
+    /// The start of the current transaction, and its writes beside the overlay.
+    start: Savepoint,
+    mutations: Vec<Mutation>,
+}
+
+impl<'a> PartDecider<'a> {
+    /// Locks the state of a tree whose writes are all applied.
+    pub(in crate::tree) fn new(tree: &'a Tree) -> Self {
+        let mut overlay = Overlay::default();
+        Self {
+            tree,
+            state: tree.0.applied.read(),
+            shown_ms: tree.0.clock.shown_millis(),
+            start: overlay.begin(),
+            overlay,
+            unapplied: UnappliedMutations::default(),
+            mutations: Vec::new(),
+        }
+    }
+
+    /// Returns an estimate of the memory in use.
+    pub(crate) fn bytes(&self) -> usize {
+        self.overlay.bytes()
+    }
+
+    /// Runs a transaction. Call [`keep`](Self::keep) or [`roll_back`](Self::roll_back) afterwards, even if it fails.
+    pub(crate) fn decide(
+        &mut self,
+        hlc: Hlc,
+        body: &mut dyn FnMut(&mut Transaction<'_>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let (state, unapplied, now) = (&*self.state, &self.unapplied, self.shown_ms);
+        let look = |key: &[u8]| unapplied.look(state, key, now);
+        let decided = RoundDecider::new(state, &mut self.overlay, &self.tree.0.merging, true)
+            .transact_on(&look, now, hlc, body);
+        self.mutations = decided.map_err(|(error, _)| error)?;
+        if self.records().next().is_some() { self.tree.check_writable() } else { Ok(()) }
+    }
+
+    /// Returns the records of the current transaction, without their HLC.
+    pub(crate) fn records(&self) -> impl Iterator<Item = RecordView<'_>> {
+        self.overlay.records().chain(self.mutations.iter().map(Mutation::view))
+    }
+
+    /// Returns whether the current transaction is the tree's first use of merged values.
+    pub(crate) fn needs_merge_feature(&self) -> bool {
+        !self.tree.has_merge_feature() && self.overlay.records().any(|record| is_merged_key(record.key))
+    }
+
+    /// Lets later transactions see the writes of the current one.
+    pub(crate) fn keep(&mut self) {
+        self.mutations.drain(..).for_each(|mutation| self.unapplied.add(mutation));
+        self.start = self.overlay.begin();
+    }
+
+    /// Undoes the current transaction, if there is one.
+    pub(crate) fn roll_back(&mut self) {
+        self.mutations.clear();
+        self.overlay.roll_back(&self.state, self.start);
+    }
+}
