@@ -4,6 +4,7 @@ mod acknowledged;
 mod clock;
 mod collecting;
 mod conditions;
+mod cross_tree;
 mod kills;
 mod memory;
 mod older_copies;
