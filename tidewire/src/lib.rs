@@ -89,6 +89,7 @@ pub use cluster::{Cluster, ClusterBuilder, Reloaded, SinkOptions};
 pub use config::{ClusterConfig, Peer};
 pub use tidewire_connectors as connectors;
 pub use tidewire_core::causal::VersionVector;
+pub use tidewire_core::cross_tree::{CommittedBatch, FailedPart};
 pub use tidewire_core::cursors::ReaderInfo;
 pub use tidewire_core::error::{Error, ErrorDetail, ErrorKind};
 pub use tidewire_core::feed::{Cursor, KeyRange};

@@ -8,6 +8,7 @@ mod sink_owners;
 mod site_link;
 mod stable;
 mod tombstones;
+mod waiting;
 
 use std::collections::BTreeMap;
 
@@ -25,6 +26,7 @@ pub use tidewire_core::metrics::Metrics;
 pub use tidewire_core::tree::{Graves, OriginStability, ReapHold, ReapReport, SnapshotInfo, SnapshotReport};
 pub use tidewire_core::wal::Bounds;
 pub use tombstones::DeadStatus;
+pub use waiting::{ComesFrom, WaitingPins, WaitingStatus, WaitsFor};
 
 /// The state of a site at one moment, as returned by [`Cluster::status`](crate::Cluster::status).
 ///
@@ -195,7 +197,7 @@ pub struct TreeStatus {
     /// The key prefixes that this site stores. Empty (omitted in JSON) if it stores all keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interest: Vec<String>,
-    /// The features that the tree uses and older versions do not support. The only one is `merge`.
+    /// The features that the tree uses and older versions do not support: `merge` and `cross-tree`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub features: Vec<String>,
     /// The number of live entries.
@@ -219,6 +221,9 @@ pub struct TreeStatus {
     /// The writes from other sites that are waiting for their dependencies, by origin.
     #[serde(default)]
     pub waiting: Vec<WaitingStatus>,
+    /// Why the tree accepts no writes, if a batch across trees cannot be finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stuck_batch: Option<String>,
     /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,
@@ -255,52 +260,6 @@ pub struct ReaderStatus {
     pub held_bytes: u64,
     /// The age of the oldest retained record, in seconds.
     pub held_seconds: u64,
-}
-
-/// The writes from one origin that have arrived but are waiting for their dependencies.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct WaitingStatus {
-    /// The origin of the waiting writes.
-    pub origin: String,
-    /// The size of the waiting writes, in bytes. They are held in memory and are not acknowledged.
-    pub bytes: u64,
-    /// The time at which the oldest write started waiting, in milliseconds since 1970.
-    pub since_ms: u64,
-    /// The missing dependencies.
-    pub waits_for: WaitsFor,
-    /// The data that is retained while the writes wait.
-    pub pins: WaitingPins,
-}
-
-/// The missing writes that other writes depend on.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct WaitsFor {
-    /// The origin of the missing writes.
-    pub origin: String,
-    /// The HLC timestamp up to which writes are needed.
-    pub hlc: String,
-    /// The peers that could deliver them: the origin itself, and the relays that currently forward its writes.
-    pub from: Vec<ComesFrom>,
-    /// Whether the writes have been requested from relays that forward on demand.
-    pub asked: bool,
-}
-
-/// An incoming link that could deliver missing writes.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct ComesFrom {
-    /// The peer's id.
-    pub peer: String,
-    /// The state of the link.
-    pub state: PeerState,
-}
-
-/// The data that is retained while writes wait for their dependencies.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct WaitingPins {
-    /// The peers that sent the waiting writes. Their logs retain them until they are applied here.
-    pub logs_of: Vec<String>,
-    /// The HLC timestamp above which this site cannot remove tombstones.
-    pub reaping_above: String,
 }
 
 /// The newest snapshot of a tree. Opening the tree replays only the log after it.

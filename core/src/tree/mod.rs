@@ -39,7 +39,7 @@ pub use consumers::{
 pub use decoders::DECODERS;
 pub use handle::{Digest, Tree, TreeSize};
 #[doc(hidden)]
-pub use lifecycle::backup::settle_restored;
+pub use lifecycle::backup::{TreeBackup, settle_restored};
 pub use lifecycle::open::TreeConfig;
 pub use lifecycle::reaping::{Graves, ReapHold, ReapReport, ReapTerms};
 pub use lifecycle::snapshot::{SnapshotInfo, SnapshotReport};

@@ -1,6 +1,8 @@
 //! Claims about one site's log, clock and state, through crashes and restores.
 
 mod acknowledged;
+mod batch_backups;
+mod batch_lifecycle;
 mod clock;
 mod collecting;
 mod conditions;

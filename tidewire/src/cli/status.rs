@@ -58,15 +58,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         writeln!(out)?;
         write!(out, "{}", stable_table(&status.trees))?;
     }
-    let merging = status.trees.iter().filter(|tree| tree.features.iter().any(|feature| feature == "merge"));
-    let merging: Vec<&str> = merging.map(|tree| tree.name.as_str()).collect();
-    if !merging.is_empty() {
-        writeln!(
-            out,
-            "\nTrees with merged values, which older peers cannot receive: {}",
-            merging.join(", ")
-        )?;
-    }
+    write!(out, "{}", feature_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
@@ -126,6 +118,18 @@ fn trees_table(trees: &[TreeStatus]) -> Table {
         ]);
     }
     table
+}
+
+/// Names the trees that use each feature.
+fn feature_lines(trees: &[TreeStatus]) -> String {
+    let features = [("merge", "merged values"), ("cross-tree", "batches across trees or sagas")];
+    let lines = features.into_iter().filter_map(|(feature, description)| {
+        let users = trees.iter().filter(|tree| tree.features.iter().any(|used| used == feature));
+        let names = users.map(|tree| tree.name.as_str()).collect::<Vec<_>>().join(", ");
+        (!names.is_empty())
+            .then(|| format!("\nTrees with {description}, which older peers cannot receive: {names}\n"))
+    });
+    lines.collect()
 }
 
 /// Returns whether a tree has writes from other sites, or writes that other sites lack.

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Value, json};
+use tidewire_core::cross_tree::{INTENTS_FILE, read_intents};
 use tidewire_core::disk::{DirLock, Disk, RealDisk};
 use tidewire_core::error::Error;
-use tidewire_core::id::{Offset, PartitionId};
+use tidewire_core::id::{Offset, PartitionId, TreeName};
 use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
 
 use super::CommandFailure;
@@ -50,6 +51,8 @@ pub(crate) struct FilesArgs {
 /// The logs under a directory, locked so that no server can use them.
 struct Logs {
     logs: Vec<LogFiles>,
+    /// The trees of the batches that the next start completes.
+    unfinished: Vec<TreeName>,
     _lock: Option<DirLock>,
 }
 
@@ -68,14 +71,28 @@ pub(crate) fn run(command: &WalCommand, out: &mut dyn Write) -> Result<ExitCode,
         if checkup.damage.is_some() && repaired.is_none() {
             code = ExitCode::FAILURE;
         }
+        let is_unfinished = found.unfinished.contains(&log.manifest().tree);
         if files.json {
-            writeln!(out, "{}", as_json(log, &checkup, repaired.as_deref()))?;
+            let mut json = as_json(log, &checkup, repaired.as_deref());
+            if is_unfinished {
+                json["unfinished_batch_trees"] = found.unfinished.iter().map(TreeName::as_str).collect();
+            }
+            writeln!(out, "{json}")?;
             continue;
         }
         if matches!(command, WalCommand::Inspect(_)) {
             inspect(log, &checkup, out)?;
         }
         summary(log, &checkup, out)?;
+        if is_unfinished {
+            let trees: Vec<&str> = found.unfinished.iter().map(TreeName::as_str).collect();
+            writeln!(
+                out,
+                "  a batch across the trees {} may be incomplete; the next start completes it from {INTENTS_FILE}, \
+                 so keep that file and those trees together",
+                trees.join(", ")
+            )?;
+        }
         if let Some(damage) = &checkup.damage {
             explain(damage, matches!(command, WalCommand::Repair { .. }), repaired.as_deref(), out)?;
         }
@@ -103,23 +120,30 @@ impl Logs {
                 dir.display()
             )));
         }
-        let lock = lock(&disk, dir, reading)?;
+        let lock_file = find_lock_file(disk.as_ref(), dir)?;
+        let lock = lock_file.as_deref().map(|path| lock(disk.as_ref(), path, reading)).transpose()?.flatten();
+        let data_dir = lock_file.as_deref().and_then(Path::parent).unwrap_or(dir);
+        // The server reports an unreadable file when it starts. It must not keep an operator from repairing a log.
+        let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
+        let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();
         let logs = found.iter().map(|path| LogFiles::open(disk.clone(), path).map_err(Error::from));
-        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, _lock: lock })
+        Ok(Self { logs: logs.collect::<Result<_, Error>>()?, unfinished, _lock: lock })
     }
 }
 
-/// Locks the data directory so that no server can start. No lock is needed for a copied log without a lock file, or for
-/// reading from a read-only file system, where no server can run.
-fn lock(disk: &Arc<dyn Disk>, dir: &Path, reading: bool) -> Result<Option<DirLock>, CommandFailure> {
+/// Finds the lock file of the data directory that contains `dir`. A copied log has none, and needs no lock.
+fn find_lock_file(disk: &dyn Disk, dir: &Path) -> Result<Option<PathBuf>, CommandFailure> {
     let absolute = std::path::absolute(dir)?;
     // `dir` may be a link into the data directory, or a link inside it that leads to another disk.
     let resolved = absolute.canonicalize().unwrap_or_else(|_| absolute.clone());
     let above = [&absolute, &resolved].into_iter().flat_map(|dir| dir.ancestors().take(LEVELS));
-    let Some(path) = above.map(|dir| dir.join("LOCK")).find(|path| disk.exists(path).unwrap_or(false)) else {
-        return Ok(None);
-    };
-    match disk.lock(&path) {
+    Ok(above.map(|dir| dir.join("LOCK")).find(|path| disk.exists(path).unwrap_or(false)))
+}
+
+/// Locks the data directory so that no server can start. No lock is needed for reading from a read-only file system,
+/// where no server can run.
+fn lock(disk: &dyn Disk, path: &Path, reading: bool) -> Result<Option<DirLock>, CommandFailure> {
+    match disk.lock(path) {
         Ok(lock) => Ok(Some(lock)),
         Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => Err(CommandFailure::usage(format!(
             "{} is held by a running server; stop it first",

@@ -8,11 +8,12 @@ use async_trait::async_trait;
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use tidewire_connectors::tls::ServerCertificate;
+use tidewire_core::cross_tree::CommittedBatch;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Batch, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
@@ -137,6 +138,10 @@ impl Site for Cluster {
 
     fn trees(&self) -> Vec<Tree> {
         Self::trees(self)
+    }
+
+    async fn batch(&self, parts: Vec<(String, Batch)>) -> Result<CommittedBatch, Error> {
+        self.commit_parts(parts).await
     }
 
     fn status(&self) -> Status {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use dashmap::DashMap;
 use parking_lot::Mutex;
 use tidewire_core::clock::{HybridClock, SystemClock, WallClock};
+use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
 use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
@@ -218,7 +219,8 @@ impl ClusterBuilder {
     /// - `Invalid` if the configuration is invalid.
     /// - `Conflict` if the data directory or an address is in use.
     /// - `Corrupt` if a log is damaged.
-    /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed.
+    /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed, or if a crash
+    ///   interrupted a [batch across trees](Cluster::batch) and one of those trees is missing.
     pub async fn open(self) -> Result<Cluster, Error> {
         let mut types = self.types;
         self.log.into_iter().for_each(|log| types.add_log(log));
@@ -230,10 +232,7 @@ impl ClusterBuilder {
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
         let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root)).await??;
-        let meta = match self.meta {
-            Some(meta) => Meta::Given(meta),
-            None => Meta::open(&tasks, directory.root.join("meta.redb")).await?,
-        };
+        let meta = Meta::open(self.meta, &tasks, directory.root.join("meta.redb")).await?;
         directory.pin_cluster(&disk, &meta.store(), &id).await?;
         let logs = LogProviders::open(log, meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
@@ -249,7 +248,10 @@ impl ClusterBuilder {
             Links::new(&id, boot, meta.store(), transports, wall, &metrics, FlowControl::new(&config.trees))
                 .dialling_urls(dials_urls)
                 .declaring_peers_to(clock.clone());
-        let inner = Inner {
+        let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
+        let coordinator =
+            open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics).await?;
+        Cluster::start(Inner {
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: TreeMetrics::new(&metrics),
             buffers: BufferMetrics::new(&metrics),
@@ -260,7 +262,7 @@ impl ClusterBuilder {
             boot,
             random,
             log_bounds: Mutex::new(LogBounds::new(&limits)),
-            site_files: Arc::new(SiteFiles::open(disk.as_ref(), &directory.root, &meta)?),
+            site_files,
             stall_timers: Mutex::default(),
             reload_problems: Mutex::default(),
             redis: Mutex::default(),
@@ -271,6 +273,7 @@ impl ClusterBuilder {
             meta,
             clock,
             runner,
+            coordinator,
             metrics,
             trees: DashMap::new(),
             opening: tokio::sync::Mutex::default(),
@@ -286,8 +289,8 @@ impl ClusterBuilder {
             retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
             started: Instant::now(),
-        };
-        Cluster::start(inner).await
+        })
+        .await
     }
 }
 
@@ -303,6 +306,26 @@ async fn open_clock(
     let clock = Arc::new(if accept { clock.accepting().await? } else { clock });
     clock.declare_peers(None);
     Ok(clock)
+}
+
+/// Opens the coordinator of batches across trees, which reads the batches that the last run may have left incomplete.
+async fn open_coordinator(
+    directory: &DataDirectory,
+    site_files: &SiteFiles,
+    clock: &Arc<HybridClock>,
+    limits: &Limits,
+    tasks: &Tasks,
+    metrics: &Metrics,
+) -> Result<Coordinator, Error> {
+    let config = CoordinatorConfig {
+        dir: directory.root.clone(),
+        disk: site_files.disk.clone(),
+        clock: clock.clone(),
+        limits: limits.clone(),
+        tasks: tasks.clone(),
+        metrics: metrics.clone(),
+    };
+    Coordinator::open(config).await
 }
 
 /// Validates the configuration, and returns it with the log provider that it names.
@@ -333,7 +356,15 @@ fn transports(
 }
 
 impl Meta {
-    async fn open(tasks: &Tasks, path: std::path::PathBuf) -> Result<Self, Error> {
+    /// Uses the given store, or opens the one at `path`.
+    async fn open(
+        given: Option<Arc<dyn MetaStore>>,
+        tasks: &Tasks,
+        path: std::path::PathBuf,
+    ) -> Result<Self, Error> {
+        if let Some(given) = given {
+            return Ok(Self::Given(given));
+        }
         let opened = tasks.blocking(move || RedbMeta::open(&path)).await??;
         Ok(Self::Own(Arc::new(opened)))
     }

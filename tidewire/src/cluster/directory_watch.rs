@@ -26,18 +26,21 @@ pub(super) struct SiteFiles {
     /// The lock file stands for the directory. It is never replaced, and without it a second node could start.
     lock: (PathBuf, Arc<dyn DiskFile>),
     meta: Option<Arc<RedbMeta>>,
+    /// The disk for the coordinator's file. It is closed after a loss, because another directory may be at the path.
+    pub(super) disk: Arc<FencedDisk>,
     loss: OnceLock<Error>,
 }
 
 impl SiteFiles {
     /// Remembers the files of the locked data directory at `root`.
-    pub(super) fn open(disk: &dyn Disk, root: &Path, meta: &Meta) -> Result<Self, Error> {
+    pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path, meta: &Meta) -> Result<Self, Error> {
         let path = root.join("LOCK");
         let file = disk.open(&path, OpenMode::Read).map_err(|error| {
             Error::new(ErrorKind::Unavailable, "cannot read the lock file of data_dir").with_source(error)
         })?;
         let meta = if let Meta::Own(meta) = meta { Some(meta.clone()) } else { None };
-        Ok(Self { lock: (path, file), meta, loss: OnceLock::new() })
+        let disk = Arc::new(FencedDisk::new(disk.clone()));
+        Ok(Self { lock: (path, file), meta, disk, loss: OnceLock::new() })
     }
 
     /// Returns the error that all writes fail with, if a check has missed one of the files.
@@ -90,6 +93,9 @@ fn check(site: &SiteFiles, trees: &[WatchedTree]) {
             // Another directory may be at the path by now, and snapshots and trims must not change it.
             disk.close();
         }
+    }
+    if site_loss.is_some() {
+        site.disk.close();
     }
 }
 

@@ -4,21 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dashmap::DashMap;
-use futures::StreamExt;
 use parking_lot::Mutex;
 use tidewire_core::clock::HybridClock;
-use tidewire_core::dead_letters::TreeLetters;
-use tidewire_core::disk::{Disk, FencedDisk};
+use tidewire_core::cross_tree::Coordinator;
+use tidewire_core::disk::Disk;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
-use tidewire_core::id::{BootId, ClusterId, TreeName};
+use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{Consistency, MergeMode, SnapshotReport, Tree, TreeConfig, TreeMetrics};
-use tidewire_core::wal::file::FileSource;
+use tidewire_core::tree::{SnapshotReport, Tree, TreeMetrics};
 use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -41,9 +39,6 @@ use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
-
-/// How many trees are opened at once when a cluster starts.
-const OPEN_AT_ONCE: usize = 16;
 
 /// The metadata store, and whether the cluster must close it.
 pub(super) enum Meta {
@@ -89,6 +84,7 @@ pub(super) struct Inner {
     pub(super) meta: Meta,
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
+    pub(super) coordinator: Coordinator,
     pub(super) metrics: Metrics,
     pub(super) buffers: BufferMetrics,
     pub(super) freshness: PeerFreshness,
@@ -210,7 +206,9 @@ impl Cluster {
         let config = self.0.config();
         self.look_if_restored().await?;
         self.recall_retirements().await?;
+        self.check_trees_of_last_batches()?;
         self.open_trees(&config).await?;
+        self.complete_last_batches().await?;
         for name in self.0.stored_trees() {
             if !config.trees.iter().any(|tree| tree.name == name) {
                 tracing::warn!(
@@ -348,77 +346,6 @@ impl Cluster {
         trees
     }
 
-    /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
-    async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
-        let guard = self.0.opening.lock().await;
-        // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
-        let opening: Vec<_> = config.trees.iter().map(|tree| self.open_alone(tree)).collect();
-        let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
-        drop(guard);
-        opened.into_iter().try_for_each(|opened| opened.map(drop))
-    }
-
-    pub(super) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
-        let guard = self.0.opening.lock().await;
-        let tree = self.open_alone(settings).await;
-        drop(guard);
-        tree
-    }
-
-    /// Opens a tree. The caller must hold the `opening` lock.
-    async fn open_alone(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
-        if let Some(tree) = self.find_tree(&settings.name) {
-            return Ok(tree);
-        }
-        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
-            return Err(Error::shutting_down());
-        }
-        if let Some(loss) = self.0.site_files.loss() {
-            return Err(loss);
-        }
-        let name = TreeName::new(&settings.name)?;
-        self.finish_removal(name.as_str()).await?;
-        let most = settings.dead_letter_bytes.get();
-        let letters = TreeLetters::open(self.0.meta.store(), &name, most).await?;
-        let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
-        let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
-        let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
-        let log = self.0.logs.source(&name, files).await?;
-        let tree = Tree::open(TreeConfig {
-            cluster: self.0.id.clone(),
-            name,
-            dir,
-            partitions: settings.partitions,
-            merge: match settings.merge {
-                config::Merge::Lww => MergeMode::LastWriterWins,
-            },
-            consistency: match settings.consistency {
-                config::Consistency::Causal => Consistency::Causal,
-                config::Consistency::Eventual => Consistency::Eventual,
-            },
-            interest: settings.interest().map_err(|error| {
-                Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
-            })?,
-            limits: self.0.limits.clone(),
-            disk: disk.clone(),
-            log,
-            clock: self.0.clock.clone(),
-            letters: Some(Arc::new(letters)),
-            tasks,
-            runner: self.0.runner.clone(),
-            random: self.0.random.fork(),
-            wal_metrics: self.0.wal_metrics.clone(),
-            tree_metrics: self.0.tree_metrics.clone(),
-        })
-        .await?;
-        tree.record_start().await?;
-        self.load_features(&tree).await?;
-        self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
-        self.0.trees.insert(settings.name.clone(), tree.clone());
-        self.hold_writes(&tree);
-        Ok(tree)
-    }
-
     /// Shuts the site down cleanly.
     ///
     /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
@@ -429,6 +356,7 @@ impl Cluster {
     pub async fn shutdown(&self) -> Result<(), Error> {
         let budget = self.0.limits.drain_budget;
         self.0.links.begin_stop();
+        self.0.coordinator.stop(budget).await;
         let trees = self.trees();
         futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
         futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));

@@ -119,7 +119,8 @@ impl Cluster {
         let clock =
             self.0.clock.doubt().or_else(|| self.0.clock.renewal_failure()).map(|cause| cause.to_string());
         let memory = self.0.limits.memory.refuses(0);
-        clock.into_iter().chain(logs).chain(memory).chain(self.own_retirement()).chain(panics).collect()
+        let writes = clock.into_iter().chain(logs).chain(self.stuck_batch()).chain(memory);
+        writes.chain(self.own_retirement()).chain(panics).collect()
     }
 
     fn health(&self, links: &[PeerStatus], sinks: &[SinkStatus]) -> Health {
@@ -203,6 +204,7 @@ impl Cluster {
                 age_seconds: self.0.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
+            stuck_batch: self.stuck_batch_of(tree),
             readers: self.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),

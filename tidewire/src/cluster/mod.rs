@@ -1,14 +1,15 @@
 //! [`Cluster`], a running site with its trees, peers and sinks. The `tidewire` server is built on it.
 //!
-//! Opening a site locks the data directory, opens the metadata and the clock, replays the trees, and then starts the
-//! receiving and the sending side of replication. Shutting down stops new writes, drains and syncs the pending ones,
-//! stores positions, and closes the files.
+//! Opening a site locks the data directory, opens the metadata and the clock, replays the trees, completes any batch
+//! across trees that a crash interrupted, and then starts the receiving and the sending side of replication. Shutting
+//! down stops new writes, drains and syncs the pending ones, stores positions, and closes the files.
 
 #[cfg(feature = "server")]
 mod api;
 mod backup;
 mod builder;
 mod certificates;
+mod cross_tree;
 mod directory;
 mod directory_watch;
 mod handle;

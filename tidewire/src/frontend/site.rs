@@ -7,11 +7,12 @@ use std::sync::atomic::AtomicU64;
 use async_trait::async_trait;
 use futures::future::BoxFuture;
 use tidewire_connectors::tls::ServerCertificate;
+use tidewire_core::cross_tree::CommittedBatch;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Batch, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
@@ -20,8 +21,8 @@ use crate::trace::KeyTrace;
 
 /// The interface through which the API server accesses a site.
 ///
-/// The server may call these methods once per request. All of them except [`gc`](Site::gc), [`trace`](Site::trace) and
-/// [`carry_out`](Site::carry_out) must therefore be served from memory.
+/// The server may call these methods once per request. All of them except those that return a future must therefore be
+/// served from memory.
 #[async_trait]
 pub trait Site: Send + Sync + 'static {
     /// Returns the ID of the site.
@@ -32,6 +33,15 @@ pub trait Site: Send + Sync + 'static {
 
     /// Returns all open trees, sorted by name.
     fn trees(&self) -> Vec<Tree>;
+
+    /// Commits a batch in several trees atomically.
+    ///
+    /// # Errors
+    /// Fails like [`Cluster::batch`](crate::Cluster::batch). The default implementation always returns `NotFound`.
+    async fn batch(&self, parts: Vec<(String, Batch)>) -> Result<CommittedBatch, Error> {
+        drop(parts);
+        Err(Error::new(ErrorKind::NotFound, "this server does not support batches across trees"))
+    }
 
     /// Returns the current status of the site. If the status lacks the address of the API, the server fills in its own.
     fn status(&self) -> Status;

@@ -15,6 +15,7 @@ use crate::id::{Hlc, Incarnation, Lsn};
 use crate::record::Mutation;
 use crate::tree::handle::Tree;
 use crate::tree::replication::seed::SeedRecord;
+use crate::tree::replication::verify::Era;
 use crate::wal::{Conditional, CopiedFile};
 
 /// Prepares the restored files of a tree, before the tree is opened. Blocks the calling thread.
@@ -43,6 +44,44 @@ pub fn settle_restored(
     Ok(RestoredTree { end, seeds: (before, record.number()) })
 }
 
+/// A tree that has a recent snapshot, and whose files are about to be copied.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct TreeBackup {
+    tree: Tree,
+    era: Era,
+}
+
+impl TreeBackup {
+    /// Returns the files needed to open the tree in its current state. Only opens them, so it is quick.
+    ///
+    /// # Errors
+    /// Fails like [`Tree::files`].
+    pub async fn files(&self) -> Result<Vec<CopiedFile>, Error> {
+        let (tree, name) = (self.tree.clone(), &self.tree.0.identity.tree);
+        let files = self.tree.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
+            Error::new(ErrorKind::Unavailable, format!("cannot read the files of tree {name}"))
+                .with_source(error)
+        })?;
+        self.check_not_seeded()?;
+        files.ok_or_else(|| {
+            let message = format!(
+                "the log of tree {name} is not stored in files; back it up in its own storage, \
+                 together with data_dir"
+            );
+            Error::new(ErrorKind::Refused, message)
+        })
+    }
+
+    /// Checks that the tree has changed only through its log since the backup began.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if the tree was seeded or its interest changed.
+    pub fn check_not_seeded(&self) -> Result<(), Error> {
+        self.tree.check_era(&self.era)
+    }
+}
+
 impl Tree {
     /// Returns the files needed to open the tree in its current state.
     ///
@@ -54,25 +93,21 @@ impl Tree {
     /// the log is not stored in files.
     #[doc(hidden)]
     pub async fn files(&self) -> Result<Vec<CopiedFile>, Error> {
+        self.begin_backup().await?.files().await
+    }
+
+    /// Does the slow part of [`files`](Self::files), so that the files of several trees can then be listed together.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` while the tree is being seeded or if the snapshot cannot be written.
+    #[doc(hidden)]
+    pub async fn begin_backup(&self) -> Result<TreeBackup, Error> {
         let era = self.era()?;
         let behind = self.last_snapshot().map(|last| self.0.storage.bytes_after(last.covered));
         if behind.is_none_or(|bytes| bytes > self.0.limits.snapshot_stop_bytes) {
             self.snapshot().await?;
         }
-        let tree = self.clone();
-        let files = self.0.tasks.blocking(move || tree.open_files()).await?.map_err(|error| {
-            let said = format!("cannot read the files of tree {}", self.0.identity.tree);
-            Error::new(ErrorKind::Unavailable, said).with_source(error)
-        })?;
-        self.check_era(&era)?;
-        files.ok_or_else(|| {
-            let tree = &self.0.identity.tree;
-            let said = format!(
-                "the log of tree {tree} is not stored in files; back it up in its own storage, \
-                 together with data_dir"
-            );
-            Error::new(ErrorKind::Refused, said)
-        })
+        Ok(TreeBackup { tree: self.clone(), era })
     }
 
     /// Opens the files to copy. Returns `None` if the log is not stored in files.

@@ -2,8 +2,9 @@
 //!
 //! A backup is a directory of numbered files and a [`BackupList`] that names them. The list is written last
 //! and atomically, so a backup with a list is complete, and a failed backup leaves the previous one intact.
-//! `writer` creates a backup and `restore` reads one. `catch_up` blocks writes on a restored site until it
-//! has recovered its later writes from its peers, and `old_seals` checks the peers that the backup has sealed.
+//! `writer` creates a backup, `trees` chooses the moment at which each tree is captured, and `restore` reads a backup.
+//! `catch_up` blocks writes on a restored site until it has recovered its later writes from its peers, and `old_seals`
+//! checks the peers that the backup has sealed.
 
 mod catch_up;
 #[cfg(feature = "server")]
@@ -21,6 +22,8 @@ mod restore;
 mod target;
 #[cfg(all(test, feature = "server"))]
 mod tests;
+#[cfg(feature = "server")]
+mod trees;
 #[cfg(feature = "server")]
 mod writer;
 

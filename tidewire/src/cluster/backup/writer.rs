@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use tidewire_core::disk::{Disk, OpenMode, read_whole, write_atomically};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::tree::Tree;
 use tidewire_core::wal::file::CopiedFile;
 use tokio::time::Instant;
 
@@ -130,20 +129,8 @@ impl Cluster {
         let meta = self.0.meta.store();
         let mut entries = meta.list("").await?;
         entries.retain(|(key, _)| is_position(key));
-        for tree in self.trees() {
-            let before = writing.files.len();
-            match self.copy_tree(&tree, writing).await {
-                // Use the tree's record from the time of the copy, so that the backup never names a tree without its
-                // files.
-                Ok(note) => entries.extend(note),
-                Err(error) if self.serves(&tree) => return Err(error),
-                Err(error) => {
-                    tracing::info!(tree = %tree.identity().tree, %error,
-                        "skipping a tree that is being created or deleted in the backup");
-                    writing.files.truncate(before);
-                }
-            }
-        }
+        // Use each tree's record from the time of its copy, so that the backup never names a tree without its files.
+        entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
         entries.extend(later.filter(|(key, _)| !is_position(key) && !key.starts_with(&note_key(""))));
         writing.write("META".to_owned(), &encode_meta(&entries))?;
@@ -151,45 +138,6 @@ impl Cluster {
         let written = read_whole(self.0.disk.as_ref(), &version);
         let written = written.map_err(|error| io_error("cannot be read", &version, error))?;
         writing.write("VERSION".to_owned(), &written)
-    }
-}
-
-impl Cluster {
-    /// Whether this very tree is neither being created nor deleted. A cluster that stops serves its trees to the end.
-    fn serves(&self, tree: &Tree) -> bool {
-        let name = tree.identity().tree.as_str();
-        let is_stopping = self.stop_token().is_cancelled() || self.0.links.is_stopping();
-        let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
-        is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
-    }
-
-    /// Copies the files of a tree. Returns the tree's metadata record, if it has one.
-    async fn copy_tree(
-        &self,
-        tree: &Tree,
-        writing: &mut BackupWriter,
-    ) -> Result<Option<(String, bytes::Bytes)>, Error> {
-        let name = tree.identity().tree.clone();
-        let consumers = self.0.links.consumers_of(name.as_str()).ok_or_else(Error::shutting_down)?;
-        // Block trimming during the copy, because the files of trimmed segments are reused.
-        let _turn = consumers.collecting.lock().await;
-        let key = note_key(name.as_str());
-        let note = self.0.meta.store().get(&key).await?;
-        for file in tree.files().await? {
-            let mut next = std::mem::take(writing);
-            let place = format!("trees/{name}/{}", file.place);
-            let copied = self.0.tasks.blocking(move || {
-                let copied = next.copy(place, &file);
-                (next, copied)
-            });
-            let copied = copied.await?;
-            *writing = copied.0;
-            copied.1?;
-        }
-        if !self.serves(tree) {
-            return Err(Error::new(ErrorKind::NotFound, format!("tree {name} was deleted")));
-        }
-        Ok(note.map(|note| (key, note)))
     }
 }
 

@@ -11,6 +11,7 @@ mod home_checks;
 mod interest;
 pub(super) mod log_maintenance;
 pub(super) mod log_providers;
+mod opening;
 #[cfg(feature = "server")]
 mod reader_commands;
 mod readers;

@@ -30,8 +30,8 @@ impl Cluster {
     /// - `NotFound` if there is no such tree.
     /// - `Conflict` if the configuration lists the tree.
     /// - `Conflict` if the tree has a sink or a peer lacks part of its log, unless `force` is set.
-    /// - `Unavailable` if the deletion cannot be recorded, or `Busy` if another settings change takes too long. The
-    ///   tree still exists in both cases.
+    /// - `Unavailable` if the deletion cannot be recorded or a batch across trees is stuck, or `Busy` if another
+    ///   settings change takes too long. The tree still exists in these cases.
     ///
     /// If files cannot be removed, the next start or another call finishes the deletion.
     pub async fn delete_tree(&self, name: &str, force: bool) -> Result<u64, Error> {
@@ -67,13 +67,19 @@ impl Cluster {
         }
         // Nobody opens it meanwhile.
         let _closed = self.0.opening.lock().await;
+        let paused = self.pause_batches_to_delete(text).await?;
         store(&self.0.meta.store(), text, &StoredTree { deleting: true, kept: None }).await?;
         self.0.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
         });
         let freed = match self.0.trees.remove(text) {
-            Some((_, tree)) => self.end_tree(name, &tree).await?,
+            Some((_, tree)) => {
+                // A stopped writer takes no part of a batch, so other batches need not wait for the links and sinks.
+                tree.kill().await;
+                drop(paused);
+                self.end_tree(name, &tree).await?
+            }
             None => 0,
         };
         self.0.tree_roll.lock().forget(text);
@@ -92,12 +98,18 @@ impl Cluster {
         let bytes = tree.bounds().physical_bytes;
         self.0.sinks.end_all(name).await;
         self.0.links.close_tree(name).await;
+        self.close_files(tree).await?;
+        Ok(bytes)
+    }
+
+    /// Ends the tasks of a tree that has no links or sinks, and waits until nothing accesses its files.
+    pub(in crate::cluster) async fn close_files(&self, tree: &Tree) -> Result<(), Error> {
         tree.end_for_good().await;
-        let disk = self.0.tree_roll.lock().disks.remove(name.as_str());
+        let disk = self.0.tree_roll.lock().disks.remove(tree.identity().tree.as_str());
         if let Some(disk) = disk {
             self.0.tasks.blocking(move || disk.close()).await?;
         }
-        Ok(bytes)
+        Ok(())
     }
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.

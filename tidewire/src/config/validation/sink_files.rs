@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::fs::metadata;
 use std::path::Path;
 
+use tidewire_core::cross_tree::INTENTS_FILE;
+
 use super::file_identity::{FileIdentity, inside};
 
 /// The entries of the data directory that belong to Tidewire. Other files are allowed next to them.
-const OWN: [&str; 4] = ["VERSION", "LOCK", "meta.redb", "trees"];
+const OWN: [&str; 5] = ["VERSION", "LOCK", INTENTS_FILE, "meta.redb", "trees"];
 
 /// The files that sinks have claimed, each with the name of its sink.
 pub(super) struct SinkFiles<'a> {
@@ -84,7 +86,9 @@ mod tests {
                     .expect("kept");
             }
             let problem = |path: &Path| SinkFiles::new(&data).take("out", path);
-            for own in ["VERSION", "LOCK", "x/../meta.redb", "VERSION.tmp", "trees/orders/wal/MANIFEST"] {
+            for own in
+                ["VERSION", "LOCK", "INTENTS", "x/../meta.redb", "VERSION.tmp", "trees/orders/wal/MANIFEST"]
+            {
                 let message = problem(&data.join(own)).expect(own);
                 assert!(
                     message.contains("is reserved for the data directory") && message.contains(own),

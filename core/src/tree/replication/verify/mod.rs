@@ -30,4 +30,5 @@ pub(in crate::tree) use pace::ComparisonPace;
 pub use ranges::{KeyRanges, RangeSum};
 pub(in crate::tree) use run::FindReplica;
 pub use run::{KeyDifference, Replica, Verified};
+pub(in crate::tree) use sums::Era;
 pub use sums::{RangeSums, SumTerms};

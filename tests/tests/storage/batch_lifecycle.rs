@@ -1,0 +1,215 @@
+//! Batches across trees on a site that starts, stops, deletes trees or loses its disk.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tidewire::config::TreeConfig;
+use tidewire::status::HealthState;
+use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
+use tidewire_core::disk::{Disk, DiskOperation, remove_all};
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
+use tokio::time::{sleep, timeout};
+
+/// Sets the key `k` in each of the trees.
+async fn write(cluster: &Cluster, trees: &[&str], value: &'static str) -> Result<CommittedBatch, Error> {
+    let mut part = Batch::new();
+    part.put("k", value);
+    let parts: Vec<(&str, Batch)> = trees.iter().map(|tree| (*tree, part.clone())).collect();
+    cluster.batch(parts).await
+}
+
+/// Reads the key `k`, and opens the tree if necessary.
+async fn read(cluster: &Cluster, tree: &str) -> String {
+    let found = cluster.tree(tree).await.expect("opens").get("k");
+    found.map(|found| String::from_utf8_lossy(&found.value).into_owned()).unwrap_or_default()
+}
+
+fn path(world: &World, name: &str) -> PathBuf {
+    PathBuf::from(format!("/data/{}/{name}", world.sites[0].id()))
+}
+
+/// Starts one site with the configured trees `t` and `u`.
+async fn one_site(seed: u64) -> World {
+    let mut world = World::new(seed, 1);
+    world.add_trees(&["u"]);
+    world.start_all().await;
+    world
+}
+
+#[test]
+fn a_batch_that_cannot_be_written_names_the_tree_and_writes_nothing() {
+    virtual_time(async {
+        let world = one_site(1).await;
+        let cluster = world.cluster(0);
+        let refusal = async |trees: &[&str]| write(&cluster, trees, "new").await.expect_err("refused");
+        assert_eq!(refusal(&[]).await.kind(), ErrorKind::Invalid);
+        let unknown = refusal(&["t", "missing"]).await;
+        assert!(
+            unknown.kind() == ErrorKind::NotFound && unknown.to_string().contains("missing"),
+            "{unknown}"
+        );
+        let repeated = refusal(&["u", "t", "u"]).await;
+        assert!(
+            repeated.kind() == ErrorKind::Invalid && repeated.to_string().contains("tree u"),
+            "{repeated}"
+        );
+        world.tree_named(0, "u").refuse_writes(Some("it is read-only".to_owned()));
+        let read_only = refusal(&["t", "u"]).await.to_string();
+        assert!(read_only.contains("tree u") && read_only.contains("read-only"), "{read_only}");
+        assert_eq!([read(&cluster, "t").await, read(&cluster, "u").await], ["", ""]);
+        assert!(cluster.find_tree("missing").is_none());
+    });
+}
+
+#[test]
+fn a_batch_in_one_tree_leaves_the_data_directory_readable_by_older_releases() {
+    virtual_time(async {
+        let world = one_site(2).await;
+        write(&world.cluster(0), &["u"], "new").await.expect("committed");
+        assert_eq!(read(&world.cluster(0), "u").await, "new");
+        assert!(world.tree_named(0, "u").features().is_empty());
+        assert!(!world.sites[0].disk().exists(&path(&world, "INTENTS")).expect("readable"));
+    });
+}
+
+#[test]
+fn a_start_completes_a_batch_in_trees_that_the_program_opens_later() {
+    let mut completed = 0;
+    for seed in seeds(12) {
+        virtual_time(async {
+            let mut world = one_site(seed).await;
+            let (cluster, trees) = (world.cluster(0), ["late", "later", "t"]);
+            for tree in trees {
+                cluster.tree(tree).await.expect("created");
+            }
+            write(&cluster, &trees, "old").await.expect("committed");
+            let crash_after = Duration::from_millis(world.random.below(5));
+            let is_acknowledged =
+                matches!(timeout(crash_after, write(&cluster, &trees, "new")).await, Ok(Ok(_)));
+            world.sites[0].crash().await;
+            // The second crash shows that the completed parts are durable.
+            world.start(0).await;
+            assert!(
+                world.cluster(0).find_tree("late").is_none(),
+                "a tree that is not configured is not served"
+            );
+            world.sites[0].crash().await;
+            world.start(0).await;
+            let cluster = world.cluster(0);
+            let value = read(&cluster, "t").await;
+            assert_eq!(
+                [read(&cluster, "late").await, read(&cluster, "later").await],
+                [value.clone(), value.clone()]
+            );
+            assert!(value == "new" || !is_acknowledged, "an acknowledged batch is lost");
+            completed += u32::from(value == "new" && !is_acknowledged);
+            write(&cluster, &trees, "next").await.expect("committed");
+        });
+    }
+    assert!(completed > 0 || !enough_seeds(12), "no crash interrupted a batch");
+}
+
+#[test]
+fn a_start_without_a_tree_of_the_last_batch_is_refused_with_advice_that_works() {
+    virtual_time(async {
+        let mut world = one_site(3).await;
+        write(&world.cluster(0), &["t", "u"], "new").await.expect("committed");
+        world.sites[0].crash().await;
+        let (disk, tree) = (world.sites[0].disk().clone(), path(&world, "trees/u"));
+        remove_all(&disk, &Tasks::new(Threads::Inline), &tree).expect("removed");
+        let refused = world.sites[0].start().await.expect_err("a tree is missing");
+        let (message, intents) = (refused.to_string(), path(&world, "INTENTS"));
+        assert_eq!(refused.kind(), ErrorKind::Refused, "{message}");
+        assert!(message.contains("tree u") && message.contains(&*intents.to_string_lossy()), "{message}");
+        assert!(!disk.exists(&tree).expect("readable"), "the refused start created the tree");
+        disk.remove(&intents).expect("removed");
+        world.start(0).await;
+        assert_eq!(read(&world.cluster(0), "t").await, "new");
+    });
+}
+
+#[test]
+fn a_clean_stop_leaves_no_batch_to_complete() {
+    virtual_time(async {
+        let mut world = one_site(4).await;
+        let cluster = world.cluster(0);
+        write(&cluster, &["t", "u"], "old").await.expect("committed");
+        let stop = async {
+            sleep(Duration::from_millis(1)).await;
+            world.sites[0].stop().await;
+        };
+        let (written, ()) = tokio::join!(write(&cluster, &["t", "u"], "new"), stop);
+        assert!(write(&cluster, &["t", "u"], "late").await.expect_err("it has stopped").is_shutting_down());
+        drop(cluster);
+        assert!(!world.sites[0].disk().exists(&path(&world, "INTENTS")).expect("readable"));
+        world.start(0).await;
+        let (cluster, expected) = (world.cluster(0), if written.is_ok() { "new" } else { "old" });
+        assert_eq!([read(&cluster, "t").await, read(&cluster, "u").await], [expected, expected]);
+    });
+}
+
+#[test]
+fn a_deleted_tree_neither_blocks_the_next_start_nor_leaves_a_part_to_its_successor() {
+    for seed in seeds(8) {
+        virtual_time(async {
+            let mut world = one_site(seed).await;
+            let cluster = world.cluster(0);
+            cluster.create_tree(TreeConfig::new("v")).await.expect("created");
+            let batches = async { while write(&cluster, &["t", "v"], "old").await.is_ok() {} };
+            let deletion = async {
+                sleep(Duration::from_millis(world.random.below(20))).await;
+                cluster.delete_tree("v", true).await.expect("deleted");
+            };
+            tokio::join!(batches, deletion);
+            write(&cluster, &["t"], "new").await.expect("the other tree accepts writes");
+            if seed % 2 == 0 {
+                cluster.create_tree(TreeConfig::new("v")).await.expect("created again");
+            }
+            assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+            world.sites[0].crash().await;
+            world.start(0).await;
+            let cluster = world.cluster(0);
+            assert_eq!([read(&cluster, "t").await, read(&cluster, "v").await], ["new", ""]);
+            write(&cluster, &["t", "v"], "next").await.expect("the new tree takes part in batches");
+        });
+    }
+}
+
+#[test]
+fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_works() {
+    virtual_time(async {
+        let world = one_site(5).await;
+        let cluster = world.cluster(0);
+        cluster.create_tree(TreeConfig::new("v")).await.expect("created");
+        write(&cluster, &["t", "v"], "old").await.expect("committed");
+        // With snapshots in place, a backup writes nothing before it waits for the batch.
+        world.sites[0].take_backup().await.expect("a backup");
+        world.sites[0].faults.fail_all(DiskOperation::Remove);
+        world.sites[0].faults.fail_nth(DiskOperation::Write, 1);
+        write(&cluster, &["t", "v"], "new").await.expect_err("INTENTS cannot be written");
+        sleep(Duration::from_secs(2)).await;
+
+        let status = cluster.status();
+        assert_eq!(status.health.state, HealthState::Failing, "{:?}", status.health);
+        assert!(
+            status.health.reasons.iter().any(|reason| reason.contains("trees t, v")),
+            "{:?}",
+            status.health
+        );
+        assert!(cluster.readiness().is_err());
+        let stuck: Vec<bool> = status.trees.iter().map(|tree| tree.stuck_batch.is_some()).collect();
+        assert_eq!(stuck, [true, false, true]);
+        let refused = world.sites[0].take_backup().await.map(drop).expect_err("no backup").to_string();
+        assert!(refused.contains("cannot back up"), "{refused}");
+        assert_eq!(cluster.delete_tree("v", true).await.expect_err("kept").kind(), ErrorKind::Unavailable);
+        write(&cluster, &["u"], "new").await.expect("other trees accept writes");
+
+        world.sites[0].faults.heal();
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(cluster.status().health.reasons, Vec::<String>::new());
+        assert_eq!(read(&cluster, "t").await, read(&cluster, "v").await);
+        world.sites[0].take_backup().await.expect("a backup");
+        cluster.delete_tree("v", true).await.expect("deleted");
+    });
+}

@@ -1,0 +1,90 @@
+//! Opens trees, at the start and at run time.
+
+use std::sync::Arc;
+
+use futures::StreamExt;
+use tidewire_core::dead_letters::TreeLetters;
+use tidewire_core::disk::FencedDisk;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::TreeName;
+use tidewire_core::tree::{Consistency, MergeMode, Tree, TreeConfig};
+use tidewire_core::wal::file::FileSource;
+
+use crate::cluster::handle::Cluster;
+use crate::config::{self, ClusterConfig};
+
+/// How many trees are opened at once when a cluster starts.
+const OPEN_AT_ONCE: usize = 16;
+
+impl Cluster {
+    /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
+    pub(in crate::cluster) async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
+        let guard = self.0.opening.lock().await;
+        // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
+        let opening: Vec<_> = config.trees.iter().map(|tree| self.open_alone(tree)).collect();
+        let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
+        drop(guard);
+        opened.into_iter().try_for_each(|opened| opened.map(drop))
+    }
+
+    pub(in crate::cluster) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
+        let guard = self.0.opening.lock().await;
+        let tree = self.open_alone(settings).await;
+        drop(guard);
+        tree
+    }
+
+    /// Opens a tree. The caller must hold the `opening` lock.
+    async fn open_alone(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
+        if let Some(tree) = self.find_tree(&settings.name) {
+            return Ok(tree);
+        }
+        if self.stop_token().is_cancelled() || self.0.links.is_stopping() {
+            return Err(Error::shutting_down());
+        }
+        if let Some(loss) = self.0.site_files.loss() {
+            return Err(loss);
+        }
+        let name = TreeName::new(&settings.name)?;
+        self.finish_removal(name.as_str()).await?;
+        let most = settings.dead_letter_bytes.get();
+        let letters = TreeLetters::open(self.0.meta.store(), &name, most).await?;
+        let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
+        let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
+        let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
+        let log = self.0.logs.source(&name, files).await?;
+        let tree_config = TreeConfig {
+            cluster: self.0.id.clone(),
+            name,
+            dir,
+            partitions: settings.partitions,
+            merge: match settings.merge {
+                config::Merge::Lww => MergeMode::LastWriterWins,
+            },
+            consistency: match settings.consistency {
+                config::Consistency::Causal => Consistency::Causal,
+                config::Consistency::Eventual => Consistency::Eventual,
+            },
+            interest: settings.interest().map_err(|error| {
+                Error::new(ErrorKind::Invalid, format!("interest of {}: {error}", settings.name))
+            })?,
+            limits: self.0.limits.clone(),
+            disk: disk.clone(),
+            log,
+            clock: self.0.clock.clone(),
+            letters: Some(Arc::new(letters)),
+            tasks,
+            runner: self.0.runner.clone(),
+            random: self.0.random.fork(),
+            wal_metrics: self.0.wal_metrics.clone(),
+            tree_metrics: self.0.tree_metrics.clone(),
+        };
+        let tree = self.0.coordinator.open_tree(tree_config).await?;
+        tree.record_start().await?;
+        self.load_features(&tree).await?;
+        self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
+        self.0.trees.insert(settings.name.clone(), tree.clone());
+        self.hold_writes(&tree);
+        Ok(tree)
+    }
+}
