@@ -2,6 +2,7 @@
 //!
 //! Files are created in the current directory, so the results apply to that directory's disk.
 
+mod batches;
 mod live;
 mod mesh;
 mod recover;
@@ -75,6 +76,8 @@ pub(crate) enum Measurement {
     Replicate,
     /// Stream appends and conditional writes, compared with plain puts
     Streams,
+    /// Batches across two trees compared with plain puts, and their effect on a third tree
+    Batches,
     /// Time to open a tree of 1,000,000 entries by replay and from a snapshot, and the effect of a snapshot on
     /// concurrent writes
     Recover,
@@ -130,6 +133,10 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
         Measurement::Streams => {
             let rows = runtime.block_on(streams::measure(dir.path(), args.quick))?;
             print(args.json, "streams", json!({"rows": rows}), streams::table(&rows))
+        }
+        Measurement::Batches => {
+            let rows = runtime.block_on(batches::measure(dir.path(), args.quick))?;
+            print(args.json, "batches", json!({"rows": rows}), batches::table(&rows))
         }
         Measurement::Recover => {
             let rows = runtime.block_on(recover::measure(dir.path(), args.quick))?;
