@@ -65,6 +65,8 @@ pub(crate) struct Written {
     pub(crate) replicas: Option<u16>,
 }
 
+type WriteResponse = (serde_json::Value, Result<(), CommandFailure>);
+
 /// A client for the HTTP API of one server. It sends one request at a time.
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -152,9 +154,18 @@ impl Client {
         tree: &str,
         key: &[u8],
         operation: &serde_json::Value,
-    ) -> Result<(serde_json::Value, Result<(), CommandFailure>), CommandFailure> {
-        let request = self.agent.post(self.key_url(tree, key)).header("Content-Type", "application/json");
-        let mut response = self.write_answer(self.authorized(request).send(operation.to_string()))?;
+    ) -> Result<WriteResponse, CommandFailure> {
+        self.post_write(&key_path(tree, key), operation.to_string().as_bytes())
+    }
+
+    /// Posts a write in JSON. Returns the JSON response, and whether enough replicas confirmed it.
+    pub(crate) fn post_write(&self, path: &str, body: &[u8]) -> Result<WriteResponse, CommandFailure> {
+        let mut request =
+            self.agent.post(format!("{}{path}", self.base)).header("Content-Type", "application/json");
+        if body.len() > ASK_FIRST {
+            request = request.header("Expect", "100-continue");
+        }
+        let mut response = self.write_answer(self.authorized(request).send(body))?;
         let body = self.body(&mut response).map_err(|lost| lost.with("the write has happened"))?;
         let mut result: serde_json::Map<String, serde_json::Value> =
             serde_json::from_slice(&body).map_err(|error| self.not_understood(&error))?;
@@ -272,7 +283,7 @@ impl Client {
     }
 
     fn key_url(&self, tree: &str, key: &[u8]) -> String {
-        format!("{}/v1/trees/{}/keys/{}", self.base, encode(tree.as_bytes()), encode(key))
+        format!("{}{}", self.base, key_path(tree, key))
     }
 
     fn query_url(&self, path: &str, query: &[(&str, &[u8])]) -> String {
@@ -377,6 +388,10 @@ fn read_token(path: &Path) -> Result<String, CommandFailure> {
 /// Returns the API path of a tree's resource.
 pub(crate) fn tree_path(tree: &str, resource: &str) -> String {
     format!("/v1/trees/{}/{resource}", encode(tree.as_bytes()))
+}
+
+fn key_path(tree: &str, key: &[u8]) -> String {
+    tree_path(tree, &format!("keys/{}", encode(key)))
 }
 
 /// Encodes a name as one path segment.

@@ -7,6 +7,7 @@ use clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
 use clap::{CommandFactory, Parser, Subcommand};
 
 use super::backup::{BackupArgs, RestoreArgs};
+use super::batch::BatchArgs;
 use super::certificates::CertificatesCommand;
 use super::client::Connection;
 use super::collect::GcArgs;
@@ -73,6 +74,8 @@ enum Command {
     Delete(DeleteArgs),
     /// Delete all keys from FROM (inclusive) to TO (exclusive)
     DeleteRange(RangeArgs),
+    /// Write to several trees atomically, with the conditions and operations in a JSON file
+    Batch(BatchArgs),
     /// Print keys and values in key order
     Scan(ScanArgs),
     /// Add to a counter and print its value; the increments of all sites add up
@@ -192,6 +195,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Put(args) => data::put(args, out)?,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,
+        Command::Batch(args) => super::batch::batch(&args, out)?,
         Command::Scan(args) => scan::scan(args, out)?,
         Command::Increment(args) => merged::increment(&args, out)?,
         Command::Expire(args) => merged::expire(&args, out)?,

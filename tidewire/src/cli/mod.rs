@@ -5,6 +5,7 @@
 //! separate modules. No other module prints.
 
 mod backup;
+mod batch;
 pub(crate) mod certificates;
 mod client;
 mod closed_pipe;

@@ -32,6 +32,8 @@ pub(super) enum Resource {
     /// The keys of a tree.
     Keys(String),
     Batch(String),
+    /// A batch that names its trees in the body.
+    CrossTreeBatch,
     Changes(String),
     /// A named reader of the changes of a tree.
     Reader(String, String),
@@ -70,6 +72,7 @@ impl Resource {
             "/healthz" => return Ok(Self::Health),
             "/readyz" => return Ok(Self::Ready),
             "/metrics" => return Ok(Self::Metrics),
+            "/v1/batch" => return Ok(Self::CrossTreeBatch),
             "/v1/status" => return Ok(Self::Ui(UiResource::Status)),
             "/v1/status/history" => return Ok(Self::Ui(UiResource::History)),
             "/v1/admin/backup" => return Ok(Self::Backup),
@@ -144,7 +147,7 @@ impl Resource {
             | Self::Snapshot(tree)
             | Self::Gc(tree) => Some(tree),
             Self::Root | Self::OpenApi | Self::Health | Self::Ready | Self::Metrics | Self::Ui(_) => None,
-            Self::Backup | Self::Admin(_) => None,
+            Self::CrossTreeBatch | Self::Backup | Self::Admin(_) => None,
         }
     }
 
@@ -156,7 +159,7 @@ impl Resource {
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
             }
-            Self::Import(_) if !method.is_safe() => Role::Write,
+            Self::Import(_) | Self::CrossTreeBatch if !method.is_safe() => Role::Write,
             _ => Role::Read,
         }
     }
@@ -167,7 +170,7 @@ impl Resource {
             Self::Key(..) | Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
-            Self::Reader(..) | Self::Import(_) => "POST",
+            Self::Reader(..) | Self::Import(_) | Self::CrossTreeBatch => "POST",
             Self::Admin(resource) => resource.methods(),
             _ => "GET, HEAD",
         }

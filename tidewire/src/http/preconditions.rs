@@ -84,7 +84,7 @@ pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<()
         return Err(invalid("Content-Range is not supported; a value must be written whole").into());
     }
     let (known, takes) = match resource {
-        Resource::Batch(_) => (&["identity", "gzip"][..], "gzip"),
+        Resource::Batch(_) | Resource::CrossTreeBatch => (&["identity", "gzip"][..], "gzip"),
         _ => (&["identity"][..], "identity"),
     };
     if let Some(coding) = other_coding(headers, &CONTENT_ENCODING, known) {
@@ -113,8 +113,14 @@ pub(super) fn check_guarantees(
     method: &Method,
 ) -> Result<(), Error> {
     let sets_key = matches!(resource, Resource::Key(..)) && method == Method::PUT;
-    let may_wait =
-        matches!(resource, Resource::Key(..) | Resource::Keys(_) | Resource::Batch(_) | Resource::Import(_));
+    let may_wait = matches!(
+        resource,
+        Resource::Key(..)
+            | Resource::Keys(_)
+            | Resource::Batch(_)
+            | Resource::CrossTreeBatch
+            | Resource::Import(_)
+    );
     for name in headers.keys() {
         let reason = if name == TTL || name == DEADLINE {
             if sets_key {

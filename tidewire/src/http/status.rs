@@ -15,6 +15,7 @@ POST            /v1/trees/{tree}/keys/{key}   {\"op\":\"increment\",\"by\":1}; c
 GET             /v1/trees/{tree}/elements/{key}   ?after= &limit= &reverse=, or ?element=
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
+POST            /v1/batch                     {\"trees\":{\"orders\":{\"ops\":[...]},\"stock\":{\"ops\":[...]}}}; atomic across trees
 GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true, &conflicts=true; stays open (curl -N)
 POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol

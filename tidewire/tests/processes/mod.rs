@@ -8,6 +8,7 @@ mod accounting;
 mod api;
 mod at_rest;
 mod backups;
+mod batches_across_trees;
 mod causality;
 mod certificates;
 mod conditions;

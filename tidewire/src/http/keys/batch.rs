@@ -1,5 +1,6 @@
 //! The endpoint that runs several operations in one request.
 
+mod across_trees;
 pub(in crate::http) mod merges;
 mod operation_list;
 pub(in crate::http) mod parts;

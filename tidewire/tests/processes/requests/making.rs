@@ -273,6 +273,12 @@ impl Description {
                 items.map(|_| self.any_json(random, &schema["items"], depth + 1)).collect()
             }
             Some("object") => {
+                // The trees of a batch. Their lists start at depth 0, so that they are not left out.
+                if schema["minProperties"] == 1 {
+                    let names = ["orders", "stock", "missing"].into_iter().filter(|_| random.chance(0.6));
+                    let part = |name| (name, self.any_json(random, &schema["additionalProperties"], 0));
+                    return names.map(part).collect();
+                }
                 let Some(properties) = schema["properties"].as_object() else { return json!({}) };
                 let required = schema["required"].as_array();
                 let is_required = |name: &String| required.is_some_and(|all| all.contains(&json!(name)));

@@ -31,11 +31,11 @@ const OUT_OF_REACH: [(&str, &str); 6] = [
     ("replaySinkDeadLetter", "a file takes every record"),
 ];
 
-/// A server with everything that the examples of its description name: the tree `orders`, the sink `to-file`, the peer
-/// `us-east`, and dead letters that came from it.
+/// A server with everything that the examples of its description name: the trees `orders` and `stock`, the sink
+/// `to-file`, the peer `us-east`, and dead letters that came from it.
 fn world() -> (Server, Server) {
     let (mut server, mut peer) = (Server::new("eu-west"), Server::new("us-east"));
-    let tree = "[[trees]]\nname = \"orders\"\n";
+    let tree = "[[trees]]\nname = \"orders\"\n[[trees]]\nname = \"stock\"\n";
     let (file, backups) = (server.dir().join("orders.jsonl"), server.dir().join("backups"));
     let more = format!(
         "{tree}[[sinks]]\nname = \"to-file\"\ntree = \"orders\"\ntype = \"jsonl\"\npath = {file:?}\n[streams]\ntree = \"orders\"\nlong_poll = \"1s\"\n[backup]\ndir = {backups:?}\n"
