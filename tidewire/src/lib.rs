@@ -111,4 +111,5 @@ pub use tidewire_core::tree::{
 };
 pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
 pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
+pub use tidewire_core::tree::{Saga, SagaInfo, SagaState};
 pub use tokio_util::sync::CancellationToken;

@@ -39,6 +39,16 @@ pub const MAX_BATCH_OPERATIONS: usize = 10_000;
 /// The maximum size of the value of a field or a list item in bytes, if `max_record_bytes` allows that much. The
 /// concurrent values of several sites share one entry, which must fit in a chunk of a snapshot.
 pub const MAX_ELEMENT_BYTES: usize = 2 * 1024 * 1024;
+/// The maximum length of a saga's name in bytes.
+pub const MAX_SAGA_NAME_BYTES: usize = 256;
+/// The maximum number of steps in a saga. Each step rewrites the list of all steps.
+pub const MAX_SAGA_STEPS: usize = 100;
+/// The number of open sagas at which a tree refuses new ones. It bounds the cost of listing them.
+pub const MAX_OPEN_SAGAS: u64 = 10_000;
+/// The longest timeout of a saga, after which the memory of an abandoned one is released.
+pub const MAX_SAGA_TIMEOUT: Duration = Duration::from_hours(30 * 24);
+/// How long after its deadline the outcome of a saga is remembered, in milliseconds.
+pub const SAGA_OUTCOME_MILLIS: u64 = 60 * 60 * 1_000;
 /// The maximum number of frames in a group. The frame header stores the count in 16 bits.
 pub const MAX_GROUP_FRAMES: usize = 60_000;
 /// The maximum number of groups that a writer has in flight, if the log provider accepts more than one. Each group can

@@ -13,6 +13,7 @@ mod merged;
 mod metrics;
 mod read;
 mod replication;
+mod sagas;
 mod store;
 mod streams;
 mod transfer;
@@ -67,6 +68,9 @@ pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
     Replica, SumTerms, Verified,
 };
+pub use sagas::{Saga, SagaInfo, SagaState};
+#[doc(hidden)]
+pub use sagas::{SagaHost, SagaLocks, SagaPart};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,

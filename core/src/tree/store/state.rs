@@ -373,9 +373,9 @@ impl State {
         (rows, more)
     }
 
-    /// How many keys are live when the clock says `now`. A merged value counts as one key.
+    /// How many keys are live when the clock says `now`. A merged value counts as one key, and a saga as none.
     pub(crate) fn live(&self, now: u64) -> u64 {
-        let plain = self.totals.live_plain() - self.totals.expired(now);
+        let plain = self.totals.live_plain() - self.totals.expired(now) - self.totals.live_of_sagas(now);
         self.merged.as_ref().map_or(plain, |index| index.corrected(plain, now))
     }
 

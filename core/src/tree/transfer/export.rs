@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::{ExportedRecord, StoredRow};
 use crate::contract::stream_keys::{STREAMS, is_stream_key};
 use crate::error::Error;
+use crate::record::is_saga_key;
 use crate::record::merged::{AFTER_MERGED_KEYS, is_merged_key};
 use crate::tree::consumers::current_rows;
 use crate::tree::handle::Tree;
@@ -84,7 +85,8 @@ impl Tree {
                         return false;
                     }
                     let deadline_ms = entry.deadline_ms();
-                    if let Some(value) = entry.value().filter(|_| deadline_ms.is_none_or(|end| end > now)) {
+                    let is_wanted = !is_saga_key(entry.key()) && deadline_ms.is_none_or(|end| end > now);
+                    if let Some(value) = entry.value().filter(|_| is_wanted) {
                         let [suffix, value] = [entry.key(), value].map(Bytes::copy_from_slice);
                         rows.push(StoredRow { suffix, value, deadline_ms });
                     }

@@ -40,18 +40,18 @@ fn attributed(error: OperationError, index: usize, key: &[u8]) -> Error {
 }
 
 /// The part of a batch that concerns keys, as opposed to streams.
-pub(super) struct KeyChanges {
+pub(in crate::tree) struct KeyChanges {
     conditions: Vec<(Bytes, Condition)>,
     mutations: Vec<Mutation>,
     merges: Vec<BatchedMerge>,
     /// The approximate size of the writes, and of the conditions.
-    pub(super) write_bytes: usize,
-    pub(super) condition_bytes: usize,
+    pub(in crate::tree) write_bytes: usize,
+    pub(in crate::tree) condition_bytes: usize,
 }
 
 impl KeyChanges {
     /// Validates everything of a batch that does not depend on stored data. Ignores its appends.
-    pub(super) fn of(tree: &Tree, batch: Batch) -> Result<Self, Error> {
+    pub(in crate::tree) fn of(tree: &Tree, batch: Batch) -> Result<Self, Error> {
         let Batch { operations, conditions, merges, .. } = batch;
         let mutations =
             if operations.is_empty() { Vec::new() } else { tree.mutations(operations.into_iter())? };
@@ -76,7 +76,10 @@ impl KeyChanges {
     }
 
     /// Checks the conditions and applies the operations in order. Returns the answers of the merge operations.
-    pub(super) fn decide(&self, transaction: &mut Transaction<'_>) -> Result<Vec<MergeAnswer>, Error> {
+    pub(in crate::tree) fn decide(
+        &self,
+        transaction: &mut Transaction<'_>,
+    ) -> Result<Vec<MergeAnswer>, Error> {
         require_all(transaction, &self.conditions)?;
         let (mut answers, mut written) = (Vec::with_capacity(self.merges.len()), 0);
         for BatchedMerge { after, key, operation } in &self.merges {

@@ -69,6 +69,16 @@ impl State {
         self.has_streams
     }
 
+    /// Whether the state holds any entry of a saga.
+    pub(crate) fn has_sagas(&self) -> bool {
+        self.totals.has_sagas()
+    }
+
+    /// The number of sagas that are open at `now`.
+    pub(crate) fn open_sagas(&self, now: u64) -> u64 {
+        self.totals.open_sagas(now)
+    }
+
     /// The deleted ranges.
     pub(crate) fn range_tombstones(&self) -> &RangeTombstones {
         &self.ranges

@@ -1,6 +1,7 @@
 //! [`EntryTotals`]: counts and bytes over the entries of a state.
 
-use crate::contract::stream_keys::{is_stream_data, is_stream_key};
+use crate::contract::stream_keys::{OPEN_SAGAS, is_stream_data, is_stream_key};
+use crate::record::is_saga_key;
 use crate::record::merged::is_merged_key;
 use crate::tree::store::deadlines::Deadlines;
 use crate::tree::store::entry::{ENTRY_OVERHEAD, Entry};
@@ -21,6 +22,42 @@ pub(super) struct EntryTotals {
     /// The number of other live entries in the reserved range, and their deadlines.
     reserved: u64,
     reserved_deadlines: Deadlines,
+    /// The entries of sagas, which are not among the `reserved` ones. `None` while there are none.
+    sagas: Option<Box<SagaTotals>>,
+}
+
+#[derive(Debug, Default)]
+struct SagaTotals {
+    entries: ExpiringCount,
+    /// The entries that mark open sagas.
+    markers: ExpiringCount,
+}
+
+/// A number of live entries, and their deadlines.
+#[derive(Debug, Default)]
+struct ExpiringCount {
+    count: u64,
+    deadlines: Deadlines,
+}
+
+impl ExpiringCount {
+    fn add(&mut self, entry: Entry<'_>) {
+        self.count += 1;
+        if let Some(deadline) = entry.deadline_ms() {
+            self.deadlines.add(deadline);
+        }
+    }
+
+    fn remove(&mut self, entry: Entry<'_>) {
+        self.count -= 1;
+        if let Some(deadline) = entry.deadline_ms() {
+            self.deadlines.remove(deadline);
+        }
+    }
+
+    fn unexpired(&self, now: u64) -> u64 {
+        self.count - self.deadlines.passed(now)
+    }
 }
 
 impl EntryTotals {
@@ -37,6 +74,8 @@ impl EntryTotals {
         if is_merged_key(entry.key()) {
             self.merged += 1;
             self.live_merged += u64::from(entry.is_live());
+        } else if is_saga_key(entry.key()) {
+            self.count_saga_entry(entry, ExpiringCount::add);
         } else {
             self.streams += of_streams(entry);
             self.reserved += u64::from(entry.is_live());
@@ -59,6 +98,8 @@ impl EntryTotals {
         if is_merged_key(entry.key()) {
             self.merged -= 1;
             self.live_merged -= u64::from(entry.is_live());
+        } else if is_saga_key(entry.key()) {
+            self.count_saga_entry(entry, ExpiringCount::remove);
         } else {
             self.streams -= of_streams(entry);
             self.reserved -= u64::from(entry.is_live());
@@ -66,6 +107,33 @@ impl EntryTotals {
                 self.reserved_deadlines.remove(deadline);
             }
         }
+    }
+
+    fn count_saga_entry(&mut self, entry: Entry<'_>, count: fn(&mut ExpiringCount, Entry<'_>)) {
+        if !entry.is_live() {
+            return;
+        }
+        let sagas = self.sagas.get_or_insert_default();
+        count(&mut sagas.entries, entry);
+        if entry.key().starts_with(&OPEN_SAGAS) {
+            count(&mut sagas.markers, entry);
+        }
+        if sagas.entries.count == 0 {
+            self.sagas = None;
+        }
+    }
+
+    pub(super) fn has_sagas(&self) -> bool {
+        self.sagas.is_some()
+    }
+
+    /// Returns the number of entries of sagas that have not expired at `now`.
+    pub(super) fn live_of_sagas(&self, now: u64) -> u64 {
+        self.sagas.as_ref().map_or(0, |sagas| sagas.entries.unexpired(now))
+    }
+
+    pub(super) fn open_sagas(&self, now: u64) -> u64 {
+        self.sagas.as_ref().map_or(0, |sagas| sagas.markers.unexpired(now))
     }
 
     /// Returns the number of hidden entries of merged values.

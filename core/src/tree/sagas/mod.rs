@@ -1,0 +1,25 @@
+//! Sagas: writes that are prepared in steps, and later committed or aborted together.
+//!
+//! A saga consists of ordinary entries under reserved keys (`keys`), so logs, snapshots, seeds and backups need no
+//! special handling. Each tree of a saga holds the same `record`, and the `plan` of each step that concerns the tree.
+//!
+//! Every change is one batch over all trees of the saga (`update`), which takes effect only if their records are still
+//! the ones that were read. A commit therefore happens at most once on a site, and any site can tell from the records
+//! whether it has the same steps in all trees.
+
+mod ending;
+mod handle;
+mod host;
+mod keys;
+mod plan;
+mod prepare;
+mod record;
+mod stored;
+mod update;
+
+#[cfg(test)]
+mod tests;
+
+pub use handle::Saga;
+pub use host::{SagaHost, SagaLocks, SagaPart};
+pub use record::{SagaInfo, SagaState};
