@@ -9,6 +9,7 @@ mod minutes;
 mod operators;
 mod replication;
 mod retirement;
+mod sagas;
 mod simulation;
 mod sinks;
 mod storage;

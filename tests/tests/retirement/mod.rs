@@ -7,6 +7,7 @@ mod levelling;
 mod notices;
 mod obstacles;
 mod restores;
+mod sagas;
 mod sealing;
 
 use std::time::Duration;

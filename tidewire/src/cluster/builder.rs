@@ -274,6 +274,7 @@ impl ClusterBuilder {
             clock,
             runner,
             coordinator,
+            saga_locks: Default::default(),
             metrics,
             trees: DashMap::new(),
             opening: tokio::sync::Mutex::default(),

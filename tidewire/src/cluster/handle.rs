@@ -16,7 +16,7 @@ use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::{BufferMetrics, Metrics};
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::{SnapshotReport, Tree, TreeMetrics};
+use tidewire_core::tree::{SagaLocks, SnapshotReport, Tree, TreeMetrics};
 use tidewire_core::wal::{CommitRunner, WalMetrics};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -85,6 +85,7 @@ pub(super) struct Inner {
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
     pub(super) coordinator: Coordinator,
+    pub(super) saga_locks: SagaLocks,
     pub(super) metrics: Metrics,
     pub(super) buffers: BufferMetrics,
     pub(super) freshness: PeerFreshness,

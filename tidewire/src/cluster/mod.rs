@@ -18,6 +18,7 @@ mod peers;
 mod redis_port;
 mod reload;
 mod retirement;
+mod sagas;
 mod sinks;
 mod stall_timers;
 mod stalls;

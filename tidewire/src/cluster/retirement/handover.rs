@@ -1,6 +1,7 @@
-//! Lists the streams, consumers and sinks of a lost site, and takes them over on its heir.
+//! Lists the streams, consumers and sinks of a lost site, and takes them over on its heir. The heir may then
+//! also end the site's sagas.
 
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::tree::Tree;
 
@@ -75,6 +76,38 @@ impl Cluster {
         state.problems.retain(|(site, _), _| site != lost);
         state.problems.extend(failed);
         is_done
+    }
+
+    /// Checks that this site may end the sagas of `site`.
+    ///
+    /// The handover begins only when all survivors have the same writes of the lost site, and of an earlier heir that
+    /// was lost too. From then on, the heir knows of every commit that any survivor has.
+    pub(in crate::cluster) fn check_inherits_sagas(&self, site: &ClusterId) -> Result<(), Error> {
+        let state = self.0.retirements.state.lock();
+        let Some(record) = state.table.retirement(site) else {
+            let message = format!(
+                "the saga belongs to {site}; end it there, or if {site} is lost, run `tidewire peers retire {site}` and \
+                 end it on the heir"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        };
+        let heir = state.table.heir(&record.notice);
+        if heir != self.id() {
+            let message = format!("the saga belongs to the retired site {site}; end it on its heir {heir}");
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
+        if record.inherited_at.is_none() {
+            let message = format!(
+                "this site has not taken over from {site} yet; retry once its retirement is complete"
+            );
+            return Err(Error::new(ErrorKind::Unavailable, message));
+        }
+        Ok(())
+    }
+
+    /// Returns the number of the latest notice that has retired or readmitted this site, or 0 if there is none.
+    pub(in crate::cluster) fn own_notice_number(&self) -> u32 {
+        self.0.retirements.state.lock().table.get(self.id()).map_or(0, |record| record.notice.number)
     }
 
     async fn inherit_in(&self, tree: &Tree, lost: &ClusterId) -> Result<(), Error> {

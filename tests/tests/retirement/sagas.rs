@@ -1,0 +1,65 @@
+//! After a site is retired, its heir and no other site can end its sagas.
+
+use std::time::Duration;
+
+use tidewire::SagaState;
+use tidewire::retirement::RetireOptions;
+use tidewire_tests::{World, seeds, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, cluster, cut, mesh, retire_completely, stage, until};
+use crate::sagas::{assert_conflict, prepare, sale, sold, state};
+
+const HOUR: Duration = Duration::from_secs(3_600);
+
+#[test]
+fn only_the_heir_ends_the_sagas_of_a_retired_site() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = mesh(seed, 3, |world| world.add_trees(&["stock"])).await;
+            let lost = cluster(&world, 2);
+            let partial = prepare(&lost, "partial", "stock", HOUR).await.expect("prepared");
+            let finished = prepare(&lost, "finished", "stock", HOUR).await.expect("prepared");
+            prepare(&lost, "ignored", "stock", HOUR).await.expect("prepared");
+            sleep(SECOND).await;
+            // Only b gets the next writes, and no survivor gets the last one.
+            cut(&world, 0, 2);
+            finished.commit().await.expect("committed");
+            prepare(&lost, "whole", "stock", HOUR).await.expect("prepared");
+            sleep(SECOND).await;
+            cut(&world, 1, 2);
+            partial.prepare("third", sale("stock")).await.expect("prepared");
+            drop((lost, partial, finished));
+            world.sites[2].crash().await;
+            world.network.heal_all();
+            let saga =
+                |world: &World, at, name: &str| cluster(world, at).find_saga(name, None).expect("known");
+            assert_conflict(saga(&world, 0, "partial").abort().await, "belongs to c");
+
+            retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+            assert_conflict(saga(&world, 1, "whole").commit_steps(2).await, "its heir a");
+            assert_conflict(saga(&world, 0, "whole").commit().await, "may have been lost");
+            assert_conflict(saga(&world, 0, "partial").commit_steps(3).await, "has 2 of its steps");
+            assert_eq!(state(saga(&world, 0, "partial").abort().await), Ok(SagaState::Aborted));
+            for name in ["whole", "finished"] {
+                assert_eq!(state(saga(&world, 0, name).commit_steps(2).await), Ok(SagaState::Committed));
+            }
+            world.demand_convergence(60 * SECOND).await;
+            assert_eq!((sold(&world, 0), sold(&world, 1)), (2, 2));
+
+            // The site returns, and cannot know whether all that its heir did has arrived.
+            cluster(&world, 0).resume_peer("c").await.expect("readmitted");
+            world.start(2).await;
+            until(&world, "b knows", || stage(&world, 1, "c").is_none()).await;
+            world.demand_convergence(120 * SECOND).await;
+            sleep(5 * SECOND).await;
+            assert_conflict(saga(&world, 2, "ignored").commit().await, "was retired after it began");
+            assert_conflict(saga(&world, 2, "partial").commit().await, "was aborted");
+            assert_eq!(state(saga(&world, 2, "whole").commit().await), Ok(SagaState::Committed));
+            let new = prepare(&cluster(&world, 2), "new", "stock", HOUR).await.expect("prepared");
+            new.commit().await.expect("committed");
+            world.demand_convergence(60 * SECOND).await;
+            assert_eq!([0, 1, 2].map(|at| sold(&world, at)), [3; 3]);
+        });
+    }
+}

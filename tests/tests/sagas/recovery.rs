@@ -1,0 +1,139 @@
+//! A prepared saga survives crashes, seeds and restores, and takes effect once.
+
+use std::time::Duration;
+
+use tidewire::{ErrorKind, SagaState};
+use tidewire_core::disk::DiskOperation;
+use tidewire_core::limits::Limits;
+use tidewire_tests::{World, forgetful, seeds, virtual_time};
+use tokio::time::{sleep, timeout};
+
+use super::{HOUR, SECOND, assert_conflict, mesh, prepare, sold, state};
+
+/// Checks that every site shows one sale for each order.
+fn assert_whole(world: &World) {
+    for at in 0..world.sites.len() {
+        let orders = world.tree(at).scan(b"order-", None, usize::MAX).len() as u64;
+        assert_eq!(sold(world, at), orders, "seed {}, site {at}", world.seed);
+    }
+}
+
+#[test]
+fn a_saga_that_is_repeated_after_failures_takes_effect_once() {
+    for seed in seeds(3) {
+        virtual_time(async {
+            let mut world = mesh(seed, 2, &Limits::tiny()).await;
+            for number in 0..8 {
+                let (name, tree) = (format!("order-{number}"), if number % 2 == 0 { "stock" } else { "t" });
+                for attempt in 0.. {
+                    assert!(attempt < 100, "seed {seed}: {name} is never committed; {}", world.account());
+                    let cluster = world.cluster(0);
+                    let program = async { prepare(&cluster, &name, tree, HOUR).await?.commit_steps(2).await };
+                    let fault = if attempt < 20 { world.random.below(4) } else { 4 };
+                    let mut patience = Duration::from_millis(world.random.below(4));
+                    if fault >= 3 {
+                        patience = 30 * SECOND;
+                    }
+                    if fault == 3 {
+                        world.sites[0].faults.fail_nth(DiskOperation::Sync, 1 + world.random.below(4));
+                    }
+                    let outcome = timeout(patience, program).await;
+                    drop(cluster);
+                    world.sites[0].faults.heal();
+                    if fault == 0 {
+                        world.kill_and_start(0).await;
+                    }
+                    assert_whole(&world);
+                    match outcome {
+                        Ok(Ok(_)) => break,
+                        Ok(Err(error)) => {
+                            assert_eq!(error.kind(), ErrorKind::Unavailable, "seed {seed}: {error}");
+                            sleep(SECOND).await;
+                        }
+                        // The next attempt begins while the write of this one may be in flight.
+                        Err(_) => {}
+                    }
+                }
+                assert_eq!(sold(&world, 0), number + 1, "seed {seed}: {name} was acknowledged");
+            }
+            world.recover().await;
+            assert_eq!((sold(&world, 1), world.cluster(1).open_sagas()), (8, Vec::new()));
+        });
+    }
+}
+
+#[test]
+fn an_open_saga_holds_no_log_and_arrives_in_a_seed() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = mesh(seed, 2, &Limits { wal_retention: 2 * SECOND, ..forgetful() }).await;
+            world.tree(0).increment("sold", 0).await.expect("written");
+            for tree in ["t", "stock"] {
+                world.tree_named(0, tree).enable_cross_tree().await.expect("the peer has answered");
+            }
+            world.isolate(1);
+            let prepared = prepare(&world.cluster(0), "order", "t", HOUR).await.expect("prepared").info();
+            let (prepared, end) = (prepared.expect("open"), world.tree(0).size().log.next);
+            for _ in 0..10 {
+                if world.tree(0).size().log.first < end {
+                    world.outlast_the_logs(0).await;
+                }
+            }
+            assert!(world.tree(0).size().log.first >= end, "seed {seed}: the log is still retained");
+            world.kill_and_start(0).await;
+            world.recover().await;
+            for at in 0..2 {
+                assert_eq!(world.cluster(at).open_sagas(), std::slice::from_ref(&prepared), "site {at}");
+                assert_eq!(
+                    state(world.cluster(at).find_saga("order", None).expect("known").info()),
+                    Ok(SagaState::Open)
+                );
+                assert_eq!((world.tree(at).get("order"), world.tree(at).size().entries), (None, 2));
+            }
+            let saga = prepare(&world.cluster(0), "order", "t", SECOND).await.expect("resumed");
+            let committed = saga.commit().await.expect("committed");
+            drop(saga);
+            world.recover().await;
+            assert_eq!(world.tree(1).get("order").map(|found| found.version), Some(committed.version));
+            assert_eq!(sold(&world, 1), 1);
+        });
+    }
+}
+
+#[test]
+fn a_restored_backup_does_not_reopen_a_committed_saga() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = mesh(seed, 2, &Limits::tiny()).await;
+            let saga = prepare(&world.cluster(0), "order", "stock", HOUR).await.expect("prepared");
+            let backup = world.sites[0].take_backup().await.expect("a backup");
+            let committed = saga.commit().await.expect("committed");
+            drop(saga);
+            world.recover().await;
+            world.sites[0].crash().await;
+            world.sites[0].restore_backup(backup).await;
+            world.isolate(0);
+            world.start(0).await;
+
+            let saga = world.cluster(0).find_saga("order", None).expect("it is in the backup");
+            assert_eq!(state(saga.info()), Ok(SagaState::Open));
+            assert_eq!(state(saga.commit().await), Err(ErrorKind::Unavailable));
+            assert_eq!(state(saga.abort().await), Err(ErrorKind::Unavailable));
+            world.network.heal_all();
+            for attempt in 0.. {
+                match saga.commit().await {
+                    Ok(again) => {
+                        assert_eq!(again, committed);
+                        break;
+                    }
+                    Err(error) => assert!(attempt < 600, "seed {seed}: {error}; {}", world.account()),
+                }
+                sleep(SECOND / 5).await;
+            }
+            assert_conflict(saga.abort().await, "already been committed");
+            drop(saga);
+            world.recover().await;
+            assert_eq!((sold(&world, 0), sold(&world, 1)), (1, 1));
+        });
+    }
+}
