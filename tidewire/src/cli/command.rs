@@ -26,6 +26,7 @@ use super::merged::{
 use super::peers::PeersCommand;
 use super::printable::Printable;
 use super::readers::ReadersCommand;
+use super::sagas::SagasCommand;
 use super::scan::ScanArgs;
 use super::sinks::SinksCommand;
 use super::streams::StreamsCommand;
@@ -76,6 +77,9 @@ enum Command {
     DeleteRange(RangeArgs),
     /// Write to several trees atomically, with the conditions and operations in a JSON file
     Batch(BatchArgs),
+    /// Prepare writes, and commit or abort them later
+    #[command(subcommand)]
+    Sagas(SagasCommand),
     /// Print keys and values in key order
     Scan(ScanArgs),
     /// Add to a counter and print its value; the increments of all sites add up
@@ -195,6 +199,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Put(args) => data::put(args, out)?,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,
+        Command::Sagas(command) => super::sagas::run(&command, out)?,
         Command::Batch(args) => super::batch::batch(&args, out)?,
         Command::Scan(args) => scan::scan(args, out)?,
         Command::Increment(args) => merged::increment(&args, out)?,

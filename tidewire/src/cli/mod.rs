@@ -35,6 +35,7 @@ mod printable;
 mod readers;
 mod replicas;
 mod retire;
+mod sagas;
 mod scan;
 mod sink_settings;
 mod sinks;

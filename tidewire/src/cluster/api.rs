@@ -13,7 +13,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::{Batch, Tree};
+use tidewire_core::tree::{Batch, SagaHost, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::handle::Cluster;
@@ -138,6 +138,10 @@ impl Site for Cluster {
 
     fn trees(&self) -> Vec<Tree> {
         Self::trees(self)
+    }
+
+    fn sagas(&self) -> Option<Arc<dyn SagaHost>> {
+        Some(self.saga_host())
     }
 
     async fn batch(&self, parts: Vec<(String, Batch)>) -> Result<CommittedBatch, Error> {

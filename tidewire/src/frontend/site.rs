@@ -12,7 +12,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::GcReport;
 use tidewire_core::id::ClusterId;
 use tidewire_core::metrics::Metrics;
-use tidewire_core::tree::{Batch, Tree};
+use tidewire_core::tree::{Batch, SagaHost, Tree};
 use tokio_util::sync::CancellationToken;
 
 use super::admin_command::AdminCommand;
@@ -33,6 +33,12 @@ pub trait Site: Send + Sync + 'static {
 
     /// Returns all open trees, sorted by name.
     fn trees(&self) -> Vec<Tree>;
+
+    /// Returns the site as sagas need it, or `None` if it does not support them.
+    #[doc(hidden)]
+    fn sagas(&self) -> Option<Arc<dyn SagaHost>> {
+        None
+    }
 
     /// Commits a batch in several trees atomically.
     ///

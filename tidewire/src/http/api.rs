@@ -246,6 +246,7 @@ impl Api {
             }
             (Resource::Keys(tree), _) => self.scan(self.tree(&tree)?, headers, query).await?,
             (Resource::Batch(tree), _) => self.batch(&self.tree(&tree)?, headers, body).await?,
+            (Resource::Sagas(saga), _) => Box::pin(self.sagas(saga, caller, (headers, query), body)).await?,
             (Resource::CrossTreeBatch, _) => Box::pin(self.batch_across_trees(caller, headers, body)).await?,
             (Resource::Changes(tree), &Method::HEAD) => self.tree(&tree).and_then(|_| changes_head(query))?,
             (Resource::Changes(tree), _) => self.changes(&self.tree(&tree)?, query).await?,

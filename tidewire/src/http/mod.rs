@@ -26,6 +26,7 @@ mod openapi;
 mod path;
 mod preconditions;
 mod query;
+mod sagas;
 mod server;
 mod status;
 mod streams;

@@ -10,6 +10,7 @@ use tidewire_core::tree::Tree;
 
 use super::admin::AdminResource;
 use super::failure::invalid;
+use super::sagas::SagaResource;
 use super::ui::UiResource;
 use crate::config::Role;
 
@@ -34,6 +35,8 @@ pub(super) enum Resource {
     Batch(String),
     /// A batch that names its trees in the body.
     CrossTreeBatch,
+    /// The sagas, which name their trees themselves.
+    Sagas(SagaResource),
     Changes(String),
     /// A named reader of the changes of a tree.
     Reader(String, String),
@@ -72,6 +75,7 @@ impl Resource {
             "/healthz" => return Ok(Self::Health),
             "/readyz" => return Ok(Self::Ready),
             "/metrics" => return Ok(Self::Metrics),
+            "/v1/sagas" => return Ok(Self::Sagas(SagaResource::List)),
             "/v1/batch" => return Ok(Self::CrossTreeBatch),
             "/v1/status" => return Ok(Self::Ui(UiResource::Status)),
             "/v1/status/history" => return Ok(Self::Ui(UiResource::History)),
@@ -80,6 +84,10 @@ impl Resource {
         }
         if let Some(rest) = path.strip_prefix("/v1/trees/") {
             return Self::of_tree(rest);
+        }
+        if let Some(rest) = path.strip_prefix("/v1/sagas/") {
+            let segments: Result<Vec<String>, Error> = rest.split('/').map(named).collect();
+            return SagaResource::parse(&segments?).map(Self::Sagas).ok_or_else(nothing);
         }
         if let Some(name) = path.strip_prefix("/ui/") {
             return UiResource::file(name).map(Self::Ui).ok_or_else(nothing);
@@ -147,7 +155,7 @@ impl Resource {
             | Self::Snapshot(tree)
             | Self::Gc(tree) => Some(tree),
             Self::Root | Self::OpenApi | Self::Health | Self::Ready | Self::Metrics | Self::Ui(_) => None,
-            Self::CrossTreeBatch | Self::Backup | Self::Admin(_) => None,
+            Self::CrossTreeBatch | Self::Sagas(_) | Self::Backup | Self::Admin(_) => None,
         }
     }
 
@@ -159,7 +167,7 @@ impl Resource {
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
             }
-            Self::Import(_) | Self::CrossTreeBatch if !method.is_safe() => Role::Write,
+            Self::Import(_) | Self::CrossTreeBatch | Self::Sagas(_) if !method.is_safe() => Role::Write,
             _ => Role::Read,
         }
     }
@@ -171,6 +179,7 @@ impl Resource {
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
             Self::Reader(..) | Self::Import(_) | Self::CrossTreeBatch => "POST",
+            Self::Sagas(resource) if resource.is_write() => "POST",
             Self::Admin(resource) => resource.methods(),
             _ => "GET, HEAD",
         }

@@ -84,7 +84,9 @@ pub(super) fn check_write(headers: &HeaderMap, resource: &Resource) -> Result<()
         return Err(invalid("Content-Range is not supported; a value must be written whole").into());
     }
     let (known, takes) = match resource {
-        Resource::Batch(_) | Resource::CrossTreeBatch => (&["identity", "gzip"][..], "gzip"),
+        Resource::Batch(_) | Resource::CrossTreeBatch | Resource::Sagas(_) => {
+            (&["identity", "gzip"][..], "gzip")
+        }
         _ => (&["identity"][..], "identity"),
     };
     if let Some(coding) = other_coding(headers, &CONTENT_ENCODING, known) {
@@ -119,6 +121,7 @@ pub(super) fn check_guarantees(
             | Resource::Keys(_)
             | Resource::Batch(_)
             | Resource::CrossTreeBatch
+            | Resource::Sagas(_)
             | Resource::Import(_)
     );
     for name in headers.keys() {

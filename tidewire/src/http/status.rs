@@ -16,6 +16,7 @@ GET             /v1/trees/{tree}/elements/{key}   ?after= &limit= &reverse=, or 
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
 POST            /v1/batch                     {\"trees\":{\"orders\":{\"ops\":[...]},\"stock\":{\"ops\":[...]}}}; atomic across trees
+GET             /v1/sagas                     open sagas; GET .../{name}, POST .../{name}/prepare|commit|abort
 GET             /v1/trees/{tree}/changes      ?from=now|beginning or ?cursor=, &resolved=true, &conflicts=true; stays open (curl -N)
 POST            /v1/trees/{tree}/readers/{name}   ?cursor= acknowledges changes?as={name} up to that cursor
 GET POST PUT    /v1/stream/{path}             ?offset= &live=long-poll|sse; Durable Streams protocol

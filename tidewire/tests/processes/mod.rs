@@ -49,6 +49,7 @@ mod replication;
 mod requests;
 mod retirement;
 mod ring;
+mod sagas;
 mod server;
 mod signals;
 #[cfg(feature = "kafka")]

@@ -22,7 +22,10 @@ const TEXTS: [&str; 12] = [
     "99999999999999999999",
 ];
 /// Operations, and what has to be done before them.
-const BEFORE: [(&str, &str); 12] = [
+const BEFORE: [(&str, &str); 15] = [
+    ("getSaga", "prepareSaga"),
+    ("commitSaga", "prepareSaga"),
+    ("abortSaga", "prepareSaga"),
     ("getElements", "writeBatch"),
     ("queryElements", "writeBatch"),
     ("addPeer", "removePeer"),

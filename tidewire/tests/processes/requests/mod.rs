@@ -92,6 +92,7 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
             _ if operation.name.ends_with("DeadLetter") => 0,
             // They need a link to the peer, and others cut that.
             _ if ["verifyTree", "moveStreams", "moveConsumer"].contains(&operation.name.as_str()) => 1,
+            _ if operation.name.ends_with("Saga") => 1,
             "DELETE" => 3,
             _ => 2,
         };
@@ -101,7 +102,12 @@ fn reach_all(server: &Server, description: &Description, kinds: &BTreeSet<String
         for round in 0..100 {
             left.retain_mut(|(operation, said)| {
                 for before in description.before(operation) {
-                    ask(server.http_port(), &before.example(letter(server)));
+                    let mut call = before.example(letter(server));
+                    if operation.name == "abortSaga" {
+                        // The saga of the other examples gets committed.
+                        call.target = call.target.replace("checkout-20", "checkout-21");
+                    }
+                    ask(server.http_port(), &call);
                 }
                 let call = if consumers::is_about_one(operation) {
                     consumers::prepared_example(server.http_port(), description, operation)
