@@ -49,6 +49,7 @@ mod observe;
 #[cfg(test)]
 #[path = "../tests/origin.rs"]
 mod origin;
+mod partners;
 mod protocol;
 mod settings;
 
@@ -58,12 +59,14 @@ pub use apply::levelling::LevellingRequest;
 #[doc(hidden)]
 pub use links::comparing::ReadableTree;
 pub use links::server::{Server, ServerConfig};
-pub use observe::blocked_origins::BlockedOrigin;
 #[doc(hidden)]
 pub use observe::blocked_origins::BlockedOrigin as Held;
+pub use observe::blocked_origins::{BlockedOrigin, HeldPart};
 pub use observe::metrics::ApplierMetrics;
 pub use observe::queued_writes::QueuedWrite;
 pub use observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
+#[doc(hidden)]
+pub use partners::board::PartnerTrees;
 pub use protocol::certificates::RefusedCaller;
 #[doc(hidden)]
 pub use protocol::refusal_cause::RefusalCause;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tidewire_core::error::LinkError;
 use tidewire_core::id::{ClusterId, OriginTag};
 use tidewire_core::transport::Link;
+use tidewire_core::transport::marks::encode_vector;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::tree::{LogView, SeedReader, TreeFeature};
 use tokio::time::{Instant, sleep_until};
@@ -55,7 +56,14 @@ impl SeedWindow {
             name: name.to_string(),
             incarnation: incarnation.get(),
         });
-        let begin = wire::SnapshotBegin { origins: origins.collect(), dropped: seed.dropped(), cross_tree };
+        let partners = seed.partners();
+        let begin = wire::SnapshotBegin {
+            origins: origins.collect(),
+            dropped: seed.dropped(),
+            cross_tree,
+            partner_trees: partners.trees.iter().map(|tree| tree.get()).collect(),
+            partially_seeded: encode_vector(&partners.partially_seeded),
+        };
         Frame::new(self.number, Body::SnapshotBegin(begin))
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::dead_letters::Letter;
-use tidewire_core::id::{Dot, Hlc, OriginTag};
+use tidewire_core::id::{Dot, Hlc, OriginTag, TreeTag};
 use tidewire_core::limits::MAX_GROUP_FRAMES;
 use tidewire_core::record::Block;
 use tidewire_core::tree::ReadyGroup;
@@ -19,6 +19,8 @@ pub(crate) struct GateGroup {
     pub(crate) group: ReadyGroup,
     /// The group's dependencies on other origins.
     pub(crate) deps: VersionVector,
+    /// The other trees of its batches that it still waits for, each with the HLC that the tree must reach.
+    pub(crate) partners: Vec<(TreeTag, Hlc)>,
     pub(crate) bytes: u64,
     pub(crate) since: Instant,
     /// Whether the group has stopped waiting for its dependencies.
@@ -116,7 +118,16 @@ impl GateGroup {
             deps = deps.iter().filter(|(origin, _)| *origin != group.origin).collect();
         }
         let bytes = group.blocks.iter().map(|(block, _)| block.bytes().len() as u64).sum();
-        Self { group, deps, bytes, since, given_up: false, letters: Vec::new(), _permit: permit }
+        Self {
+            group,
+            deps,
+            partners: Vec::new(),
+            bytes,
+            since,
+            given_up: false,
+            letters: Vec::new(),
+            _permit: permit,
+        }
     }
 
     /// Returns the number of records to apply, excluding skipped duplicates.

@@ -103,7 +103,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn waits(since: Instant) -> Waiting {
-        Waiting { origin: B, on: A, until: Hlc::new(7), since, bytes: 9 }
+        Waiting { origin: B, on: A, until: Hlc::new(7), since, bytes: 9, partners: Vec::new() }
     }
 
     #[tokio::test(start_paused = true)]

@@ -10,12 +10,14 @@
 //! below the position that was applied when the session began. Any interleaving of such runs admits a prefix of the
 //! history. A refused page ends its session, so no run continues after a gap.
 
+mod parts;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use tidewire_core::causal::{OriginMarks, VersionVector};
 use tidewire_core::dead_letters::Letter;
-use tidewire_core::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId};
+use tidewire_core::id::{Dot, Hlc, Incarnation, Offset, OriginTag, PartitionId, TreeName, TreeTag};
 use tidewire_core::record::Block;
 use tidewire_core::transport::pages::{Page, PageGroup};
 use tidewire_core::tree::{Consistency, Progress, ReadyGroup};
@@ -55,6 +57,8 @@ struct Queue {
     bytes: u64,
     /// When the queue began waiting for dependencies. Groups released by `give_up` do not reset it.
     stalled: Option<Instant>,
+    /// The HLC of the last admitted part of a batch across trees.
+    last_part: Hlc,
 }
 
 /// The dependency that the first group of an origin waits for.
@@ -70,6 +74,8 @@ pub(crate) struct Waiting {
     pub(crate) since: Instant,
     /// Bytes of the groups that wait.
     pub(crate) bytes: u64,
+    /// The trees in which the writes of `on` are needed, or none if they are needed in this one.
+    pub(crate) partners: Vec<TreeName>,
 }
 
 /// Groups of an origin that were applied without all their dependencies.
@@ -93,11 +99,13 @@ pub(crate) struct Gate {
     queues: BTreeMap<OriginTag, Queue>,
     /// The origin that goes first in the next batch, because it did not fit in the last one.
     turn: OriginTag,
+    /// The tag of this tree, once it holds the parts of batches across trees.
+    own_tree: Option<TreeTag>,
 }
 
 impl Gate {
     pub(crate) fn new(partitions: u16, consistency: Consistency) -> Self {
-        Self { partitions, consistency, queues: BTreeMap::new(), turn: OriginTag::ZERO }
+        Self { partitions, consistency, queues: BTreeMap::new(), turn: OriginTag::ZERO, own_tree: None }
     }
 
     /// Admits the new groups of a validated page, all or nothing. Returns the number of duplicate records.
@@ -111,7 +119,7 @@ impl Gate {
         applied: &Progress,
         now: Instant,
     ) -> Result<u64, Refusal> {
-        let causal = self.consistency == Consistency::Causal;
+        let (causal, own_tree) = (self.consistency == Consistency::Causal, self.own_tree);
         let queue = self.queue(page.origin, page.incarnation, applied)?;
         check_gap(&page.after, &queue.admitted)?;
         let mut items = Vec::with_capacity(page.groups.len());
@@ -124,7 +132,9 @@ impl Gate {
                 let (origin, incarnation) = (page.origin, page.incarnation);
                 let permit = permit.split(cost(fresh.iter().map(|(block, _)| block)));
                 let group = ReadyGroup { origin, incarnation, closed: promised, blocks: fresh };
-                items.push(Item::Group(Box::new(GateGroup::new(group, causal, permit, now))));
+                let mut held = Box::new(GateGroup::new(group, causal, permit, now));
+                held.partners = own_tree.map(|own| parts::partners_of(&held.group, own)).unwrap_or_default();
+                items.push(Item::Group(held));
             }
             closed = closed.max(promised);
         }
@@ -201,6 +211,7 @@ impl Gate {
                         batch.advances.push((*origin, *closed));
                         reached.raise(*origin, *closed);
                     }
+                    Some(Item::Group(held)) if !held.partners.is_empty() => continue,
                     Some(Item::Group(held)) if reached.covers(&held.deps) => {
                         if !batch.fits(held, limit, overshoots) {
                             if *origin == self.turn && !overshoots {
@@ -283,7 +294,14 @@ impl Gate {
         let waiting = |(origin, queue): (&OriginTag, &Queue)| match queue.items.front() {
             Some(Item::Group(held)) => {
                 let (on, until) = frontier.first_missing(&held.deps)?;
-                Some(Waiting { origin: *origin, on, until, since: held.since, bytes: queue.bytes })
+                Some(Waiting {
+                    origin: *origin,
+                    on,
+                    until,
+                    since: held.since,
+                    bytes: queue.bytes,
+                    partners: Vec::new(),
+                })
             }
             _ => None,
         };
@@ -306,6 +324,8 @@ impl Gate {
             for item in &queue.items {
                 let Item::Group(held) = item else { continue };
                 waits_for = waits_for.or_else(|| frontier.first_missing(&held.deps));
+                waits_for =
+                    waits_for.or_else(|| held.partners.first().map(|(_, hlc)| (held.group.origin, *hlc)));
                 groups.push(QueuedGroup { group: held.group.clone(), since: held.since, waits_for });
             }
         }
@@ -329,6 +349,7 @@ impl Gate {
             items: VecDeque::new(),
             bytes: 0,
             stalled: None,
+            last_part: Hlc::ZERO,
         });
         if queue.admitted.incarnation() == incarnation {
             return Ok(queue);
@@ -346,6 +367,9 @@ impl Gate {
 
 impl Queue {
     fn push(&mut self, item: Item) {
+        if let Item::Group(held) = &item {
+            self.last_part = held.partners.iter().map(|(_, hlc)| *hlc).fold(self.last_part, Hlc::max);
+        }
         match (self.items.back_mut(), item) {
             (Some(Item::Closed(last)), Item::Closed(closed)) => *last = closed,
             (_, item) => {

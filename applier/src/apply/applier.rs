@@ -4,8 +4,9 @@
 //! meantime. Sessions build their acknowledgements from the [`View`], which is published after each batch completes, so
 //! they only acknowledge durable writes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tidewire_core::record::Interest;
 
 use parking_lot::Mutex;
@@ -37,6 +38,8 @@ pub(crate) enum Message {
     AtRest(AtRest),
     /// Asks for the groups that wait in the gate.
     ListQueued(oneshot::Sender<Vec<QueuedGroup>>),
+    /// Says that another tree has waited too long for the writes of an origin in this one.
+    Needed(OriginTag),
 }
 
 /// Work that is done when no batch is in flight into the tree. Later messages wait in the inbox.
@@ -63,6 +66,10 @@ pub(crate) struct Shared {
     pub(crate) left_out: LeftOut,
     pub(crate) gaps: Mutex<Gaps>,
     pub(crate) levelled: LevelledOrigins,
+    /// The retired origins of which no more writes will arrive.
+    pub(crate) exhausted: Mutex<BTreeSet<OriginTag>>,
+    /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.
+    pub(crate) has_parts: AtomicBool,
 }
 
 /// Applies the writes that peers send to one tree.
@@ -135,6 +142,11 @@ impl Applier {
     /// Returns the identity of the tree.
     pub fn identity(&self) -> &TreeIdentity {
         &self.0.identity
+    }
+
+    /// Announces pages with parts of batches across trees. Call it before submitting the first one.
+    pub(crate) fn expect_parts(&self) {
+        self.0.has_parts.store(true, Ordering::Release);
     }
 
     pub(crate) fn attempts(&self) -> &Attempts {

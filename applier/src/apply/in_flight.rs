@@ -2,7 +2,7 @@
 //!
 //! The next batches are queued while the tree makes one durable, so the tree and the links do not wait for each other.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::future::poll_fn;
 
 use tidewire_core::causal::VersionVector;
@@ -55,6 +55,11 @@ impl InFlight {
     /// Whether a group of an origin is in flight.
     pub(crate) fn holds(&self, origin: OriginTag) -> bool {
         self.0.iter().any(|one| one.batch.holds(origin))
+    }
+
+    /// The origins of the groups in flight.
+    pub(crate) fn origins(&self) -> BTreeSet<OriginTag> {
+        self.0.iter().flat_map(|one| &one.batch.groups).map(|held| held.group.origin).collect()
     }
 
     /// Returns `frontier` as it will be once all batches in flight are applied.

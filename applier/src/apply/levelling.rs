@@ -47,4 +47,20 @@ impl Applier {
         *self.0.levelled.0.lock().entry(origin.tag()).or_default() += 1;
         LevellingRequest { applier: self.clone(), origin: origin.tag() }
     }
+
+    /// Sets whether this tree has all writes of a retired site that it can get. If so, the parts of that site's batches
+    /// in other trees no longer wait for this one.
+    #[doc(hidden)]
+    pub fn set_exhausted(&self, origin: &ClusterId, is_exhausted: bool) {
+        let mut exhausted = self.0.exhausted.lock();
+        if is_exhausted {
+            exhausted.insert(origin.tag());
+        } else {
+            exhausted.remove(&origin.tag());
+        }
+    }
+
+    pub(crate) fn is_exhausted(&self, origin: OriginTag) -> bool {
+        self.0.exhausted.lock().contains(&origin)
+    }
 }

@@ -7,3 +7,4 @@ mod fetching;
 pub(crate) mod in_flight;
 pub(crate) mod levelling;
 pub(crate) mod runner;
+mod spawning;

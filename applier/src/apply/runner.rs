@@ -4,18 +4,9 @@
 //! It submits the next batch while the previous one is being made durable. The log writes all pending batches as one
 //! group, so small batches cost no extra syncs.
 
-use crate::admission::budget::Budget;
-use crate::admission::faults::Attempts;
-use crate::admission::stale_records::LeftOut;
-use crate::apply::dead_lettering::take_late;
-use crate::observe::metrics::ApplierMetrics;
-use crate::settings::{INBOX, Settings};
-use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tidewire_core::latest::Latest;
-use tidewire_core::tasks::Tasks;
-use tidewire_core::tree::ApplyTarget;
 
 use tidewire_core::causal::VersionVector;
 use tidewire_core::dead_letters::RecordFault;
@@ -28,16 +19,16 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::admission::batch::Batch;
 use crate::admission::demand::Demands;
 use crate::admission::faults::TRIES;
-use crate::admission::gaps::{Gaps, Overdue};
+use crate::admission::gaps::Overdue;
 use crate::admission::gate::Gate;
 use crate::apply::applier::{Applier, AtRest, Message, Shared};
-use crate::apply::dead_lettering::{park_and_take_over, tell_given_up, tell_taken};
+use crate::apply::dead_lettering::{park_and_take_over, take_late, tell_given_up, tell_taken};
 use crate::apply::exclusive_task::ExclusiveTask;
 use crate::apply::in_flight::InFlight;
-use crate::apply::levelling::LevelledOrigins;
 use crate::observe::latency_probes::LatencyProbes;
 use crate::observe::metrics::{applied, took};
 use crate::observe::view::{Input, View};
+use crate::partners::holder::PartHolder;
 use crate::protocol::pause::Stall;
 use crate::settings::{BUSY, RECHECK, RETRY};
 
@@ -47,6 +38,8 @@ pub(crate) struct Runner {
     demands: Demands,
     messages: mpsc::Receiver<Message>,
     in_flight: InFlight,
+    /// `None` if the applier knows no other trees.
+    parts: Option<PartHolder>,
     at_rest: Option<AtRest>,
     stalled: Option<Arc<Stall>>,
     /// The backoff delay after the next failure.
@@ -59,46 +52,12 @@ pub(crate) struct Runner {
     latency_probes: LatencyProbes,
 }
 
-impl Applier {
-    /// Starts the applier for a tree. It runs until `tasks` is stopped or [`stop`](Self::stop) is called.
-    ///
-    /// # Errors
-    /// Returns `Invalid` if the settings fail [validation](Settings::validate).
-    pub fn spawn(
-        tasks: &Tasks,
-        target: Arc<dyn ApplyTarget>,
-        settings: Settings,
-        metrics: &ApplierMetrics,
-    ) -> Result<Self, Error> {
-        let settings = settings.validate()?;
-        let identity = target.identity();
-        let (inbox, messages) = mpsc::channel(INBOX);
-        let view = View { progress: target.progress(), ..View::default() };
-        let shared = Arc::new(Shared {
-            target,
-            budget: Budget::new(settings.buffer_bytes, settings.max_page_bytes as u64),
-            gaps: Mutex::new(Gaps::new(settings.relay_after, &view.progress.watermarks)),
-            settings,
-            metrics: metrics.clone(),
-            origins: Mutex::default(),
-            inbox,
-            view: Latest::new(Arc::new(view)),
-            stop: tasks.stop_token().child_token(),
-            seed: Mutex::default(),
-            attempts: Attempts::default(),
-            left_out: LeftOut::default(),
-            levelled: LevelledOrigins::default(),
-            identity,
-        });
-        let identity = &shared.identity;
-        metrics.show_seeds(&identity.tree);
-        tasks.spawn(format!("apply {}", identity.tree), Runner::new(shared.clone(), messages).run());
-        Ok(Self(shared))
-    }
-}
-
 impl Runner {
-    pub(crate) fn new(shared: Arc<Shared>, messages: mpsc::Receiver<Message>) -> Self {
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        messages: mpsc::Receiver<Message>,
+        parts: Option<PartHolder>,
+    ) -> Self {
         let relay_after = Some(shared.settings.relay_after).filter(|after| !after.is_zero());
         Self {
             gate: Gate::new(shared.identity.partitions, shared.identity.consistency),
@@ -107,6 +66,7 @@ impl Runner {
             shared,
             messages,
             in_flight: InFlight::default(),
+            parts,
             at_rest: None,
             stalled: None,
             pause: RETRY.0,
@@ -118,6 +78,9 @@ impl Runner {
     pub(crate) async fn run(mut self) {
         self.publish(false);
         while self.step().await && self.go_on().await {}
+        if let Some(parts) = &mut self.parts {
+            parts.collect(&mut self.gate);
+        }
         // The tree applies the batches in flight, whether or not this task waits for them.
         while !self.in_flight.is_empty() {
             if let (batch, Ok(_)) = self.in_flight.next().await {
@@ -133,12 +96,15 @@ impl Runner {
         let stop = self.shared.stop.clone();
         let rests = self.in_flight.is_empty();
         let late = self.in_flight.since().filter(|_| self.stalled.is_none()).map(|since| since + BUSY);
+        let is_partial = self.parts.as_ref().is_some_and(PartHolder::is_partially_seeded);
+        let rechecks = self.gate.is_holding() || self.demands.is_asking() || is_partial;
         tokio::select! { biased;
             () = stop.cancelled() => return false,
             (batch, answer) = self.in_flight.next(), if !rests => return self.answered(batch, answer).await,
             Some(message) = self.messages.recv(), if self.at_rest.is_none() => self.take(message),
             () = sleep_until(late.unwrap_or_else(Instant::now)), if late.is_some() => self.is_busy(),
-            () = sleep(RECHECK), if rests && (self.gate.is_holding() || self.demands.is_asking()) => {}
+            () = PartHolder::woken(self.parts.as_ref()) => {}
+            () = sleep(RECHECK), if rests && rechecks => {}
         }
         true
     }
@@ -151,7 +117,11 @@ impl Runner {
             {
                 self.take(message);
             }
-            let goes_on = match self.at_rest.take_if(|_| self.in_flight.is_empty()) {
+            if !self.collect_parts().await {
+                return false;
+            }
+            let rests = self.in_flight.is_empty() && !self.is_coordinating();
+            let goes_on = match self.at_rest.take_if(|_| rests) {
                 Some(work) => self.work_at_rest(work).await.then_some(true),
                 None if self.at_rest.is_some() => Some(false),
                 None => self.hand_over().await,
@@ -164,10 +134,44 @@ impl Runner {
         }
         if self.in_flight.is_empty() {
             // Nothing is in flight, so the stall is over. Otherwise peers would be asked to pause for ever.
-            self.stalled = None;
+            if !self.is_coordinating() {
+                self.stalled = None;
+            }
             self.publish(false);
         }
         true
+    }
+
+    /// Whether groups of this tree are being applied together with those of other trees.
+    fn is_coordinating(&self) -> bool {
+        self.parts.as_ref().is_some_and(PartHolder::is_running)
+    }
+
+    /// Withdraws the offers to other trees, and handles the results of those that were accepted. Returns `false` if the
+    /// tree has shut down.
+    async fn collect_parts(&mut self) -> bool {
+        let Some(parts) = &mut self.parts else { return true };
+        for (batch, answer) in parts.collect(&mut self.gate) {
+            if !self.answered(batch, answer).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Releases or offers the held parts of batches across trees. Returns `false` if the tree has shut down.
+    async fn exchange_parts(&mut self) -> bool {
+        let Some(parts) = &mut self.parts else { return true };
+        let limit = self.shared.settings.apply_bytes.min(self.batch_bytes);
+        if parts.is_idle(&self.gate) {
+            return true;
+        }
+        let in_flight = self.in_flight.origins();
+        let exchanged = Box::pin(parts.exchange(&mut self.gate, &in_flight, limit)).await;
+        match exchanged {
+            Ok(()) => true,
+            Err(error) => self.answered(Batch::default(), Err(error)).await,
+        }
     }
 
     async fn work_at_rest(&mut self, work: AtRest) -> bool {
@@ -184,6 +188,9 @@ impl Runner {
     /// Submits the next batch if one is ready and there is room. Returns whether there may be more to do, or `None` if
     /// the tree has shut down.
     async fn hand_over(&mut self) -> Option<bool> {
+        if !self.exchange_parts().await {
+            return None;
+        }
         let frontier = self.in_flight.reaches(self.shared.target.visible());
         self.give_up(&frontier);
         // One batch is written or applied while the next one waits for its turn, however long its groups are.
@@ -192,6 +199,9 @@ impl Runner {
         let batch = self.gate.take(&frontier, room, &self.in_flight);
         for (origin, closed) in &batch.advances {
             self.shared.target.advance(*origin, *closed);
+        }
+        if let Some(parts) = self.parts.as_ref().filter(|_| !batch.advances.is_empty()) {
+            parts.progressed();
         }
         if batch.groups.is_empty() {
             return Some(!batch.advances.is_empty());
@@ -310,6 +320,7 @@ impl Runner {
             let TreeIdentity { tree, partitions, consistency, .. } = &self.shared.identity;
             self.gate = Gate::new(*partitions, *consistency);
             self.epoch += 1;
+            self.parts.iter().for_each(PartHolder::progressed);
             done.iter().flatten().for_each(|imported| self.shared.metrics.seeded(tree, imported));
             self.publish(false);
         }
@@ -328,6 +339,10 @@ impl Runner {
                     answer.send(self.gate.queued(&self.in_flight.reaches(self.shared.target.visible())));
                 return;
             }
+            Message::Needed(origin) => {
+                self.demands.insist(&[origin].into(), Instant::now());
+                return;
+            }
             Message::From(port, input) => (port, input),
         };
         let mut applied = self.shared.target.progress();
@@ -338,6 +353,9 @@ impl Runner {
             Input::Page(page, permit, mut letters) => {
                 let (origin, id) = (page.origin, page.id);
                 self.demands.came(origin, origin == port.peer.tag(), Instant::now());
+                if self.parts.is_some() && self.shared.has_parts.load(Ordering::Acquire) {
+                    self.gate.hold_parts(self.shared.identity.tree.tag());
+                }
                 let late = self.gate.late(&page, &applied);
                 if !late.is_empty() {
                     if !take_late(&Applier(self.shared.clone()), &port, &applied, &mut letters, late) {
@@ -366,6 +384,7 @@ impl Runner {
     }
 
     fn applied(&mut self, batch: &Batch) {
+        self.parts.iter().for_each(PartHolder::progressed);
         self.pause = RETRY.0;
         self.batch_bytes = self.batch_bytes.saturating_mul(2).max(batch.bytes);
         self.stalled.take_if(|stall| **stall == Stall::Busy);
@@ -397,14 +416,17 @@ impl Runner {
         let progress = self.shared.target.progress();
         let arrived = self.latency_probes.arrived(&progress.frontier);
         took(&self.shared.origins.lock(), self.shared.target.wall_millis(), arrived);
-        let waiting = self.gate.waiting(&self.in_flight.reaches(self.shared.target.visible()));
+        let frontier = self.in_flight.reaches(self.shared.target.visible());
+        let mut waiting = self.gate.waiting(&frontier);
+        waiting.extend(self.parts.iter().flat_map(|parts| parts.waiting(&self.gate, &frontier)));
         let Shared { identity, origins, .. } = &*self.shared;
         self.shared.metrics.show(identity, &origins.lock(), &waiting, &progress.frontier);
         let applier = Applier(self.shared.clone());
         // A tree that cannot write has gaps through no fault of any link.
         let overdue = if self.stalled.is_some() { Overdue::default() } else { applier.overdue(&progress) };
         self.demands.insist(&overdue.origins, Instant::now());
-        let mut wanted = self.demands.look(waiting.iter(), Instant::now());
+        let mut wanted =
+            self.demands.look(waiting.iter().filter(|wait| wait.partners.is_empty()), Instant::now());
         applier.retain_requestable(&mut wanted);
         let seed_from = overdue.seed_from.into_iter().next();
         let (stalled, epoch) = (self.stalled.clone(), self.epoch);

@@ -24,7 +24,8 @@ use crate::observe::view::{Input, View};
 use crate::protocol::hello::Caller;
 use crate::protocol::pause::{Pause, pause};
 use crate::protocol::refusal::{Refusal, RefusalKind};
-use crate::protocol::session::{Event, SeedFront, Session, Standing, Terms};
+use crate::protocol::seed_front::SeedFront;
+use crate::protocol::session::{Event, Session, Standing, Terms};
 use crate::settings::{FAREWELL, HELLO_TIMEOUT, REPEAT_ACK};
 use tidewire_core::latest::Follower;
 
@@ -299,6 +300,9 @@ impl Running {
             }
             End::Here(Ending::Refused(refusal))
         })?;
+        if self.session.has_parts {
+            self.applier.expect_parts();
+        }
         match event {
             Event::Nothing | Event::SeedBytes(_) | Event::SeedEnd => Ok(Pending::default()),
             Event::SeedBegin(front) => Ok(Pending { seed: Some(front), ..Pending::default() }),

@@ -100,6 +100,9 @@ impl Server {
                 state.end_carriers(site, "an origin was retired");
             }
             let new: Vec<_> = new.into_iter().map(ClusterId::tag).collect();
+            for applier in state.trees.values() {
+                applier.0.exhausted.lock().retain(|origin| retired.keys().any(|site| site.tag() == *origin));
+            }
             state.retired = retired;
             (new, state.trees.values().cloned().collect::<Vec<_>>())
         };

@@ -20,7 +20,8 @@ use crate::links::port::Ending;
 use crate::links::server::ServerInner;
 use crate::protocol::hello::Caller;
 use crate::protocol::refusal::{Refusal, RefusalKind};
-use crate::protocol::session::{Event, SeedFront};
+use crate::protocol::seed_front::SeedFront;
+use crate::protocol::session::Event;
 
 /// A peer that sends no seed data for this long is considered dead, and another peer may seed the tree.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -120,6 +121,7 @@ impl Running {
         }
         let mut staging = applier.target().stage().await.map_err(|error| refused(&error))?;
         staging.dropped(front.dropped).map_err(|error| refused(&error))?;
+        staging.partners(front.partners);
         if front.cross_tree {
             applier.target().adopt_feature(TreeFeature::CrossTree).await.map_err(|error| refused(&error))?;
         }

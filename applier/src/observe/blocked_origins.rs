@@ -25,19 +25,51 @@ pub struct BlockedOrigin {
     pub asked: bool,
 }
 
+/// An origin whose received writes are waiting, because another tree lacks its part of their batch across trees.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct HeldPart {
+    /// The origin of the batch.
+    pub origin: OriginTag,
+    /// The tree that has not applied its part.
+    pub partner: TreeName,
+    /// The HLC up to which that tree needs the writes of `origin`.
+    pub until: Hlc,
+    /// How long the first group has been waiting, in seconds.
+    pub seconds: f64,
+    /// The size of the waiting groups in bytes.
+    pub bytes: u64,
+}
+
 impl Applier {
+    /// Returns the origins whose writes are waiting for another tree.
+    pub fn held_parts(&self) -> Vec<HeldPart> {
+        let view = self.view().get();
+        let held = view.waiting.iter().filter_map(|waiting| {
+            Some(HeldPart {
+                origin: waiting.origin,
+                partner: waiting.partners.first()?.clone(),
+                until: waiting.until,
+                seconds: waiting.since.elapsed().as_secs_f64(),
+                bytes: waiting.bytes,
+            })
+        });
+        held.collect()
+    }
+
     /// Returns the origins whose writes are waiting for dependencies.
     pub fn held(&self) -> Vec<BlockedOrigin> {
         let view = self.view().get();
-        let held = view.waiting.iter().map(|waiting| BlockedOrigin {
-            origin: waiting.origin,
-            bytes: waiting.bytes,
-            seconds: waiting.since.elapsed().as_secs_f64(),
-            on: waiting.on,
-            until: waiting.until,
-            reached: view.progress.frontier.get(waiting.origin),
-            asked: view.wanted.contains(&waiting.on),
-        });
+        let held =
+            view.waiting.iter().filter(|waiting| waiting.partners.is_empty()).map(|waiting| BlockedOrigin {
+                origin: waiting.origin,
+                bytes: waiting.bytes,
+                seconds: waiting.since.elapsed().as_secs_f64(),
+                on: waiting.on,
+                until: waiting.until,
+                reached: view.progress.frontier.get(waiting.origin),
+                asked: view.wanted.contains(&waiting.on),
+            });
         held.collect()
     }
 }

@@ -26,7 +26,13 @@ impl MissingWrites {
 impl Enrolled {
     /// Explains a wait for dependencies in complete sentences.
     pub(crate) fn explain_wait(&self, applier: &Applier, waiting: &Waiting) -> String {
-        self.explain(applier, &MissingWrites::of(waiting))
+        let Some(tree) = waiting.partners.first() else {
+            return self.explain(applier, &MissingWrites::of(waiting));
+        };
+        let partner = self.trees.get(tree).unwrap_or(applier);
+        let (origin, waited) = (waiting.origin, waiting.since.elapsed());
+        let cause = self.explain(partner, &MissingWrites { origin, waited, needed_by: None });
+        format!("A batch across trees is held until tree {tree} has its part. {cause}")
     }
 
     fn explain(&self, applier: &Applier, missing: &MissingWrites) -> String {

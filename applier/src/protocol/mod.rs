@@ -10,4 +10,5 @@ pub(crate) mod pause;
 pub(crate) mod refusal;
 pub(crate) mod refusal_cause;
 pub(crate) mod rights;
+pub(crate) mod seed_front;
 pub(crate) mod session;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::causal::{OriginMarks, VersionVector, Watermarks};
 use tidewire_core::id::{ClusterId, Hlc, Incarnation, OriginTag, PageId, SessionNumber};
-use tidewire_core::limits::{MAX_GROUP_FRAMES, MAX_KNOWN_CLUSTERS};
+use tidewire_core::limits::MAX_GROUP_FRAMES;
 use tidewire_core::record::{Block, FormatError, Kind};
 use tidewire_core::transport::marks::{decode_offsets, encode_origin, encode_vector};
 use tidewire_core::transport::pages::{Assembler, Page};
@@ -23,6 +23,7 @@ use crate::admission::faults::Fault;
 use crate::protocol::heartbeat::{Beyond, Heartbeat};
 use crate::protocol::pause::{Pause, PauseKind};
 use crate::protocol::refusal::{Refusal, RefusalKind};
+use crate::protocol::seed_front::SeedFront;
 use crate::settings::Settings;
 
 /// The terms that Hello and Welcome agreed on.
@@ -64,16 +65,6 @@ pub(crate) enum Event {
     Goodbye(String),
 }
 
-/// The header of a seed.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct SeedFront {
-    /// The origins that it may name.
-    pub(crate) origins: Vec<(ClusterId, Incarnation)>,
-    /// The writes that the seed covers but lacks even though they were not deleted, as listed by the peer's tree.
-    pub(crate) dropped: Bytes,
-    pub(crate) cross_tree: bool,
-}
-
 /// The contents of an acknowledgement.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Standing<'a> {
@@ -107,6 +98,8 @@ pub(crate) struct Session {
     seed: Seed,
     /// The sites that may not write to the tree. A seed must not contain their writes either.
     barred: BTreeSet<ClusterId>,
+    /// Whether a page may have contained a part of a batch across trees.
+    pub(crate) has_parts: bool,
 }
 
 /// How far a session is with a seed.
@@ -146,6 +139,7 @@ impl Session {
             said_wanted: Vec::new(),
             seed: Seed::Closed,
             barred: BTreeSet::new(),
+            has_parts: false,
             terms,
         }
     }
@@ -191,15 +185,8 @@ impl Session {
     }
 
     fn begin_seed(&mut self, begin: &wire::SnapshotBegin) -> Result<Event, Refusal> {
-        if begin.origins.len() > MAX_KNOWN_CLUSTERS {
-            return Err(malformed("the snapshot lists too many origins"));
-        }
-        let name = |origin: &wire::ForwardedOrigin| {
-            let name = ClusterId::new(&origin.name).map_err(malformed)?;
-            Ok((name, Incarnation::new(origin.incarnation)))
-        };
-        let origins = begin.origins.iter().map(name).collect::<Result<Vec<_>, Refusal>>()?;
-        if let Some((name, _)) = origins.iter().find(|(name, _)| self.barred.contains(name)) {
+        let front = SeedFront::parse(begin)?;
+        if let Some((name, _)) = front.origins.iter().find(|(name, _)| self.barred.contains(name)) {
             let detail = format!(
                 "the snapshot from {} may contain writes from {name}, which may not write to this tree on \
                  the receiver; seed from a peer without those writes, or change the rights of {name} on the \
@@ -209,8 +196,7 @@ impl Session {
             return Err(Refusal::new(RefusalKind::NotPermitted, detail));
         }
         self.seed = Seed::Coming { bytes: 0, acknowledged: 0 };
-        let (dropped, cross_tree) = (begin.dropped.clone(), begin.cross_tree);
-        Ok(Event::SeedBegin(SeedFront { origins, dropped, cross_tree }))
+        Ok(Event::SeedBegin(front))
     }
 
     fn receive_seed(&mut self, body: Option<Body>) -> Result<Event, Refusal> {
@@ -334,7 +320,7 @@ impl Session {
     }
 
     /// Finds the records of a block that can never be applied, though the origin wrote them this way.
-    fn check_block(&self, block: &Block, incarnation: Incarnation) -> Result<Vec<Fault>, Refusal> {
+    fn check_block(&mut self, block: &Block, incarnation: Incarnation) -> Result<Vec<Fault>, Refusal> {
         let peer = &self.terms.peer;
         block.verify(incarnation).map_err(|error| match error {
             FormatError::Checksum(_) => {
@@ -350,6 +336,7 @@ impl Session {
             return Err(malformed("received a filtered block, but the receiver holds all keys"));
         }
         let checked = block.check(self.terms.partitions);
+        self.has_parts |= checked.as_ref().map_or_else(|_| block.has_parts(), |checked| checked.cross_tree);
         let marks = || block.records().flatten().any(|record| record.kind == Kind::Mark);
         if !block.is_cover() && checked.as_ref().map_or_else(|_| marks(), |checked| checked.marks) {
             return Err(malformed("received a maintenance record, which is never replicated"));
@@ -436,7 +423,7 @@ fn check_skew(origin: &ClusterId, closed: Hlc, skew: Skew<'_>) -> Result<(), Ref
     Err(Refusal::new(RefusalKind::ClockSkew, detail))
 }
 
-fn malformed(what: impl std::fmt::Display) -> Refusal {
+pub(super) fn malformed(what: impl std::fmt::Display) -> Refusal {
     Refusal::new(
         RefusalKind::Malformed,
         format!("{what}; upgrade the older of the two sites, or report a bug"),

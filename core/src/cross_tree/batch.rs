@@ -1,6 +1,6 @@
 //! The calls that submit batches across trees, with their arguments and results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tokio::time::Instant;
 
@@ -8,7 +8,7 @@ use super::coordinator::Coordinator;
 use super::decision::size_of_groups;
 use super::queue::{Outcome, PartOutcome, Work};
 use crate::error::{Error, ErrorKind};
-use crate::id::{Hlc, TreeName, Version};
+use crate::id::{Hlc, TreeName, TreeTag, Version};
 use crate::limits::MAX_BATCH_TREES;
 use crate::record::ReadyGroup;
 use crate::tree::{Applied, Batch, Committed, DecidePart, Tree};
@@ -170,6 +170,12 @@ impl Coordinator {
         for tree in &written {
             if !tree.has_cross_tree_feature() {
                 Box::pin(tree.enable_cross_tree()).await.map_err(|error| in_tree(tree, error))?;
+            }
+        }
+        if written.len() > 1 {
+            let tags: BTreeSet<TreeTag> = written.iter().map(|tree| tree.identity().tree.tag()).collect();
+            for tree in &written {
+                tree.note_partners(&tags).await.map_err(|error| in_tree(tree, error))?;
             }
         }
         parts.sort_unstable_by(|one, other| one.tree.identity().tree.cmp(&other.tree.identity().tree));

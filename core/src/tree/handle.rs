@@ -15,6 +15,7 @@ use super::metrics::TreeGauges;
 use super::replication::features::Features;
 use super::replication::members::Members;
 use super::replication::older_copy::RunFile;
+use super::replication::partners::Partners;
 use super::replication::seed::SeedBook;
 use super::replication::sink_host::SinkReports;
 use super::streams::Streams;
@@ -82,6 +83,7 @@ pub(super) struct TreeInner {
     pub(super) seeds: Arc<SeedBook>,
     pub(super) runs: RunFile,
     pub(super) features: Features,
+    pub(super) partners: Partners,
     /// `None` until the members have been declared.
     pub(super) members: Mutex<Option<Members>>,
     pub(super) reports: Arc<ReportBoard>,

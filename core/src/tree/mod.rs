@@ -26,7 +26,7 @@ mod tests;
 pub use crate::contract::item_name;
 pub use crate::contract::{
     Applied, ApplyTarget, Applying, Imported, Located, LogView, Parking, Progress, SEED_PIECE_BYTES,
-    SeedReader, SeedWish, Staging, Standing, Start,
+    SeedPartners, SeedReader, SeedWish, Staging, Standing, Start,
 };
 pub use crate::contract::{BatchPart, Change, ChangeView, ELEMENT_SEPARATOR, MergedChange};
 pub use crate::contract::{Consistency, TreeFeature, TreeIdentity};
@@ -62,6 +62,8 @@ pub use read::token::Token;
 #[cfg(any(test, feature = "test-util"))]
 pub use replication::mem_target::MemTarget;
 pub use replication::members::Members;
+#[doc(hidden)]
+pub use replication::partners::partners_key;
 pub use replication::seed::{LateRows, SeedLack};
 pub use replication::stability::{OriginStability, UnstableWrites};
 pub use replication::verify::{

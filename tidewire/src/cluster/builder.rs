@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use dashmap::DashMap;
 use parking_lot::Mutex;
+use tidewire_applier::PartnerTrees;
 use tidewire_core::clock::{HybridClock, SystemClock, WallClock};
 use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
 use tidewire_core::disk::{Disk, RealDisk};
@@ -252,6 +253,7 @@ impl ClusterBuilder {
         let coordinator =
             open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics).await?;
         Cluster::start(Inner {
+            partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
             tree_metrics: TreeMetrics::new(&metrics),
             buffers: BufferMetrics::new(&metrics),

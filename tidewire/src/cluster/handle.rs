@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use dashmap::DashMap;
 use parking_lot::Mutex;
+use tidewire_applier::PartnerTrees;
 use tidewire_core::clock::HybridClock;
 use tidewire_core::cross_tree::Coordinator;
 use tidewire_core::disk::Disk;
@@ -85,6 +86,7 @@ pub(super) struct Inner {
     pub(super) clock: Arc<HybridClock>,
     pub(super) runner: CommitRunner,
     pub(super) coordinator: Coordinator,
+    pub(super) partners: PartnerTrees,
     pub(super) saga_locks: SagaLocks,
     pub(super) metrics: Metrics,
     pub(super) buffers: BufferMetrics,
@@ -240,9 +242,10 @@ impl Cluster {
     }
 
     async fn enroll(&self, tree: &Tree) -> Result<(), Error> {
-        let Inner { links, limits, random, .. } = &*self.0;
+        let Inner { links, limits, random, partners, .. } = &*self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
-        links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds).await?;
+        links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
+        partners.introduce(&tree.identity().tree).await?;
         self.keep_readers(tree).await?;
         self.let_compare(tree);
         self.guard_creation(tree);

@@ -2,18 +2,35 @@
 //!
 //! A [`SeedWish`] requests a seed, a [`SeedReader`] produces it, and [`Staging`] receives it.
 
+use std::collections::BTreeSet;
+
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use crate::causal::VersionVector;
 use crate::error::Error;
 use crate::feed::Cursor;
-use crate::id::{ClusterId, Incarnation};
+use crate::id::{ClusterId, Incarnation, TreeTag};
 
 /// A request for a seed, which applies even if the site could catch up from a peer's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedWish {
     /// The only peer that may send the seed, or `None` to accept the first peer that offers one.
     pub from: Option<ClusterId>,
+}
+
+/// What a seed says about the batches across trees whose parts it contains.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SeedPartners {
+    /// The other trees that those batches wrote to.
+    pub trees: BTreeSet<TreeTag>,
+    /// The frontier up to which the sender is partially seeded itself. It is empty if the sender is not.
+    pub partially_seeded: VersionVector,
+}
+
+impl SeedPartners {
+    /// The maximum number of other trees that a tree remembers.
+    pub const MAX_TREES: usize = 4_096;
 }
 
 /// The maximum number of seed bytes in one message.
@@ -34,6 +51,11 @@ pub trait SeedReader: Send {
     /// describes the encoding.
     fn dropped(&self) -> Bytes {
         Bytes::new()
+    }
+
+    /// Returns the trees with which this tree shares batches, for [`Staging::partners`].
+    fn partners(&self) -> SeedPartners {
+        SeedPartners::default()
     }
 
     /// Returns the next piece of at most [`SEED_PIECE_BYTES`], or `None` after the last piece.
@@ -78,6 +100,11 @@ pub trait Staging: Send {
         drop(list);
         Ok(())
     }
+
+    /// Receives the result of [`SeedReader::partners`], so that the import marks the tree as partially seeded.
+    ///
+    /// Call it before the import. The default implementation ignores it.
+    fn partners(&mut self, _partners: SeedPartners) {}
 
     /// Returns the number of bytes received so far.
     fn bytes(&self) -> u64;

@@ -27,6 +27,7 @@ use crate::tree::merged::MergeContext;
 use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
+use crate::tree::replication::partners::Partners;
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::streams::Streams;
@@ -252,6 +253,7 @@ impl Tree {
             merging,
             runs: RunFile::default(),
             features: Features::new(),
+            partners: Partners::default(),
             members: Mutex::default(),
             stable_at: Mutex::default(),
             reaper: Reaper::default(),

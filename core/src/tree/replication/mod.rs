@@ -12,6 +12,7 @@ mod letter_replay;
 pub(super) mod mem_target;
 pub(super) mod members;
 pub(super) mod older_copy;
+pub(super) mod partners;
 mod replica;
 pub(super) mod seed;
 pub(super) mod sink_host;

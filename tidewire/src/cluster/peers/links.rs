@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidewire_applier::{Applier, ApplierMetrics, Server, ServerConfig};
+use tidewire_applier::{Applier, ApplierMetrics, PartnerTrees, Server, ServerConfig};
 use tidewire_core::clock::{HybridClock, WallClock};
 use tidewire_core::cursors::{Registry, SINK};
 use tidewire_core::error::{Error, ErrorKind};
@@ -207,6 +207,7 @@ impl Links {
         random: &Random,
         apply_after: Option<Duration>,
         bounds: LogBounds,
+        partners: &PartnerTrees,
     ) -> Result<(), Error> {
         let tasks = tree.tasks();
         let name = tree.identity().tree.clone();
@@ -240,7 +241,7 @@ impl Links {
             initial_credit_bytes: settings.initial_credit_bytes.min(settings.buffer_bytes),
             ..settings
         };
-        let applier = Applier::spawn(tasks, Arc::new(tree.clone()), settings, &self.applier_metrics)?;
+        let applier = Applier::spawn_with_partners(tree, settings, &self.applier_metrics, partners)?;
         if let Some(server) = &*self.server.lock() {
             server.enroll_tree(applier.clone());
         }

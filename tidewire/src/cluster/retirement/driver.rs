@@ -18,7 +18,7 @@ use tidewire_core::tree::LogView;
 use tokio::time::{Instant, sleep};
 
 use super::bulletin::{ATTACHMENT, Inquiry};
-use super::levelling::{Situation, Step, TreeSurvey};
+use super::levelling::{PATIENCE, Situation, Step, TreeSurvey};
 use super::notice::Notice;
 use super::pacing::{Pace, ReportWatch};
 use super::progress::{Progress, disagreements};
@@ -249,6 +249,7 @@ impl Cluster {
                 let progress = Progress::of(record, &table, &surveys);
                 self.request_missing_writes(&inbox, &progress, &mut turn.requests, &mut requests);
                 is_unfinished |= self.advance(record, &progress, reasons).await;
+                self.release_parts(&inbox, record, &progress);
             }
         }
         turn.requests = requests;
@@ -312,6 +313,17 @@ impl Cluster {
                 request
             });
             now.insert(key, request);
+        }
+    }
+
+    /// Tells each tree whether it has all writes of the lost site that it can get. A survivor may show one part of a
+    /// batch across trees whose other part reached nobody, and levelling cannot finish while that part is held.
+    fn release_parts(&self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
+        let is_sealed = record.stage >= RetirementStage::Sealed;
+        let has_waited = is_sealed && self.0.retirements.quiet(&progress.lost) >= PATIENCE;
+        for (tree, level) in inbox.trees.iter().zip(&progress.levels) {
+            let is_exhausted = !level.fetches && (level.has_all_answers() || has_waited);
+            tree.enrolled.applier.set_exhausted(&progress.lost, is_exhausted);
         }
     }
 

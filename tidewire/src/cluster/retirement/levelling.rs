@@ -160,6 +160,11 @@ impl Level {
         self.standings.iter().any(has_decided)
     }
 
+    /// Returns whether every survivor that counts has said what it has.
+    pub(super) fn has_all_answers(&self) -> bool {
+        self.obstacles.iter().all(|obstacle| matches!(obstacle, Obstacle::Gap { .. }))
+    }
+
     fn is_sealed_everywhere(&self) -> bool {
         let is_sealed = |standing: &Standing| standing.stage >= RetirementStage::Sealed;
         !self.is_involved || self.obstacles.is_empty() && self.standings.values().all(is_sealed)

@@ -64,6 +64,7 @@ impl Cluster {
             store(&used).await?;
         }
         tree.declare_feature_store(&used, store);
+        tree.load_partners(self.0.meta.store()).await?;
         let site = Arc::downgrade(&self.0);
         tree.declare_tree_names(move |tag| site.upgrade()?.find_tree_name(tag));
         Ok(())

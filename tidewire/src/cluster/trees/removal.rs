@@ -11,7 +11,7 @@ use tidewire_core::gc::{Claim, Retention};
 use tidewire_core::id::TreeName;
 use tidewire_core::meta::MetaChange;
 use tidewire_core::random::Random;
-use tidewire_core::tree::{LogView, Tree};
+use tidewire_core::tree::{LogView, Tree, partners_key};
 
 use super::features::features_key;
 use super::registry::{StoredTree, note_key, store};
@@ -98,6 +98,7 @@ impl Cluster {
         let bytes = tree.bounds().physical_bytes;
         self.0.sinks.end_all(name).await;
         self.0.links.close_tree(name).await;
+        self.0.partners.remove(name);
         self.close_files(tree).await?;
         Ok(bytes)
     }
@@ -126,7 +127,7 @@ impl Cluster {
         self.0.logs.remove(name).await?;
         let meta = self.0.meta.store();
         // Leases stay: their numbers are never given out again.
-        let keys = [format!("dropped/{name}"), features_key(name), note_key(name)];
+        let keys = [format!("dropped/{name}"), features_key(name), partners_key(name), note_key(name)];
         let mut gone = Vec::from(keys.map(MetaChange::delete));
         for room in [
             "cursor",

@@ -4,7 +4,7 @@
 //! entries, and a footer. The entries may be newer than the position. The receiver gets the remaining writes from the
 //! log, starting at that position.
 
-use crate::tree::{SEED_PIECE_BYTES, SeedReader, Tree};
+use crate::tree::{SEED_PIECE_BYTES, SeedPartners, SeedReader, Tree};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 
@@ -25,6 +25,7 @@ pub(in crate::tree) struct Giving {
     /// The keys that the receiver holds.
     interest: Interest,
     dropped: Bytes,
+    partners: SeedPartners,
     chunk: ChunkBuilder,
     /// Encoded bytes that are not handed out yet.
     made: BytesMut,
@@ -62,6 +63,7 @@ impl Tree {
             header,
             interest: interest.clone(),
             dropped,
+            partners: self.seed_partners(),
             chunk: ChunkBuilder::default(),
             made: BytesMut::new(),
             at: 0,
@@ -85,6 +87,11 @@ impl Giving {
             // removed only after this check has started to fail.
             let said = format!("this site does not have all of {interest}; seed from a site that does");
             return Err(Error::new(ErrorKind::Refused, said));
+        }
+        if self.tree.partners() != self.partners.trees {
+            // The receiver would not know that the later rows contain parts of batches with a new partner.
+            let said = "this tree has just shared its first batch with another tree; the seed starts over";
+            return Err(Error::new(ErrorKind::Unavailable, said));
         }
         if seeds.epoch() == self.epoch && !seeds.is_joining() {
             return Ok(());
@@ -147,6 +154,10 @@ impl SeedReader for Giving {
 
     fn dropped(&self) -> Bytes {
         self.dropped.clone()
+    }
+
+    fn partners(&self) -> SeedPartners {
+        self.partners.clone()
     }
 
     async fn next(&mut self) -> Result<Option<Bytes>, Error> {

@@ -30,7 +30,7 @@ use crate::tree::lifecycle::snapshot::{
     EntryView, SnapshotFault, SnapshotFile, SnapshotHeader, SnapshotInfo, SnapshotWriter, cannot_write,
 };
 use crate::tree::store::{EntryImage, NewEntry, RangeImage, State};
-use crate::tree::{Imported, Tree};
+use crate::tree::{Imported, SeedPartners, Tree};
 
 /// The number of merged chunks to write before syncing and yielding.
 const CHUNKS_PER_STEP: usize = 4;
@@ -47,6 +47,7 @@ impl Tree {
         &self,
         bytes: u64,
         dropped: DroppedWrites,
+        partners: &SeedPartners,
         began: Instant,
     ) -> Result<Imported, Error> {
         let (file, theirs) = self.survey().await?;
@@ -59,6 +60,8 @@ impl Tree {
         for feature in &theirs.features {
             self.adopt_feature(*feature).await?;
         }
+        let own_writes = (!rules.gone_back.is_empty()).then_some(theirs.newest);
+        self.adopt_partners(partners, &theirs.observed, own_writes).await?;
         self.0.merging.instances.await_seed(self.0.clock.last());
         let line = self.step_above(&theirs, &rules).await?;
         let rewritten = if rules.gone_back.is_empty() {

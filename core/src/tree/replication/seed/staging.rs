@@ -1,6 +1,6 @@
 //! [`Staging`]: a seed that is being received, kept in a file until it is complete.
 
-use crate::tree::{Imported, SeedWish, Staging, Tree};
+use crate::tree::{Imported, SeedPartners, SeedWish, Staging, Tree};
 use std::io::IoSlice;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -34,6 +34,7 @@ pub(super) struct TreeStaging {
     looked: bool,
     /// The writes that the sender covers but never had.
     dropped: DroppedWrites,
+    partners: SeedPartners,
     /// When the transfer began.
     began: Instant,
     /// Whether the tree was already requesting a seed before this one began.
@@ -117,6 +118,7 @@ impl Tree {
             interest,
             looked: false,
             dropped,
+            partners: SeedPartners::default(),
             began,
             was_requested,
             one,
@@ -190,13 +192,17 @@ impl Staging for TreeStaging {
         Ok(())
     }
 
+    fn partners(&mut self, partners: SeedPartners) {
+        self.partners = partners;
+    }
+
     fn bytes(&self) -> u64 {
         self.at + self.slice.len() as u64
     }
 
     async fn import(mut self: Box<Self>) -> Result<Imported, Error> {
         self.flush().await?;
-        let Self { tree, at, one, interest, dropped, began, was_requested, .. } = *self;
+        let Self { tree, at, one, interest, dropped, partners, began, was_requested, .. } = *self;
         if interest != tree.interest() {
             let said = "the tree's interest changed during the seed; it will be requested again";
             return Err(Error::new(ErrorKind::Unavailable, said));
@@ -204,7 +210,7 @@ impl Staging for TreeStaging {
         // The merge must finish even if the caller is dropped, because a partial merge is inconsistent.
         let (tasks, name) = (tree.0.tasks.clone(), format!("seed of {}", tree.0.identity.tree));
         let merge = async move {
-            let imported = tree.import_seed(at, dropped, began).await;
+            let imported = tree.import_seed(at, dropped, &partners, began).await;
             // Peers offer seeds to a full site unasked. If one does not help, the site can still continue from the log.
             let is_unhelpful =
                 imported.as_ref().is_err_and(Error::is_memory_full) && tree.check_memory(0).is_err();

@@ -1,0 +1,85 @@
+//! [`Member`]: one tree of a site, as the appliers of its partners see it.
+
+use std::sync::atomic::AtomicBool;
+
+use parking_lot::Mutex;
+use tidewire_core::causal::VersionVector;
+use tidewire_core::id::{Hlc, OriginTag, TreeName, TreeTag};
+use tidewire_core::tree::{ApplyTarget, LogView, Tree};
+use tokio::sync::Notify;
+
+use crate::apply::applier::{Applier, Message};
+
+/// A tree that this site serves, with its applier.
+pub(super) struct Member {
+    pub(super) tag: TreeTag,
+    pub(super) tree: Tree,
+    pub(super) applier: Applier,
+    /// Wakes the tree's applier.
+    pub(super) wake: Notify,
+    /// Whether another tree has ever waited for this one.
+    pub(super) is_watched: AtomicBool,
+    /// The HLC of the last part of each origin that the tree has received.
+    pub(super) last_parts: Mutex<VersionVector>,
+}
+
+impl Member {
+    pub(super) fn new(tree: Tree, applier: Applier) -> Self {
+        let (tag, wake) = (tree.identity().tree.tag(), Notify::new());
+        Self { tag, tree, applier, wake, is_watched: AtomicBool::new(false), last_parts: Mutex::default() }
+    }
+
+    pub(super) fn name(&self) -> &TreeName {
+        &self.applier.identity().tree
+    }
+
+    /// Whether the settings let the writes of `origin` reach this tree, directly or through a relay.
+    pub(super) fn takes_writes_of(&self, origin: OriginTag) -> bool {
+        // While the site starts, some peers are not admitted yet.
+        if self.tree.members().is_none() {
+            return true;
+        }
+        let is_known = self.knows(origin);
+        let gaps = self.applier.gaps();
+        let rules = gaps.rules();
+        let may_be_forwarded = is_known || !rules.non_senders.contains(&origin);
+        !rules.barred.contains(&origin) && !rules.senders.is_empty() && may_be_forwarded
+    }
+
+    /// Whether this tree has the writes of `origin` up to `hlc`, or all of them that it will ever get.
+    pub(super) fn has_caught_up(&self, origin: OriginTag, hlc: Hlc) -> bool {
+        if self.tree.is_incomplete() {
+            return false;
+        }
+        let is_own = origin == self.applier.identity().origin();
+        if !is_own && (self.tree.applied_up_to(origin) >= hlc || !self.takes_writes_of(origin)) {
+            return true;
+        }
+        // No heartbeat raises the frontier of this site itself, of a lost site, or of a site that lacks this tree.
+        let is_sealed = self.applier.gaps().rules().sealed.contains(&origin);
+        let is_silent = is_own || is_sealed || self.applier.is_exhausted(origin) || !self.knows(origin);
+        is_silent && self.is_level_with_peers(origin)
+    }
+
+    /// Whether a link or a seed has ever named `origin` for this tree.
+    fn knows(&self, origin: OriginTag) -> bool {
+        LogView::origins(&self.tree).iter().any(|(name, _)| name.tag() == origin)
+    }
+
+    /// Whether peers have said what they have of `origin`, and this tree lacks none of it.
+    fn is_level_with_peers(&self, origin: OriginTag) -> bool {
+        if self.tree.seed_wish().is_some() || LogView::is_catching_up(&self.tree) {
+            return false;
+        }
+        let here = self.applier.target().progress().watermarks;
+        let gaps = self.applier.gaps();
+        let mut heard = gaps.sources().filter(|(_, source)| source.initial.is_some()).peekable();
+        let has_answers = heard.peek().is_some() || gaps.rules().senders.is_empty();
+        has_answers && !heard.any(|(_, source)| source.terms.is_complete && source.is_ahead(origin, &here))
+    }
+
+    /// Makes this tree ask its relays for the writes of `origin`. If its applier is busy, the next call does.
+    pub(super) fn request(&self, origin: OriginTag) {
+        let _busy = self.applier.0.inbox.try_send(Message::Needed(origin));
+    }
+}

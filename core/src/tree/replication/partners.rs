@@ -1,0 +1,275 @@
+//! [`Partners`]: the trees with which a tree shares batches, and how far it may be ahead of them.
+//!
+//! A seed brings one tree's parts of batches, whether or not the other trees have theirs yet. The tree is then
+//! *partially seeded* up to the newest writes in the seed, until its partners have come as far. The rows of a seed do not
+//! show which batches they came from, so every tree remembers its partners, and a seed lists them.
+//!
+//! Every change is stored before the writes that it describes become visible.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
+
+use crate::causal::VersionVector;
+use crate::contract::SeedPartners;
+use crate::error::{Error, ErrorKind};
+use crate::id::{Hlc, OriginTag, TreeTag};
+use crate::meta::{MetaChange, MetaStore};
+use crate::tree::handle::Tree;
+
+/// Returns the metadata key under which a tree's partners are stored.
+pub fn partners_key(tree: &str) -> String {
+    format!("partners/{tree}")
+}
+
+/// The stored part of [`Partners`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct PartnerRecord {
+    trees: BTreeSet<TreeTag>,
+    /// The partners that this site did not serve when a part arrived.
+    absent: BTreeSet<TreeTag>,
+    /// For each origin, the HLC up to which the tree may show parts that its partners lack.
+    partially_seeded: VersionVector,
+}
+
+impl PartnerRecord {
+    fn encode(&self) -> String {
+        let trees = self.trees.iter().map(|tree| {
+            let kind = if self.absent.contains(tree) { "absent" } else { "tree" };
+            format!("{kind} {:016x}\n", tree.get())
+        });
+        let ahead = self.partially_seeded.iter();
+        let ahead = ahead.map(|(origin, hlc)| format!("ahead {:016x} {:016x}\n", origin.get(), hlc.get()));
+        trees.chain(ahead).collect()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let mut record = Self::default();
+        for line in std::str::from_utf8(bytes).ok()?.lines() {
+            let mut words = line.split(' ');
+            let kind = words.next()?;
+            let numbers: Option<Vec<u64>> = words.map(|word| u64::from_str_radix(word, 16).ok()).collect();
+            match (kind, numbers?.as_slice()) {
+                ("tree" | "absent", &[tree]) => {
+                    record.trees.insert(TreeTag::new(tree));
+                    record.absent.extend((kind == "absent").then_some(TreeTag::new(tree)));
+                }
+                ("ahead", &[origin, hlc]) => {
+                    record.partially_seeded.raise(OriginTag::new(origin), Hlc::new(hlc));
+                }
+                _ => return None,
+            }
+        }
+        Some(record)
+    }
+
+    fn has_room(&self) -> bool {
+        self.trees.len() < SeedPartners::MAX_TREES
+    }
+
+    fn add(&mut self, trees: &BTreeSet<TreeTag>, own: TreeTag) {
+        for tree in trees.iter().filter(|tree| **tree != own) {
+            if self.has_room() {
+                self.trees.insert(*tree);
+            }
+        }
+    }
+}
+
+/// The partners of an open tree.
+#[derive(Default)]
+pub(in crate::tree) struct Partners {
+    /// Unset for a tree that does not belong to a site.
+    meta: OnceLock<Arc<dyn MetaStore>>,
+    record: Mutex<PartnerRecord>,
+    storing: tokio::sync::Mutex<()>,
+}
+
+impl Tree {
+    /// Returns the frontier up to which this tree may show its part of a batch across trees before another tree of this
+    /// site does, or `None` if it is not ahead of them.
+    ///
+    /// A tree gets ahead when it imports a seed, or when another tree of its batches is created later. This ends by
+    /// itself once the other trees have caught up.
+    pub fn partially_seeded(&self) -> Option<VersionVector> {
+        let record = self.0.partners.record.lock();
+        (!record.partially_seeded.is_empty()).then(|| record.partially_seeded.clone())
+    }
+
+    /// Returns the other trees that the batches of this tree have written to.
+    #[doc(hidden)]
+    pub fn partners(&self) -> BTreeSet<TreeTag> {
+        self.0.partners.record.lock().trees.clone()
+    }
+
+    /// Returns the HLC up to which the writes of `origin` are applied, counting dead letters as applied.
+    #[doc(hidden)]
+    pub fn applied_up_to(&self, origin: OriginTag) -> Hlc {
+        self.0.applied.shown().frontier.get(origin)
+    }
+
+    /// Reads the stored partners of a newly opened tree, and stores later changes in `meta`.
+    ///
+    /// # Errors
+    /// Fails if the entry cannot be read or is damaged.
+    #[doc(hidden)]
+    pub async fn load_partners(&self, meta: Arc<dyn MetaStore>) -> Result<(), Error> {
+        let key = partners_key(self.0.identity.tree.as_str());
+        let stored = meta.get(&key).await?.unwrap_or_default();
+        let damaged = || {
+            let message = format!("the metadata entry {key} is damaged; restore this site from a backup");
+            Error::new(ErrorKind::Corrupt, message)
+        };
+        *self.0.partners.record.lock() = PartnerRecord::decode(&stored).ok_or_else(damaged)?;
+        self.0.partners.meta.get_or_init(|| meta);
+        Ok(())
+    }
+
+    /// Remembers the trees of a batch. Call it before this tree's part is written.
+    ///
+    /// # Errors
+    /// Fails if a new partner cannot be stored.
+    #[doc(hidden)]
+    pub async fn note_partners(&self, trees: &BTreeSet<TreeTag>) -> Result<(), Error> {
+        let own = self.0.identity.tree.tag();
+        let is_known = {
+            let record = self.0.partners.record.lock();
+            trees.iter().all(|tree| *tree == own || record.trees.contains(tree)) || !record.has_room()
+        };
+        if is_known {
+            return Ok(());
+        }
+        Box::pin(self.change_partners(&|record| record.add(trees, own))).await.map(drop)
+    }
+
+    /// Remembers that parts are applied without these partners, because this site does not serve them.
+    ///
+    /// # Errors
+    /// Fails if that cannot be stored.
+    #[doc(hidden)]
+    pub async fn note_absent_partners(&self, absent: &BTreeSet<TreeTag>) -> Result<(), Error> {
+        if absent.is_subset(&self.0.partners.record.lock().absent) {
+            return Ok(());
+        }
+        let change = |record: &mut PartnerRecord| record.absent.extend(absent.intersection(&record.trees));
+        self.change_partners(&change).await.map(drop)
+    }
+
+    /// Marks this tree as partially seeded if `other` is a partner that has missed parts, because it is new or was not
+    /// served. `received` covers the parts that this tree is about to apply.
+    ///
+    /// # Errors
+    /// Fails if the mark cannot be stored.
+    #[doc(hidden)]
+    pub async fn meet_partner(&self, other: &Self, received: &VersionVector) -> Result<(), Error> {
+        let (partner, own) = (other.0.identity.tree.tag(), self.0.identity.origin());
+        let has_missed_parts = {
+            let record = self.0.partners.record.lock();
+            let is_new =
+                || other.0.applied.shown().claimed.watermarks.iter().all(|(_, marks)| marks.covered() == 0);
+            record.absent.contains(&partner) || record.trees.contains(&partner) && is_new()
+        };
+        if !has_missed_parts {
+            return Ok(());
+        }
+        let mut up_to: VersionVector =
+            self.0.writer.observed().iter().filter(|(origin, _)| *origin != own).collect();
+        up_to.join(received);
+        self.mark_partially_seeded(&up_to).await?;
+        self.change_partners(&|record| record.absent.retain(|tree| *tree != partner)).await.map(drop)
+    }
+
+    /// Marks this tree as partially seeded up to `up_to`, in addition to an existing mark.
+    ///
+    /// # Errors
+    /// Fails if the mark cannot be stored.
+    #[doc(hidden)]
+    pub async fn mark_partially_seeded(&self, up_to: &VersionVector) -> Result<(), Error> {
+        if self.change_partners(&|record| record.partially_seeded.join(up_to)).await? {
+            tracing::info!(
+                tree = %self.0.identity.tree,
+                "the tree is partially seeded: it may show parts of batches before their other trees do"
+            );
+        }
+        Ok(())
+    }
+
+    /// Removes the mark if `reached` covers it. This tree and its partners must have all writes up to `reached`.
+    ///
+    /// # Errors
+    /// Fails if the change cannot be stored.
+    #[doc(hidden)]
+    pub async fn end_partially_seeded(&self, reached: &VersionVector) -> Result<(), Error> {
+        let change = |record: &mut PartnerRecord| {
+            if reached.covers(&record.partially_seeded) {
+                record.partially_seeded = VersionVector::default();
+            }
+        };
+        if self.change_partners(&change).await? {
+            tracing::info!(tree = %self.0.identity.tree, "the tree is no longer partially seeded");
+        }
+        Ok(())
+    }
+
+    /// Returns what a seed of this tree tells its receiver.
+    pub(super) fn seed_partners(&self) -> SeedPartners {
+        let record = self.0.partners.record.lock();
+        SeedPartners { trees: record.trees.clone(), partially_seeded: record.partially_seeded.clone() }
+    }
+
+    /// Takes over the partners of a seed's sender. `newest` covers all writes of other sites in the seed.
+    /// `own_writes` covers those of this site, if it had lost some of them.
+    pub(super) async fn adopt_partners(
+        &self,
+        sent: &SeedPartners,
+        newest: &VersionVector,
+        own_writes: Option<Hlc>,
+    ) -> Result<(), Error> {
+        if sent.trees.is_empty() {
+            return Ok(());
+        }
+        self.note_partners(&sent.trees).await?;
+        let own = self.0.identity.origin();
+        let others = newest.iter().chain(sent.partially_seeded.iter()).filter(|(origin, _)| *origin != own);
+        let up_to: VersionVector = others.chain(own_writes.map(|hlc| (own, hlc))).collect();
+        self.mark_partially_seeded(&up_to).await
+    }
+
+    /// Stores a change and then makes it visible. Returns whether anything changed.
+    async fn change_partners(&self, change: &(dyn Fn(&mut PartnerRecord) + Sync)) -> Result<bool, Error> {
+        let partners = &self.0.partners;
+        let _one = partners.storing.lock().await;
+        let mut record = partners.record.lock().clone();
+        change(&mut record);
+        if record == *partners.record.lock() {
+            return Ok(false);
+        }
+        if let Some(meta) = partners.meta.get() {
+            let key = partners_key(self.0.identity.tree.as_str());
+            meta.commit(vec![MetaChange::put(key, record.encode().into_bytes())]).await?;
+        }
+        *partners.record.lock() = record;
+        Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_record_keeps_its_format_and_damage_is_detected() {
+        let text =
+            "tree 0000000000000001\nabsent 00000000000000ff\nahead 0000000000000007 0000000000000010\n";
+        let record = PartnerRecord::decode(text.as_bytes()).unwrap();
+        assert_eq!(record.trees, [TreeTag::new(1), TreeTag::new(255)].into());
+        assert_eq!(record.absent, [TreeTag::new(255)].into());
+        assert_eq!(record.partially_seeded.get(OriginTag::new(7)), Hlc::new(16));
+        assert_eq!(record.encode(), text);
+        assert_eq!(PartnerRecord::decode(b""), Some(PartnerRecord::default()));
+        for damaged in ["tree", "tree x", "ahead 1", "tree 1 2", "other 1"] {
+            assert_eq!(PartnerRecord::decode(damaged.as_bytes()), None, "{damaged}");
+        }
+    }
+}
