@@ -227,6 +227,13 @@ pub struct SnapshotBegin {
     /// Whether the tree has the feature "cross-tree", which its rows do not show. The applier's tree then gains it too.
     #[prost(bool, tag = "3")]
     pub cross_tree: bool,
+    /// The tags of the other trees that the batches of this tree have written to, at most 4,096. If there are any, the
+    /// applier's tree is partially seeded until those trees have caught up with the snapshot.
+    #[prost(fixed64, repeated, tag = "4")]
+    pub partner_trees: ::prost::alloc::vec::Vec<u64>,
+    /// If the shipper's tree is partially seeded itself, the frontier up to which it is. The applier's tree inherits it.
+    #[prost(message, repeated, tag = "5")]
+    pub partially_seeded: ::prost::alloc::vec::Vec<OriginHlc>,
 }
 /// A piece of a snapshot. Together, the pieces form a snapshot file (docs/format.md) of the shipper with the number 0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -3,6 +3,7 @@
 mod bootstrap;
 mod causality;
 mod closed_order;
+mod cross_tree;
 mod dead_letters;
 mod flow;
 mod full_buffers;

@@ -1,0 +1,89 @@
+//! A part does not wait for a partner that will never get its own.
+
+use tidewire::Batch;
+use tidewire::config::TreeConfig;
+use tidewire_tests::{World, seeds, virtual_time};
+use tokio::time::sleep;
+
+use super::{SECOND, applied_alone, has, is_partial, shows, start, until, write};
+
+#[test]
+fn a_deleted_partner_is_not_awaited_and_creating_it_again_marks_the_tree_that_is_ahead() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            world.sites[0].add_tree("u");
+            world.start_all().await;
+            let settings = TreeConfig { partitions: 4, ..TreeConfig::new("u") };
+            world.cluster(1).create_tree(settings.clone()).await.unwrap();
+            sleep(40 * SECOND).await;
+            world.cut_tree(0, 1, "u");
+            write(&world, 0, &["t", "u"], "held").await;
+            sleep(2 * SECOND).await;
+            assert_eq!(shows(&world, 1, "held"), [false, false], "seed {seed}");
+
+            world.cluster(1).delete_tree("u", true).await.unwrap();
+            write(&world, 0, &["t", "u"], "unserved").await;
+            sleep(SECOND).await;
+            assert!(has(&world, 1, "t", "held") && has(&world, 1, "t", "unserved"), "seed {seed}");
+            assert!(!is_partial(&world, 1, "t"), "seed {seed}");
+
+            world.cluster(1).create_tree(settings).await.unwrap();
+            assert!(is_partial(&world, 1, "t"), "seed {seed}: at once");
+            sleep(5 * SECOND).await;
+            assert!(is_partial(&world, 1, "t"), "seed {seed}: while the new tree is empty");
+            world.heal_trees();
+            until(&world, "the mark ends", || !is_partial(&world, 1, "t")).await;
+            assert_eq!(shows(&world, 1, "unserved"), [true, true], "seed {seed}");
+            assert_eq!(applied_alone(&world, 1), 0, "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_partner_that_takes_no_writes_of_the_origin_is_not_awaited() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            for (at, other) in [(0, 1), (1, 0)] {
+                let other = world.sites[other].id().clone();
+                world.sites[at].exchange(&other, |peer| peer.trees = vec!["t".to_owned()]);
+            }
+            let world = start(world).await;
+            write(&world, 0, &["t", "u"], "order").await;
+            sleep(SECOND).await;
+            assert_eq!(shows(&world, 1, "order"), [true, false], "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_part_outside_the_interest_or_in_a_dead_letter_does_not_hold_the_other_one() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            world.add_trees(&["u"]);
+            world.sites[1].configure_tree("u", |tree| tree.interest = vec!["wanted/".to_owned()]);
+            world.sites[1].limit(|limits| limits.max_record_bytes = 1_024);
+            world.start_all().await;
+            sleep(2 * SECOND).await;
+            write(&world, 0, &["t", "u"], "other").await;
+            sleep(2 * SECOND).await;
+            assert!(has(&world, 1, "t", "other"), "seed {seed}: the cover takes the place of the part");
+
+            let (mut small, mut large) = (Batch::new(), Batch::new());
+            small.put("wanted/1", "v");
+            large.put("wanted/1", "v").put("wanted/large", vec![0; 2_048]);
+            world.cluster(0).batch([("t", small), ("u", large)]).await.unwrap();
+            until(&world, "the rest of the batch arrives", || {
+                let [in_t, in_u] = shows(&world, 1, "wanted/1");
+                assert_eq!(in_t, in_u, "seed {seed}");
+                in_t
+            })
+            .await;
+            assert_eq!(world.tree_named(1, "u").dead_letters().len(), 1, "seed {seed}");
+            write(&world, 0, &["t", "u"], "wanted/2").await;
+            until(&world, "the next batch arrives", || shows(&world, 1, "wanted/2") == [true, true]).await;
+        });
+    }
+}
