@@ -14,6 +14,7 @@ mod simulation;
 mod sinks;
 mod storage;
 mod streams;
+mod transfers;
 
 /// The server's allocator. The simulation runs faster with it than with that of glibc.
 #[global_allocator]
