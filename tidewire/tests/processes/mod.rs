@@ -43,6 +43,7 @@ mod peers;
 mod proxies;
 mod readers;
 mod redis_port;
+mod relay;
 mod released;
 mod replicas;
 mod replication;
@@ -57,6 +58,7 @@ mod sink_commands;
 mod sinks;
 mod streams;
 mod tokens;
+mod transfers;
 mod trees;
 mod versions;
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
-use super::super::pause;
+use super::pause;
 
 /// The connections that are open, each from both ends.
 type Open = Arc<Mutex<Vec<TcpStream>>>;
@@ -23,6 +23,7 @@ pub(super) struct Relay {
 
 impl Relay {
     /// Forwards to the broker that keeps its files in `dir`, through the listener that the broker has for this.
+    #[cfg(feature = "kafka")]
     pub(super) fn to(dir: &str) -> Self {
         let ports = std::fs::read_to_string(format!("{dir}/relay")).expect("scripts/kafka has written it");
         let (broker, own) = ports.trim().split_once(' ').expect("two ports");

@@ -4,7 +4,6 @@ mod broker;
 mod merged_values;
 mod once;
 mod python;
-mod relay;
 mod replaced;
 mod site_loss;
 mod takeover;

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rustix::process::{Pid, Signal, kill_process};
 use tidewire_core::random::Random;
 
+use super::super::relay::Relay;
 use super::super::server::Server;
 use super::super::{eventually, now, pause, random, sized};
 use super::broker::Broker;
-use super::relay::Relay;
 use super::topic::{Message, read_in_java};
 use super::{
     BATCH, KEYS, PARTITIONS, RANGE, Told, check_last_values, check_order, fresh, key, operations, read, told,

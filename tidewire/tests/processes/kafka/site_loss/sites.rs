@@ -4,10 +4,10 @@
 use tidewire_core::feed::Cursor;
 
 use super::super::super::TREE;
+use super::super::super::relay::Relay;
 use super::super::super::server::{Server, free_port};
 use super::super::PARTITIONS;
 use super::super::broker::Broker;
-use super::super::relay::Relay;
 use super::{NAMES, Plan, wait_for};
 
 /// The name of the site that replaces the lost one.
