@@ -15,6 +15,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot accept writes to tree {{ $labels.tree }}"
           description: The disk is full or failing. Run `tidewire status` to see the cause.
+      - alert: TidewireBatchesAcrossTreesFail
+        expr: increase(tidewire_cross_tree_batches_total{outcome="failed"}[2m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Batches across trees are failing on {{ $labels.instance }}"
+          description: A tree rejects writes, or the disk is full or failing. Run `tidewire status` to see the cause.
       - alert: TidewireRetired
         expr: tidewire_retired > 0
         for: 1m

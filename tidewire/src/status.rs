@@ -3,6 +3,7 @@
 //! In JSON, positions, timestamps and ids are strings, because a JSON number cannot represent them exactly. Counts,
 //! bytes and seconds are numbers.
 
+mod batches;
 mod consumers;
 mod sink_owners;
 mod site_link;
@@ -17,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::{Peer, TreeConfig};
 use crate::retirement::RetirementStatus;
 
+pub use batches::{HeldPartStatus, SagaStatus};
 pub use consumers::UnattendedConsumerStatus;
 pub use sink_owners::{OwnedSink, SinkTakeover};
 pub use site_link::SiteLink;
@@ -221,9 +223,22 @@ pub struct TreeStatus {
     /// The writes from other sites that are waiting for their dependencies, by origin.
     #[serde(default)]
     pub waiting: Vec<WaitingStatus>,
+    /// The writes from other sites that are waiting for another tree of their batch, by origin.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held_parts: Vec<HeldPartStatus>,
+    /// For each origin, the HLC timestamp up to which the tree may show its part of a batch before the other trees do.
+    /// Empty (omitted in JSON) unless the tree is partially seeded.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub partially_seeded: BTreeMap<String, String>,
     /// Why the tree accepts no writes, if a batch across trees cannot be finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_batch: Option<String>,
+    /// The number of open sagas that concern the tree, including those of other sites.
+    #[serde(default)]
+    pub open_sagas: u64,
+    /// The first 20 of those sagas, by name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sagas: Vec<SagaStatus>,
     /// The tree's named readers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readers: Vec<ReaderStatus>,

@@ -1,5 +1,6 @@
 //! Health reports all work that is stuck, with its cause, and nothing else.
 
+mod batches;
 mod links;
 mod long_faults;
 mod readers;

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::client::{Client, Connection};
 use super::printable::on_one_line;
-use super::table::{Table, bytes_for_people, seconds_for_people};
+use super::table::{Table, bytes_for_people, counted, seconds_for_people};
 use super::{CommandFailure, sinks};
 use crate::status::{Direction, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus};
 
@@ -62,6 +62,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {
         writeln!(out)?;
         write!(out, "{}", waiting_table(&status.trees))?;
+    }
+    if status.trees.iter().any(has_open_batches) {
+        write!(out, "\n{}", batches_table(&status.trees))?;
     }
     if status.trees.iter().any(|tree| !tree.consumers_without_worker.is_empty()) {
         write!(out, "\n{}", super::consumers::unattended_table(&status.trees))?;
@@ -190,6 +193,39 @@ fn waiting_table(trees: &[TreeStatus]) -> Table {
     table
 }
 
+/// Returns whether a tree has open sagas, or batches across trees that are not complete on this site.
+fn has_open_batches(tree: &TreeStatus) -> bool {
+    tree.open_sagas > 0
+        || !tree.held_parts.is_empty()
+        || !tree.partially_seeded.is_empty()
+        || tree.stuck_batch.is_some()
+}
+
+/// Builds the table of open sagas and incomplete batches, with one row for each fact.
+fn batches_table(trees: &[TreeStatus]) -> Table {
+    let mut table = Table::new(["BATCHES IN", "STATE", "DETAILS"]);
+    for tree in trees {
+        let mut add = |state: &str, details: String| {
+            table.row([tree.name.clone(), state.to_owned(), details]);
+        };
+        if let Some(cause) = &tree.stuck_batch {
+            add("stuck", cause.clone());
+        }
+        for held in &tree.held_parts {
+            let (bytes, waited) = (bytes_for_people(held.bytes), seconds_for_people(held.waited_seconds));
+            add("held", format!("{bytes} from {} waiting {waited} for tree {}", held.origin, held.partner));
+        }
+        if !tree.partially_seeded.is_empty() {
+            let origins: Vec<&str> = tree.partially_seeded.keys().map(String::as_str).collect();
+            add("partially seeded", format!("may show parts of batches from {}", origins.join(", ")));
+        }
+        if tree.open_sagas > 0 {
+            add("prepared", format!("{}; see `tidewire sagas list`", counted(tree.open_sagas, "open saga")));
+        }
+    }
+    table
+}
+
 pub(super) fn peers_table(peers: &[PeerStatus]) -> Table {
     let mut table = Table::new(["PEER", "TREE", "DIRECTION", "STATE", "BEHIND", "REASON"]);
     for peer in peers {
@@ -230,5 +266,23 @@ mod tests {
     fn a_lag_of_one_entry_is_singular() {
         let lag = |entries| lag_for_people(Lag { entries, bytes: 10, seconds: 0.25 });
         assert_eq!([lag(1), lag(2)], ["1 entry, 10 B, 0.250 s", "2 entries, 10 B, 0.250 s"]);
+    }
+
+    #[test]
+    fn open_sagas_and_incomplete_batches_each_get_a_row() {
+        let tree = serde_json::json!({
+            "name": "orders", "partitions": 1, "entries": 0, "frontier": {},
+            "log": {"first": "0", "next": "0", "retained_bytes": 0, "physical_bytes": 0},
+            "features": ["cross-tree"], "open_sagas": 2, "stuck_batch": "disk full", "partially_seeded": {"us": "7"},
+            "held_parts": [{"origin": "eu", "partner": "stock", "hlc": "9", "bytes": 10, "waited_seconds": 3}],
+        });
+        let trees = [TreeStatus::deserialize(&tree).expect("a status")];
+        assert!(has_open_batches(&trees[0]));
+        let text = format!("{}{}", feature_lines(&trees), batches_table(&trees));
+        for expected in
+            ["or sagas", "disk full", "10 B from eu", "for tree stock", "batches from us", "2 open sagas"]
+        {
+            assert!(text.contains(expected), "{expected:?} is missing from {text}");
+        }
     }
 }

@@ -1,5 +1,8 @@
 //! Builds the [`Status`] of a cluster, and decides whether it is ready.
 
+use std::collections::BTreeMap;
+
+use tidewire_core::causal::VersionVector;
 use tidewire_core::tree::{ApplyTarget, Graves, ReapReport, Tree};
 use tidewire_core::wal::LogState;
 
@@ -9,7 +12,7 @@ use super::peers::site_links::{LinksByTree, links_by_tree};
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
-    DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SinkStatus,
+    DeadStatus, Health, HealthState, ListenStatus, LogStatus, PeerState, PeerStatus, SagaStatus, SinkStatus,
     SnapshotStatus, Status, TreeStatus, UnattendedConsumerStatus,
 };
 
@@ -175,7 +178,6 @@ impl Cluster {
 
     fn tree_status(&self, tree: &Tree, links: &LinksByTree<'_>) -> TreeStatus {
         let size = tree.size();
-        let frontier = tree.frontier();
         TreeStatus {
             name: tree.identity().tree.to_string(),
             source: self.0.source_of(tree.identity().tree.as_str()),
@@ -183,10 +185,7 @@ impl Cluster {
             interest: tree.interest().prefixes().iter().map(|prefix| lossy(prefix)).collect(),
             features: tree.features().into_iter().map(str::to_owned).collect(),
             entries: size.entries,
-            frontier: frontier
-                .iter()
-                .map(|(origin, hlc)| (tree.origin_name(origin), hlc.to_string()))
-                .collect(),
+            frontier: by_origin(tree, &tree.frontier()),
             stable: stable_status(tree),
             sites_without_report: sites_without_report(tree),
             log: LogStatus {
@@ -204,7 +203,11 @@ impl Cluster {
                 age_seconds: self.0.clock.wall_millis().saturating_sub(last.written_ms) / 1_000,
             }),
             waiting: self.0.links.waiting(&tree.identity().tree),
+            held_parts: self.held_parts(tree),
+            partially_seeded: by_origin(tree, &tree.partially_seeded().unwrap_or_default()),
             stuck_batch: self.stuck_batch_of(tree),
+            open_sagas: tree.open_saga_count(),
+            sagas: SagaStatus::of_tree(tree),
             readers: self.reader_statuses(tree),
             consumers_without_worker: UnattendedConsumerStatus::of_tree(tree),
             dead_letters: dead_letters_by_origin(tree),
@@ -212,6 +215,11 @@ impl Cluster {
             remote_links: self.remote_links(tree, links),
         }
     }
+}
+
+/// Returns timestamps as text, by the names of their origins.
+fn by_origin(tree: &Tree, timestamps: &VersionVector) -> BTreeMap<String, String> {
+    timestamps.iter().map(|(origin, hlc)| (tree.origin_name(origin), hlc.to_string())).collect()
 }
 
 /// Prefixes come from the configuration, which is text.

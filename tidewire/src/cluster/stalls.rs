@@ -10,6 +10,7 @@ use tidewire_core::id::{SinkName, TreeName};
 use tidewire_core::tree::{ApplyTarget, ConsumerState, LogView, Tree, UnstableWrites};
 use tokio::time::{Instant, sleep};
 
+use super::cross_tree::long_partial_seed;
 use super::handle::Cluster;
 use crate::status::{Direction, PeerState, PeerStatus, SinkStatus};
 
@@ -23,13 +24,14 @@ const CONSUMER_STALLED_AFTER: Duration = Duration::from_secs(50);
 /// The same for a log that is kept for another site. That only costs disk space, and the site reports its own stall.
 const LOG_HELD_AFTER: Duration = Duration::from_secs(600);
 
-/// A link, a sink or an origin whose writes another site lacks, by its tree and its name.
+/// A link, a sink or an origin whose writes another site lacks, by its tree and its name, or a partially seeded tree.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Delivery {
     Send(String, String),
     Receive(String, String),
     Sink(String, String),
     Origin(String, String),
+    PartialSeed(String),
 }
 
 impl Cluster {
@@ -90,16 +92,24 @@ impl Cluster {
                 writes.held_until.get(),
             )
         });
-        let positions: Vec<_> = link_positions.chain(sink_positions).chain(held_positions).collect();
+        let ahead: Vec<Tree> =
+            self.trees().into_iter().filter(|tree| tree.partially_seeded().is_some()).collect();
+        let ahead_positions =
+            ahead.iter().map(|tree| (Delivery::PartialSeed(tree.identity().tree.to_string()), 0));
+        let positions: Vec<_> =
+            link_positions.chain(sink_positions).chain(held_positions).chain(ahead_positions).collect();
         let waited = self.0.stall_timers.lock().observe(positions, Instant::now());
         let (of_links, of_others) = waited.split_at(links.len());
-        let (of_sinks, of_held) = of_others.split_at(sinks.len());
+        let (of_sinks, of_others) = of_others.split_at(sinks.len());
+        let (of_held, of_ahead) = of_others.split_at(held.len());
         let stalled_links = links.iter().zip(of_links).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
         let long_held = held.iter().zip(of_held).filter(|(_, waited)| **waited >= LOG_HELD_AFTER);
         reasons.extend(long_held.map(|((tree, writes), waited)| held_log(tree, writes, *waited)));
+        let long_ahead = ahead.iter().zip(of_ahead).filter(|(_, waited)| **waited >= STALLED_AFTER);
+        reasons.extend(long_ahead.filter_map(|(tree, waited)| long_partial_seed(tree, *waited)));
         reasons
     }
 

@@ -103,6 +103,13 @@ impl Caller<'_> {
     pub(crate) fn narrow(&self, status: &mut Status) {
         if self.is_limited() {
             status.trees.retain(|tree| self.sees(&tree.name));
+            for tree in &mut status.trees {
+                tree.held_parts.retain(|held| self.sees(&held.partner));
+                tree.sagas.retain(|saga| saga.trees.iter().all(|name| self.sees(name)));
+                if let Some(cause) = &mut tree.stuck_batch {
+                    "the cause is shown only with a token for all trees".clone_into(cause);
+                }
+            }
             status.peers.retain(|peer| self.sees(&peer.tree));
             status.sinks.retain(|sink| self.sees(&sink.tree));
             status.members.clear();

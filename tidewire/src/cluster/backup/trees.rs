@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
-use tidewire_core::tree::Tree;
+use tidewire_core::tree::{Tree, partners_key};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::sync::OwnedMutexGuard;
 
@@ -24,13 +24,15 @@ const ATTEMPTS: usize = 20;
 /// The pause between two attempts.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// The metadata record of each copied tree that has one.
+/// The metadata entries that must match the copied files: the settings and the partners of each tree.
 type TreeRecords = BTreeMap<String, Bytes>;
 
 /// The files of a tree at one moment.
 struct CapturedTree {
     tree: Tree,
     files: Vec<CopiedFile>,
+    /// The tree's metadata entry about its partners, which says whether it was partially seeded at that moment.
+    partners: Option<Bytes>,
     /// Blocks trimming until the files are copied, because the files of trimmed segments are reused.
     _no_trimming: OwnedMutexGuard<()>,
 }
@@ -53,7 +55,8 @@ impl Cluster {
 
     async fn capture_alone(&self, tree: &Tree) -> Result<CapturedTree, Error> {
         let no_trimming = self.block_trimming(tree).await?;
-        Ok(CapturedTree { tree: tree.clone(), files: tree.files().await?, _no_trimming: no_trimming })
+        let files = tree.files().await?;
+        Ok(CapturedTree { tree: tree.clone(), files, partners: None, _no_trimming: no_trimming })
     }
 
     /// Captures all trees that take part in batches across trees.
@@ -75,7 +78,8 @@ impl Cluster {
         Err(Error::new(ErrorKind::Unavailable, message))
     }
 
-    /// Captures `trees` between two batches. Returns `None` if other trees take part in batches by then.
+    /// Captures `trees` between two batches. Returns `None` if other trees take part in batches by then, or if a
+    /// partial seed begins or ends at that moment.
     async fn try_capture(&self, trees: &[Tree]) -> Result<Option<Vec<CapturedTree>>, Error> {
         let mut prepared = Vec::new();
         // The trees are sorted by name, so two backups cannot wait for each other.
@@ -87,18 +91,31 @@ impl Cluster {
         if !self.trees_with_batches().iter().map(identity).eq(trees.iter().map(identity)) {
             return Ok(None);
         }
-        let mut listed = Vec::new();
+        let (partners, mut listed) = (self.partner_records(trees).await?, Vec::new());
         for (_, backup) in &prepared {
             listed.push(backup.files().await?);
         }
+        if self.partner_records(trees).await? != partners {
+            return Ok(None);
+        }
         drop(paused);
         let mut captured = Vec::new();
-        for ((tree, files), (no_trimming, backup)) in trees.iter().zip(listed).zip(prepared) {
+        for (((tree, files), partners), (no_trimming, backup)) in
+            trees.iter().zip(listed).zip(partners).zip(prepared)
+        {
             // A seed of a tree that was listed early may have released a part in one that was listed later.
             backup.check_not_seeded()?;
-            captured.push(CapturedTree { tree: tree.clone(), files, _no_trimming: no_trimming });
+            captured.push(CapturedTree { tree: tree.clone(), files, partners, _no_trimming: no_trimming });
         }
         Ok(Some(captured))
+    }
+
+    async fn partner_records(&self, trees: &[Tree]) -> Result<Vec<Option<Bytes>>, Error> {
+        let (meta, mut records) = (self.0.meta.store(), Vec::new());
+        for tree in trees {
+            records.push(meta.get(&partners_key(tree.identity().tree.as_str())).await?);
+        }
+        Ok(records)
     }
 
     /// Returns the open trees that may contain a part of a batch, sorted by name.
@@ -132,6 +149,7 @@ impl Cluster {
             return self.skip_unless_served(tree, error);
         }
         records.extend(record.map(|record| (key, record)));
+        records.extend(captured.partners.clone().map(|partners| (partners_key(name.as_str()), partners)));
         Ok(())
     }
 
@@ -172,6 +190,11 @@ impl Cluster {
         let found = self.find_tree(name).filter(|_| self.0.links.consumers_of(name).is_some());
         is_stopping || found.is_some_and(|found| found.identity().incarnation == tree.identity().incarnation)
     }
+}
+
+/// Returns whether a metadata entry is one of those that [`Cluster::copy_trees`] returns.
+pub(super) fn is_tree_record(key: &str) -> bool {
+    key.starts_with(&note_key("")) || key.starts_with(&partners_key(""))
 }
 
 /// Takes the files of a tree off the backup's list. They are deleted when the backup ends.

@@ -19,8 +19,8 @@ use super::jobs::Assignment;
 use super::list::{BackupFile, BackupList, LIST, path_of};
 use super::ownership::check_owner;
 use super::restore::check_file;
+use super::trees::is_tree_record;
 use crate::cluster::handle::Cluster;
-use crate::cluster::trees::registry::note_key;
 
 /// How long a call waits for the result. The backup continues, and the next call waits for the same one.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -129,10 +129,10 @@ impl Cluster {
         let meta = self.0.meta.store();
         let mut entries = meta.list("").await?;
         entries.retain(|(key, _)| is_position(key));
-        // Use each tree's record from the time of its copy, so that the backup never names a tree without its files.
+        // Use each tree's records from the time of its copy, so that the backup never names a tree without its files.
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
-        entries.extend(later.filter(|(key, _)| !is_position(key) && !key.starts_with(&note_key(""))));
+        entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
         writing.write("META".to_owned(), &encode_meta(&entries))?;
         let version = self.0.directory.root.join("VERSION");
         let written = read_whole(self.0.disk.as_ref(), &version);

@@ -6,3 +6,5 @@
 mod batch;
 mod lifecycle;
 mod status;
+
+pub(super) use status::long_partial_seed;

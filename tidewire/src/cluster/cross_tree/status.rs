@@ -1,9 +1,12 @@
 //! Describes what batches across trees are waiting for, for the status and for health.
 
+use std::time::Duration;
+
 use tidewire_core::id::TreeName;
 use tidewire_core::tree::Tree;
 
 use crate::cluster::handle::Cluster;
+use crate::status::HeldPartStatus;
 
 impl Cluster {
     /// Returns the health reason for a batch that cannot be finished, and keeps its trees from accepting writes.
@@ -25,4 +28,35 @@ impl Cluster {
         let (_, cause) = status.stuck?;
         status.closed_trees.contains(&tree.identity().tree).then(|| cause.to_string())
     }
+
+    /// Returns the received writes of `tree` that wait for another tree.
+    pub(in crate::cluster) fn held_parts(&self, tree: &Tree) -> Vec<HeldPartStatus> {
+        let state = self.0.links.state.lock();
+        let applier = state.trees.get(&tree.identity().tree).map(|enrolled| enrolled.applier.clone());
+        drop(state);
+        let statuses =
+            applier.into_iter().flat_map(|applier| applier.held_parts()).map(|held| HeldPartStatus {
+                origin: tree.origin_name(held.origin),
+                partner: held.partner.to_string(),
+                hlc: held.until.to_string(),
+                bytes: held.bytes,
+                waited_seconds: held.seconds as u64,
+            });
+        statuses.collect()
+    }
+}
+
+/// Describes a tree that has been partially seeded for a long time.
+pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Option<String> {
+    let origins: Vec<String> =
+        tree.partially_seeded()?.iter().map(|(origin, _)| tree.origin_name(origin)).collect();
+    let partners: Vec<String> = tree.partners().into_iter().map(|partner| tree.tree_name(partner)).collect();
+    Some(format!(
+        "tree {} has been partially seeded for {} s, so it may show parts of batches without the rest; this ends once \
+         it and its partner trees ({}) have caught up with the writes of {}, so check their links in `tidewire status`",
+        tree.identity().tree,
+        waited.as_secs(),
+        partners.join(", "),
+        origins.join(", ")
+    ))
 }

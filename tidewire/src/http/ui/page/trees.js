@@ -70,10 +70,28 @@ function details(status, history, tree, redraw) {
       fact('Partitions', tree.partitions),
       tree.interest?.length ? fact('Stores only keys starting with', tree.interest.join(', ')) : null,
       tree.features?.length ? fact('Features that peers must support', tree.features.join(', ')) : null,
+      tree.stuck_batch ? fact('A batch across trees is stuck', tree.stuck_batch) : null,
+      tree.partially_seeded ? fact('Partially seeded', `May show parts of batches from ${Object.keys(tree.partially_seeded).join(', ')} before the other trees do`) : null,
       fact('Deleted and expired keys in memory', dead ? `${count(dead)}${why ? `, retained by ${withTimes(why)}` : ''}` : '0'),
       fact('Latest snapshot', tree.snapshot ? `${bytes(tree.snapshot.bytes)}, ${moment(Date.now() - tree.snapshot.age_seconds * 1000)}` : 'none yet')),
+    heldParts(tree),
+    openSagas(tree),
     stability(status, tree),
     comparison(status, tree, redraw));
+}
+
+function heldParts({ held_parts: held }) {
+  if (!held?.length) return undefined;
+  const rows = held.map(({ origin, partner, bytes: size, waited_seconds: waited }) => [origin, partner, bytes(size), span(waited)]);
+  return table('Writes that wait for another tree of their batch', ['Writes of', 'Waiting for tree', 'Size', 'Waited'], rows, held.map(({ origin }) => origin));
+}
+
+function openSagas({ open_sagas: total, sagas = [] }) {
+  if (!total) return undefined;
+  if (!sagas.length) return el('p', null, many(total, 'open saga'));
+  const rows = sagas.map(({ name, site, trees, deadline_ms: deadline }) => [visible(name), site, trees.join(', '), moment(deadline)]);
+  const caption = `${many(total, 'open saga')}${total > sagas.length ? `, of which ${count(sagas.length)} are shown` : ''}`;
+  return table(caption, ['Saga', 'Begun by', 'Trees', 'Expires'], rows, sagas.map(({ name, site }) => `${site} ${name}`));
 }
 
 function stability(status, tree) {

@@ -1,0 +1,87 @@
+//! The status shows held parts, partial seeds and open sagas, and health reports those that last.
+
+use std::time::Duration;
+
+use tidewire::Batch;
+use tidewire::status::{HealthState, TreeStatus};
+use tidewire_tests::{World, virtual_time};
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn order() -> [(&'static str, Batch); 2] {
+    let mut part = Batch::new();
+    part.put("order", "paid");
+    [("t", part.clone()), ("u", part)]
+}
+
+/// Returns the status of the tree `t` on the second site.
+fn status(world: &World) -> TreeStatus {
+    world.cluster(1).status().trees.remove(0)
+}
+
+async fn two_sites(seed: u64) -> World {
+    let mut world = World::new(seed, 2);
+    world.add_trees(&["u"]);
+    world.start_all().await;
+    sleep(2 * SECOND).await;
+    world
+}
+
+#[test]
+fn a_held_part_and_a_partial_seed_are_reported_and_a_backup_keeps_the_mark() {
+    virtual_time(async {
+        let world = two_sites(1).await;
+        world.cut_tree(0, 1, "u");
+        let version = world.cluster(0).batch(order()).await.expect("committed").version;
+        sleep(5 * SECOND).await;
+        let held = status(&world).held_parts;
+        let [held] = held.as_slice() else { panic!("one origin waits: {held:?}") };
+        assert_eq!((held.origin.as_str(), held.partner.as_str()), ("a", "u"));
+        assert!(
+            held.hlc == version.hlc.to_string() && held.bytes > 0 && held.waited_seconds >= 4,
+            "{held:?}"
+        );
+
+        world.cluster(1).reseed("a", Some("t")).await.expect("requested");
+        sleep(45 * SECOND).await;
+        let seeded = status(&world);
+        assert!(seeded.held_parts.is_empty() && seeded.partially_seeded.contains_key("a"), "{seeded:?}");
+        let reasons = world.cluster(1).status().health.reasons;
+        let is_reported = |reason: &String| {
+            reason.starts_with("tree t has been partially seeded") && reason.contains("(u)")
+        };
+        assert!(reasons.iter().any(is_reported), "{reasons:?}");
+
+        let backup = world.sites[1].take_backup().await.expect("a backup");
+        let mut copy = world.sites[1].open_copy(backup).await;
+        assert_eq!(
+            copy.cluster().expect("it runs").status().trees[0].partially_seeded,
+            seeded.partially_seeded
+        );
+        copy.crash().await;
+
+        world.heal_trees();
+        sleep(45 * SECOND).await;
+        assert!(status(&world).partially_seeded.is_empty());
+        assert_eq!(world.cluster(1).status().health.reasons, Vec::<String>::new());
+    });
+}
+
+#[test]
+fn open_sagas_are_listed_on_every_site_and_are_no_health_problem() {
+    virtual_time(async {
+        let world = two_sites(2).await;
+        let saga = world.cluster(0).saga("checkout", 600 * SECOND).await.expect("a saga");
+        let prepared = saga.prepare("reserve", order()).await.expect("prepared");
+        sleep(40 * SECOND).await;
+        let TreeStatus { open_sagas, sagas, features, .. } = status(&world);
+        assert_eq!((open_sagas, features), (1, vec!["cross-tree".to_owned()]));
+        assert_eq!((sagas[0].name.as_str(), sagas[0].site.as_str()), ("checkout", "a"));
+        assert_eq!((&sagas[0].trees, sagas[0].deadline_ms), (&prepared.trees, prepared.deadline_ms));
+        assert_eq!(world.cluster(1).status().health.state, HealthState::Ok);
+        saga.commit().await.expect("committed");
+        sleep(SECOND).await;
+        assert_eq!((status(&world).open_sagas, status(&world).sagas), (0, Vec::new()));
+    });
+}
