@@ -110,6 +110,7 @@ pub use tidewire_core::tree::{
     ListEnd, MergeAnswer, MergeOperation, OperationError, Pipeline, Submitted, Transaction, ValueType,
 };
 pub use tidewire_core::tree::{Conflict, ConflictEvent, Conflicts};
+pub use tidewire_core::tree::{DeletedKeys, KeySelection, ValueFilter};
 pub use tidewire_core::tree::{ELEMENT_SEPARATOR, MergedChange};
 pub use tidewire_core::tree::{Saga, SagaInfo, SagaState};
 pub use tokio_util::sync::CancellationToken;

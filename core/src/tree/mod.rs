@@ -87,6 +87,7 @@ pub use write::closed::DecidePart;
 pub use write::conditions::Condition;
 #[doc(hidden)]
 pub use write::conditions::FailedCondition;
+pub use write::delete_where::{DeletedKeys, KeySelection, ValueFilter};
 #[doc(hidden)]
 pub use write::key_changes::FailedMerge;
 pub use write::observer::{ObservedWrite, Observer, Observing};

@@ -1,5 +1,6 @@
 //! Claims about sinks and change readers.
 
+mod delete_where;
 mod delivery;
 mod destinations;
 mod effective;

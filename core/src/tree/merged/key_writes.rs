@@ -171,6 +171,11 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Lets this transaction write `count` more records than a batch. Its size in bytes remains limited.
+    pub(in crate::tree) fn allow_more_records(&mut self, count: usize) {
+        self.overlay.extra_records = count;
+    }
+
     /// Makes a conditional write of streams or consumers a part of this transaction.
     pub(in crate::tree) fn include(&mut self, write: &Conditional) -> Result<(), Error> {
         let decision = self.decision.as_mut().ok_or_else(read_only)?;
@@ -342,7 +347,7 @@ impl Transaction<'_> {
             Err(record_too_large(record_bytes, self.context.max_record_bytes).into())
         } else if bytes > limit {
             Err(self.give_up(batch_too_large(bytes, limit)))
-        } else if records > MAX_RECORDS {
+        } else if records > MAX_RECORDS + self.overlay.extra_records {
             Err(self.give_up(too_many_records()))
         } else if memory > limit.saturating_mul(MEMORY_FACTOR) {
             let message =

@@ -129,6 +129,8 @@ pub(in crate::tree) struct Overlay {
     pub(super) was_read: Cell<bool>,
     /// Whether the current transaction only repeats an earlier write.
     pub(super) is_repetition: bool,
+    /// How many records the current transaction may write in addition to those of a batch.
+    pub(super) extra_records: usize,
 }
 
 impl Overlay {

@@ -10,6 +10,7 @@ mod group_apply;
 pub(super) mod image;
 mod joined_rows;
 mod merging;
+mod range_scan;
 mod reaping;
 mod reclaimable;
 mod removed_contributions;

@@ -57,12 +57,12 @@ pub(in crate::tree) fn quoted(text: &str) -> String {
 }
 
 /// Returns whether `bytes` is one JSON value as defined by RFC 8259. Nesting is not limited, so nothing recurses.
-fn is_json(bytes: &[u8]) -> bool {
+pub(in crate::tree) fn is_json(bytes: &[u8]) -> bool {
     std::str::from_utf8(bytes).is_ok() && after_value(bytes).is_some_and(|rest| after_space(rest).is_empty())
 }
 
 /// Returns the input after its first value. Like the functions below, it returns `None` for a syntax error.
-fn after_value(mut rest: &[u8]) -> Option<&[u8]> {
+pub(in crate::tree) fn after_value(mut rest: &[u8]) -> Option<&[u8]> {
     // The closing brackets of the arrays and objects that contain the current value, outermost first.
     let mut closers = Vec::new();
     loop {
@@ -103,11 +103,11 @@ fn after_value(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-fn after_space(input: &[u8]) -> &[u8] {
+pub(in crate::tree) fn after_space(input: &[u8]) -> &[u8] {
     &input[input.iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\n' | b'\r')).count()..]
 }
 
-fn after_string(input: &[u8]) -> Option<&[u8]> {
+pub(in crate::tree) fn after_string(input: &[u8]) -> Option<&[u8]> {
     let mut rest = input.strip_prefix(b"\"")?;
     loop {
         let special = rest.iter().position(|byte| matches!(byte, b'"' | b'\\' | 0..0x20))?;

@@ -19,7 +19,7 @@ mod failover;
 mod fork;
 mod fork_search;
 mod handle;
-mod json;
+pub(super) mod json;
 mod keys;
 mod metrics;
 mod moving;

@@ -5,6 +5,7 @@ pub(super) mod batch;
 pub(super) mod checks;
 pub(super) mod closed;
 pub(super) mod conditions;
+pub(super) mod delete_where;
 pub(super) mod key_changes;
 mod keys;
 pub(super) mod known_origins;

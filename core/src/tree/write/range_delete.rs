@@ -22,14 +22,7 @@ impl Tree {
     ///   most 10,000 entries together.
     pub async fn delete_range(&self, from: impl Into<Bytes>, to: impl Into<Bytes>) -> Result<Version, Error> {
         let (from, to) = (from.into(), to.into());
-        Self::check_key(&from)?;
-        Self::check_key(&to)?;
-        if from >= to {
-            return Err(Error::new(
-                ErrorKind::Invalid,
-                "`from` must be less than `to`: the range includes `from` and excludes `to`",
-            ));
-        }
+        check_range(&from, &to)?;
         let mut ranges = beside_streams(&from, &to);
         if ranges.is_empty() {
             // The range contains only stream keys. Pass it on, so that the write check rejects it.
@@ -50,6 +43,19 @@ impl Tree {
         }
         self.write(ranges.into_iter().map(|(from, to)| Mutation::delete_range(from, to)).collect()).await
     }
+}
+
+/// Checks that both ends of a range are valid keys, and that it is not empty.
+pub(super) fn check_range(from: &[u8], to: &[u8]) -> Result<(), Error> {
+    Tree::check_key(from)?;
+    Tree::check_key(to)?;
+    if from >= to {
+        return Err(Error::new(
+            ErrorKind::Invalid,
+            "`from` must be less than `to`: the range includes `from` and excludes `to`",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the parts of a range before and after the keys that are reserved for streams.
