@@ -15,6 +15,7 @@ use super::config::ConfigCommand;
 use super::consume::ConsumeArgs;
 use super::consumers::ConsumersCommand;
 use super::data::{DeleteArgs, KeyArgs, PutArgs, RangeArgs};
+use super::delete_where::{DeleteWhereArgs, delete_where};
 use super::dump::DumpArgs;
 use super::file_size_limit::survive_file_size_limit;
 use super::generate::GenerateCommand;
@@ -75,6 +76,8 @@ enum Command {
     Delete(DeleteArgs),
     /// Delete all keys from FROM (inclusive) to TO (exclusive)
     DeleteRange(RangeArgs),
+    /// Delete the keys of a prefix or range whose value, or a JSON field of it, matches
+    DeleteWhere(DeleteWhereArgs),
     /// Write to several trees atomically, with the conditions and operations in a JSON file
     Batch(BatchArgs),
     /// Prepare writes, and commit or abort them later
@@ -199,6 +202,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Put(args) => data::put(args, out)?,
         Command::Delete(args) => data::delete(args, out)?,
         Command::DeleteRange(args) => data::delete_range(args, out)?,
+        Command::DeleteWhere(args) => delete_where(&args, out)?,
         Command::Sagas(command) => super::sagas::run(&command, out)?,
         Command::Batch(args) => super::batch::batch(&args, out)?,
         Command::Scan(args) => scan::scan(args, out)?,

@@ -13,7 +13,7 @@ use tidewire_core::units::HumanDuration;
 
 use super::CommandFailure;
 use super::client::{Client, Connection, Written};
-use super::hyphens::any_bytes;
+use super::hyphens::{any_bytes, range_start};
 use super::printable::Printable;
 use super::replicas::ReplicaArgs;
 
@@ -48,7 +48,7 @@ pub(crate) struct RangeArgs {
     /// The tree
     tree: String,
     /// The start of the range (inclusive)
-    #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
+    #[arg(allow_hyphen_values = true, value_parser = range_start())]
     from: OsString,
     /// The end of the range (exclusive)
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]

@@ -13,15 +13,32 @@ const OPTIONS: [&str; 10] =
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
-    OsStringValueParser::new().try_map(|text| {
-        let is_marked = || std::env::args_os().any(|argument| argument == "--");
-        match text.to_str().and_then(meant) {
-            Some(option) if !is_marked() => {
-                Err(format!("did you mean --{option}? If not, put -- and a space before it"))
-            }
-            _ => Ok(text),
+    OsStringValueParser::new().try_map(|text| match text.to_str().and_then(meant) {
+        Some(option) if !is_marked() => {
+            Err(format!("did you mean --{option}? If not, put -- and a space before it"))
         }
+        _ => Ok(text),
     })
+}
+
+/// Returns the parser for the start of a range delete. It also rejects the options of `delete-where`, because
+/// `delete-range TREE --prefix p` would otherwise delete nearly every key before `p`.
+pub(super) fn range_start() -> impl TypedValueParser<Value = OsString> {
+    any_bytes().try_map(|text| {
+        let name = text.to_str().and_then(|text| text.split('=').next()).unwrap_or_default();
+        if ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"].contains(&name)
+            && !is_marked()
+        {
+            return Err(format!(
+                "{name} is an option of delete-where. If it is a key, put -- and a space before it"
+            ));
+        }
+        Ok(text)
+    })
+}
+
+fn is_marked() -> bool {
+    std::env::args_os().any(|argument| argument == "--")
 }
 
 /// Returns the option that `text` is probably a misspelling of.

@@ -16,6 +16,7 @@ mod connector;
 mod consume;
 mod consumers;
 mod data;
+mod delete_where;
 mod dump;
 mod failure;
 mod file_checks;

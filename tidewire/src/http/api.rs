@@ -47,6 +47,8 @@ const BODY_BUDGET: usize = 64 * 1024 * 1024;
 const PAGE_BUDGET: usize = 128 * 1024 * 1024;
 /// The maximum number of scan pages built concurrently.
 const PAGES_AT_ONCE: usize = 16;
+/// The maximum number of concurrent deletes by condition. Each keeps a thread busy and collects up to a batch of keys.
+const VALUE_SCANS_AT_ONCE: usize = 4;
 /// The maximum number of open streams of conflicts. Each reads the whole log, and remembers up to 32 MiB of its keys.
 const CONFLICT_READERS: usize = 8;
 /// The budget is counted in pieces of this many bytes.
@@ -68,6 +70,8 @@ pub(super) struct Api {
     /// Limits the scan pages that are built concurrently.
     pub(super) paging: Semaphore,
     pages: Arc<Semaphore>,
+    /// Limits the deletes by condition that run concurrently.
+    pub(super) value_scans: Semaphore,
     /// Allows one digest at a time, because a digest reads the whole tree and delays writes.
     pub(super) digests: Semaphore,
     /// Limits the responses that are compressed concurrently.
@@ -93,6 +97,7 @@ impl Api {
             waits: Semaphore::new(connections.div_ceil(4)),
             paging: Semaphore::new(PAGES_AT_ONCE),
             pages: Arc::new(Semaphore::new(PAGE_BUDGET / BUDGET_PIECE)),
+            value_scans: Semaphore::new(VALUE_SCANS_AT_ONCE),
             digests: Semaphore::new(1),
             packers: Arc::new(Semaphore::new(PACKED_AT_ONCE)),
             bodies: Arc::new(Semaphore::new(budget.min(Semaphore::MAX_PERMITS))),
@@ -190,6 +195,7 @@ impl Api {
             resource,
             Resource::Key(..)
                 | Resource::Batch(_)
+                | Resource::DeleteWhere(_)
                 | Resource::CrossTreeBatch
                 | Resource::Digest(_)
                 | Resource::Snapshot(_)
@@ -243,6 +249,9 @@ impl Api {
             (Resource::Key(tree, key), _) => self.get(&self.tree(&tree)?, &key, special).await?,
             (Resource::Keys(tree), &Method::DELETE) => {
                 self.delete_range(&self.tree(&tree)?, special, query).await?
+            }
+            (Resource::DeleteWhere(tree), _) => {
+                Box::pin(self.delete_where(&self.tree(&tree)?, special, body)).await?
             }
             (Resource::Keys(tree), _) => self.scan(self.tree(&tree)?, headers, query).await?,
             (Resource::Batch(tree), _) => self.batch(&self.tree(&tree)?, headers, body).await?,

@@ -32,6 +32,8 @@ pub(super) enum Resource {
     Elements(String, Option<Bytes>),
     /// The keys of a tree.
     Keys(String),
+    /// Deleting the keys of a tree that match a condition.
+    DeleteWhere(String),
     Batch(String),
     /// A batch that names its trees in the body.
     CrossTreeBatch,
@@ -116,6 +118,7 @@ impl Resource {
         let tree = named(tree)?;
         match rest {
             "keys" => Ok(Self::Keys(tree)),
+            "delete-where" => Ok(Self::DeleteWhere(tree)),
             "elements" => Ok(Self::Elements(tree, None)),
             "batch" => Ok(Self::Batch(tree)),
             "changes" => Ok(Self::Changes(tree)),
@@ -142,6 +145,7 @@ impl Resource {
             Self::Key(tree, _)
             | Self::Elements(tree, _)
             | Self::Keys(tree)
+            | Self::DeleteWhere(tree)
             | Self::Batch(tree)
             | Self::Changes(tree)
             | Self::Reader(tree, _)
@@ -167,7 +171,11 @@ impl Resource {
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
             }
-            Self::Import(_) | Self::CrossTreeBatch | Self::Sagas(_) if !method.is_safe() => Role::Write,
+            Self::Import(_) | Self::DeleteWhere(_) | Self::CrossTreeBatch | Self::Sagas(_)
+                if !method.is_safe() =>
+            {
+                Role::Write
+            }
             _ => Role::Read,
         }
     }
@@ -178,7 +186,7 @@ impl Resource {
             Self::Key(..) | Self::Stream(..) => "GET, HEAD, PUT, POST, DELETE",
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
-            Self::Reader(..) | Self::Import(_) | Self::CrossTreeBatch => "POST",
+            Self::Reader(..) | Self::Import(_) | Self::DeleteWhere(_) | Self::CrossTreeBatch => "POST",
             Self::Sagas(resource) if resource.is_write() => "POST",
             Self::Admin(resource) => resource.methods(),
             _ => "GET, HEAD",

@@ -119,6 +119,7 @@ pub(super) fn check_guarantees(
         resource,
         Resource::Key(..)
             | Resource::Keys(_)
+            | Resource::DeleteWhere(_)
             | Resource::Batch(_)
             | Resource::CrossTreeBatch
             | Resource::Sagas(_)

@@ -14,6 +14,7 @@ PUT GET DELETE  /v1/trees/{tree}/keys/{key}   percent-encoded key, raw value in 
 POST            /v1/trees/{tree}/keys/{key}   {\"op\":\"increment\",\"by\":1}; counters, collections, deadlines
 GET             /v1/trees/{tree}/elements/{key}   ?after= &limit= &reverse=, or ?element=
 GET             /v1/trees/{tree}/keys         ?prefix= &after= &limit=
+POST            /v1/trees/{tree}/delete-where {\"prefix\":\"k\",\"value\":\"v\",\"dry_run\":true}
 POST            /v1/trees/{tree}/batch        {\"ops\":[{\"op\":\"set\",\"key\":\"k\",\"value\":\"v\"}]}
 POST            /v1/batch                     {\"trees\":{\"orders\":{\"ops\":[...]},\"stock\":{\"ops\":[...]}}}; atomic across trees
 GET             /v1/sagas                     open sagas; GET .../{name}, POST .../{name}/prepare|commit|abort

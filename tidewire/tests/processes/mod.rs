@@ -18,6 +18,7 @@ mod consumers;
 mod container;
 mod copies;
 mod credential_reloads;
+mod delete_where;
 mod demo;
 mod dumped_collections;
 mod dumped_streams;

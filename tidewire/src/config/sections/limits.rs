@@ -27,7 +27,8 @@ settings! {
         /// "0s" never requests them.
         #[bounds(between(seconds(0), hours(1)))]
         pub relay_after: HumanDuration = Limits::default().relay_after.into(),
-        /// The maximum number of keys that one range delete may remove. A larger one fails with HTTP 413.
+        /// The maximum number of keys that one range delete or delete by condition may remove. A larger one fails with
+        /// HTTP 413.
         #[bounds(between(1_u32, 10_000_000).file_only())]
         pub range_delete_keys: u32 = Limits::default().range_delete_keys.try_into().unwrap_or(u32::MAX),
         /// How long a sink keeps delivering while its lease cannot be renewed, 3s to 10m.

@@ -2,6 +2,7 @@
 //! batches and merged values.
 
 pub(super) mod batch;
+mod delete_where;
 mod elements;
 mod replicas;
 mod scan;

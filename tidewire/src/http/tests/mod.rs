@@ -5,6 +5,7 @@ mod batch_errors;
 mod browsers;
 mod conflicts;
 mod dashboard;
+mod delete_where;
 mod encodings;
 mod harness;
 mod keys;
