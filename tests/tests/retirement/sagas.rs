@@ -44,7 +44,7 @@ fn only_the_heir_ends_the_sagas_of_a_retired_site() {
             for name in ["whole", "finished"] {
                 assert_eq!(state(saga(&world, 0, name).commit_steps(2).await), Ok(SagaState::Committed));
             }
-            world.demand_convergence(60 * SECOND).await;
+            until(&world, "b has the heir's commit", || sold(&world, 1) >= 2).await;
             assert_eq!((sold(&world, 0), sold(&world, 1)), (2, 2));
 
             // The site returns, and cannot know whether all that its heir did has arrived.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::FutureExt;
 use tidewire::{ErrorKind, SagaState};
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
@@ -60,6 +61,22 @@ fn a_saga_that_is_repeated_after_failures_takes_effect_once() {
             assert_eq!((sold(&world, 1), world.cluster(1).open_sagas()), (8, Vec::new()));
         });
     }
+}
+
+#[test]
+fn a_commit_that_is_repeated_while_the_first_is_in_flight_takes_effect_once() {
+    virtual_time(async {
+        let world = mesh(5, 1, &Limits::tiny()).await;
+        for (number, tree) in (1..).zip(["t", "stock", "t", "stock"]) {
+            let name = format!("order-{number}");
+            let saga = prepare(&world.cluster(0), &name, tree, HOUR).await.expect("prepared");
+            // The first two commits give the trees the feature `merge`, after which a dropped one still takes effect.
+            assert!(saga.commit().now_or_never().is_none(), "the commit waits for the disk");
+            assert_eq!(state(saga.commit().await), Ok(SagaState::Committed));
+            sleep(SECOND).await;
+            assert_eq!(sold(&world, 0), number, "in {tree}");
+        }
+    });
 }
 
 #[test]
