@@ -28,7 +28,13 @@ fn checkout() -> PathBuf {
 }
 
 fn steps(guide: &str) -> Vec<Step> {
-    let mut page = std::fs::read_to_string(checkout().join("docs/guides").join(guide)).expect("the guide");
+    let (file, heading) =
+        guide.split_once('#').map_or((guide, None), |(file, heading)| (file, Some(heading)));
+    let mut page = std::fs::read_to_string(checkout().join("docs/guides").join(file)).expect("the guide");
+    if let Some(heading) = heading {
+        page =
+            page.split("\n## ").find(|section| section.starts_with(heading)).expect("the section").to_owned();
+    }
     for port in [7400, 7401, 7410, 7411, 7420, 7421, 7430, 7431, 9092] {
         let free = free_port();
         page = page.replace(&format!(":{port}"), &format!(":{free}"));
@@ -109,7 +115,7 @@ impl Drop for Terminal {
     }
 }
 
-/// Follows a guide, allowing each step `seconds`.
+/// Follows a guide, or one section of a page for `PAGE#HEADING`, allowing each step `seconds`.
 fn follow(guide: &str, seconds: u64) {
     let steps = steps(guide);
     assert!(steps.iter().any(|step| step.output.is_some()), "{guide} shows no output to compare");
@@ -134,6 +140,11 @@ fn follow(guide: &str, seconds: u64) {
 #[test]
 fn the_guide_to_two_sites_works() {
     follow("two-sites.md", 60);
+}
+
+#[test]
+fn the_guide_to_orders_and_stock_works() {
+    follow("../transactions.md#Orders and stock on two sites", 60);
 }
 
 #[test]
