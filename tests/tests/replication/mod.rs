@@ -16,6 +16,7 @@ mod new_sites;
 mod no_loops;
 mod older_log;
 mod on_demand;
+mod parts;
 mod peers;
 mod relay;
 mod reports;

@@ -8,7 +8,7 @@ use super::load::entry;
 use super::server::Server;
 
 /// Copies a directory with everything in it.
-fn copy(from: &Path, to: &Path) {
+pub(super) fn copy(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).expect("created");
     for file in std::fs::read_dir(from).expect("listed") {
         let path = file.expect("an entry").path();

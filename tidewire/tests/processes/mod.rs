@@ -9,6 +9,7 @@ mod api;
 mod at_rest;
 mod backups;
 mod batches_across_trees;
+mod batch_parts;
 mod causality;
 mod certificates;
 mod conditions;

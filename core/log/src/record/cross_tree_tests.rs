@@ -53,7 +53,7 @@ fn a_record_with_an_invalid_list_is_rejected() {
     let good = trees.encoded();
     let mut invalid: Vec<Vec<u8>> = (0..good.len()).map(|length| good[..length].to_vec()).collect();
     invalid.push([good, &[0]].concat());
-    invalid.push([&[0x12], &good[1..]].concat());
+    invalid.push([&[0x12][..], &good[1..]].concat());
     invalid.push([&good[..2], &good[10..], &good[2..10]].concat());
     invalid.push([&good[..10], &good[2..10]].concat());
     for bytes in &invalid {

@@ -1,6 +1,6 @@
 //! Counters and collections stay correct through comparisons, changes of interest, restored copies and retirements.
 
-mod older_peers;
+pub(super) mod older_peers;
 
 use std::time::Duration;
 

@@ -43,7 +43,7 @@ async fn play_older_peer(listener: &mut dyn Listener, wants_seed: &Cell<bool>, s
     }
 }
 
-fn layout(world: &World, at: usize) -> String {
+pub(in crate::replication) fn layout(world: &World, at: usize) -> String {
     let path = format!("/data/{}/VERSION", world.sites[at].id());
     String::from_utf8_lossy(&read_whole(world.sites[at].disk(), Path::new(&path)).expect("readable"))
         .into_owned()
