@@ -117,7 +117,8 @@ pub use tidewire_core::transport::{
     DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, Transport,
 };
 pub use tidewire_core::tree::{
-    ChangeView, Consistency, Located, LogView, Progress, SeedReader, Standing, TreeFeature, TreeIdentity,
+    ChangeView, Consistency, Located, LogView, Progress, SeedPartners, SeedReader, Standing, TreeFeature,
+    TreeIdentity,
 };
 
 pub use tidewire_core::wal::{
