@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidewire::status::PeerState;
-use tidewire::{Bytes, Row, VersionVector};
+use tidewire::{Bytes, Row, Tree, VersionVector};
+use tidewire_core::id::OriginTag;
 use tidewire_core::tree::{ApplyTarget, LogView};
 use tidewire_tests::stream_items;
 use tokio::time::Instant;
@@ -12,6 +13,13 @@ use super::SECOND;
 use super::ledger::Item;
 use super::run::{Fate, Kept, PARTIAL, PARTIAL_INTEREST, Run};
 use crate::streams::consumer_failover::{STREAMS, effects_by_item};
+
+/// Returns the number of records that a tree holds of each origin.
+fn record_counts(tree: &Tree) -> BTreeMap<OriginTag, u64> {
+    let marks = tree.progress().watermarks;
+    let replicated = marks.iter().map(|(origin, marks)| (origin, marks.covered()));
+    replicated.chain([(tree.identity().origin(), tree.tails().covered())]).collect()
+}
 
 impl Run {
     /// Notes what each running site has, and checks that a site has every write that is stable or that it counted for.
@@ -27,11 +35,11 @@ impl Run {
         }
         let running = self.running(&self.members);
         for at in running.iter().copied() {
-            let tree = self.world.tree(at);
-            let (stable, marks) = (tree.stable(), tree.progress().watermarks);
-            let replicated = marks.iter().map(|(origin, marks)| (origin, marks.covered()));
-            self.states[at].records =
-                replicated.chain([(tree.identity().origin(), tree.tails().covered())]).collect();
+            let [tree, second] = self.both_trees(at);
+            let stable = tree.stable();
+            self.states[at].records = record_counts(&tree);
+            self.states[at].second_records = record_counts(&second);
+            self.check_pairs(at);
             let peers = self.cluster(at).peers().into_iter().filter(|peer| !peer.sealed);
             let counting: Vec<usize> = peers.filter_map(|peer| self.index(&peer.id)).chain([at]).collect();
             for other in counting.into_iter().filter(|other| self.round.restored != Some(*other)) {
@@ -90,6 +98,7 @@ impl Run {
         let survivors = self.survivors();
         for at in survivors.iter().copied() {
             self.start(at).await;
+            self.align_scratch_tree(at).await;
         }
         // A pause that was just issued takes effect first.
         self.pass(SECOND / 2).await;
@@ -139,6 +148,7 @@ impl Run {
     /// Checks everything that is promised once the sites have recovered.
     pub(super) async fn check_round(&mut self) {
         self.check_writes();
+        self.check_deleted_jobs();
         self.check_items();
         self.check_effects();
         self.check_merged_values();

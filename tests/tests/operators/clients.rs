@@ -1,6 +1,5 @@
 //! The writers and producers that run on every site.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,8 +37,7 @@ pub(super) async fn write(client: Client, ledger: Arc<Mutex<Ledger>>, random: Ra
         }
         let key = format!("{}/{number}", if random.chance(0.5) { "eu" } else { "us" });
         let Ok(version) = client.put_unique(key.clone()).await else { continue };
-        let seen = BTreeSet::from([tree.identity().cluster.clone()]);
-        ledger.lock().writes.push(Write { key, version, seen, counted: BTreeSet::new() });
+        ledger.lock().writes.push(Write::acknowledged(tree, key, version));
         if random.chance(0.5)
             && tree.wait_for_replicas(version, 2, SECOND).await.is_ok_and(|sites| sites >= 2)
         {

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tidewire::{Bytes, ClusterId, StreamPosition, Version};
+use tidewire::{Bytes, ClusterId, StreamPosition, Tree, Version};
 use tokio::time::Instant;
 
+use super::batches::Pair;
 use super::steps::Step;
 use crate::merged::tally::Tally;
 
@@ -18,6 +19,18 @@ pub(super) struct Write {
     pub(super) seen: BTreeSet<ClusterId>,
     /// The sites that were counted as its replicas.
     pub(super) counted: BTreeSet<ClusterId>,
+}
+
+impl Write {
+    /// Returns a write that the site of `tree` has just acknowledged.
+    pub(super) fn acknowledged(tree: &Tree, key: String, version: Version) -> Self {
+        Self {
+            key,
+            version,
+            seen: BTreeSet::from([tree.identity().cluster.clone()]),
+            counted: BTreeSet::new(),
+        }
+    }
 }
 
 /// An item of a stream.
@@ -37,6 +50,10 @@ pub(super) struct Ledger {
     pub(super) answered: Vec<(Item, Option<String>, bool)>,
     /// The writes to the merged values of each round, by their prefix.
     pub(super) tallies: Vec<[Tally; 2]>,
+    /// The keys that batches and sagas write in two trees. Their positions are part of the keys.
+    pub(super) pairs: Vec<Pair>,
+    /// The keys that deletes by condition have reported in this round, each with the site that deleted it.
+    pub(super) deleted_jobs: Vec<(Bytes, usize)>,
     /// The number of keys and items that were handed out, which makes each of them unique.
     pub(super) issued: u64,
     /// Whether clients start new writes and appends.

@@ -1,6 +1,5 @@
 //! The writers of counters and collections, and the promises about those values.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,8 +28,7 @@ pub(super) async fn write_merged(tree: Tree, ledger: Arc<Mutex<Ledger>>, random:
         };
         let Some(tally) = tally else { continue };
         if let Some((key, version)) = tally.write(&tree, random.fork(), WriteOptions::default()).await {
-            let seen = BTreeSet::from([tree.identity().cluster.clone()]);
-            ledger.lock().writes.push(Write { key, version, seen, counted: BTreeSet::new() });
+            ledger.lock().writes.push(Write::acknowledged(&tree, key, version));
         }
     }
 }

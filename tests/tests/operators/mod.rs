@@ -3,14 +3,18 @@
 //! A run has several rounds. In each round one site may be lost, permanently or for a while. After the random steps, the
 //! operator finishes what is left by following the manual, and then all promises are checked.
 
+mod batches;
 mod checks;
 mod clients;
 mod commands;
+mod deletes;
 mod ledger;
 mod merged;
 mod recovery;
 mod run;
+mod sagas;
 mod steps;
+mod trees;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -19,10 +23,12 @@ use std::time::Duration;
 use tidewire_tests::{enough_seeds, seeds, virtual_time};
 
 use run::Run;
-use steps::{STEPS, Step};
+use steps::{Step, all_steps};
 
 const SECOND: Duration = Duration::from_secs(1);
 const TREE: &str = "t";
+/// The tree that batches across trees write in addition to the first.
+const SECOND_TREE: &str = "u";
 const CONSUMER: &str = "c";
 const SINK: &str = "out";
 /// The value with which every stream begins.
@@ -36,8 +42,7 @@ const STEPS_PER_ROUND: usize = 36;
 fn excluded_steps() -> BTreeSet<Step> {
     let names = std::env::var("TIDEWIRE_WITHOUT").unwrap_or_default();
     let find = |name: &str| {
-        let mut steps = STEPS.iter().map(|(step, _)| *step);
-        steps.find(|step| format!("{step:?}") == name).expect("TIDEWIRE_WITHOUT lists names of steps")
+        all_steps().find(|step| format!("{step:?}") == name).expect("TIDEWIRE_WITHOUT lists names of steps")
     };
     names.split(',').filter(|name| !name.is_empty()).map(find).collect()
 }
@@ -49,6 +54,7 @@ async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
     for _ in 0..ROUNDS {
         run.begin_round();
         for _ in 0..STEPS_PER_ROUND {
+            run.random_data_step(excluded).await;
             run.random_step(excluded).await;
         }
         run.recover().await;
@@ -70,9 +76,8 @@ fn every_promise_holds_with_operator_commands_as_random_steps() {
             Err(_) => failed.push(seed),
         }
     }
-    let steps = STEPS.iter().map(|(step, _)| *step);
     let missing: Vec<Step> =
-        steps.filter(|step| !succeeded.contains(step) && !excluded.contains(step)).collect();
+        all_steps().filter(|step| !succeeded.contains(step) && !excluded.contains(step)).collect();
     println!("steps that never succeeded: {missing:?}");
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
     let is_narrowed = std::env::var_os("TIDEWIRE_WITHOUT").is_some();

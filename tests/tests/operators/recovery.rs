@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::run::{Fate, PARTIAL, Run};
 use super::steps::Step;
-use super::{CONSUMER, SECOND, SINK, TREE};
+use super::{CONSUMER, SECOND, SECOND_TREE, SINK, TREE};
 use crate::streams::consumer_failover::{STREAMS, effects_by_item};
 
 impl Run {
@@ -21,6 +21,7 @@ impl Run {
             self.round.fate = Fate::Returned;
         }
         self.heal_links();
+        self.delete_scratch_tree().await;
         for at in self.members.clone() {
             self.start(at).await;
         }
@@ -34,12 +35,16 @@ impl Run {
                 if self.states[at].commands.is_empty() {
                     self.attend_to_peers(at, is_late);
                 }
-                if self.states[at].commands.is_empty() {
-                    self.attend_to_dead_letters(at).await;
+                for tree in [TREE, SECOND_TREE] {
+                    if self.states[at].commands.is_empty() {
+                        self.attend_to_dead_letters(at, tree).await;
+                    }
                 }
+                self.align_scratch_tree(at).await;
                 if self.states[at].commands.is_empty() && at != PARTIAL {
                     self.attend_to_streams(at);
                     self.attend_to_sink(at, is_late);
+                    self.attend_to_sagas(at);
                 }
             }
             self.share_drops();
@@ -80,13 +85,15 @@ impl Run {
             return self.readmit(at);
         }
         let reasons = cluster.status().health.reasons.join("\n");
-        for from in self.full_members() {
+        for (from, tree) in
+            self.full_members().into_iter().flat_map(|from| [(from, TREE), (from, SECOND_TREE)])
+        {
             let advice = format!(
-                "earlier, so run `tidewire peers reseed {} --tree t` on {}",
+                "earlier, so run `tidewire peers reseed {} --tree {tree}` on {}",
                 self.id(from),
                 self.id(at)
             );
-            if reasons.contains(&advice) && self.world.tree(at).seed_wish().is_none() {
+            if reasons.contains(&advice) && self.world.tree_named(at, tree).seed_wish().is_none() {
                 self.reseed(at, from);
             }
         }
@@ -96,8 +103,8 @@ impl Run {
             self.retire(at, heir, reasons.contains("so it cannot forward them"));
         }
         // A reseed from the destroyed site never ends by itself, and health advises asking another peer.
-        let giver = self.world.tree(at).seed_wish().and_then(|wish| wish.from);
-        if is_late && is_destroyed && giver == Some(self.id(victim)) && at != heir {
+        let givers = self.both_trees(at).map(|tree| tree.seed_wish().and_then(|wish| wish.from));
+        if is_late && is_destroyed && givers.contains(&Some(self.id(victim))) && at != heir {
             self.reseed(at, heir);
         }
     }
@@ -122,8 +129,8 @@ impl Run {
     ///
     /// A careless operator drops the values instead, and makes the other sites forget them too. That is not possible
     /// from the site with fewer keys, which cannot seed the others.
-    fn recover_stale_writes(&mut self, at: usize, letters: &[Letter]) -> bool {
-        let tree = self.world.tree(at);
+    fn recover_stale_writes(&mut self, at: usize, name: &str, letters: &[Letter]) -> bool {
+        let tree = self.world.tree_named(at, name);
         if !self.is_careful && at != PARTIAL {
             return false;
         }
@@ -131,7 +138,7 @@ impl Run {
             return true;
         }
         let has_missing_value = |other: &usize| {
-            let other = self.world.tree(*other);
+            let other = self.world.tree_named(*other, name);
             let mut missing =
                 letters.iter().flat_map(Letter::parsed).filter(|record| tree.get(record.key).is_none());
             missing.any(|record| other.get(record.key).is_some_and(|found| found.version.hlc == record.hlc))
@@ -142,15 +149,15 @@ impl Run {
     }
 
     /// Replays or drops the dead letters that belong to no stream.
-    async fn attend_to_dead_letters(&mut self, at: usize) {
-        let tree = self.world.tree(at);
+    async fn attend_to_dead_letters(&mut self, at: usize, name: &str) {
+        let tree = self.world.tree_named(at, name);
         let mut letters = tree.dead_letters();
         letters.retain(|letter| Tree::stream_of_letter(letter).is_none());
-        if letters.is_empty() || self.recover_stale_writes(at, &letters) {
+        if letters.is_empty() || self.recover_stale_writes(at, name, &letters) {
             return;
         }
         self.journal.note(&format!(
-            "{} replays or drops {} dead letters: {}",
+            "{} replays or drops {} dead letters of {name}: {}",
             self.id(at),
             letters.len(),
             letters[0].reason
@@ -182,8 +189,9 @@ impl Run {
     /// dead letters left.
     fn share_drops(&mut self) {
         let is_busy = |at: &usize| {
-            let tree = self.world.tree(*at);
-            !tree.dead_letters().is_empty() || tree.seed_wish().is_some()
+            self.both_trees(*at)
+                .iter()
+                .any(|tree| !tree.dead_letters().is_empty() || tree.seed_wish().is_some())
         };
         if self.members.iter().any(is_busy) {
             return;
@@ -299,7 +307,7 @@ impl Run {
         };
         let mut effects = effects_by_item(&first, |_| true).into_iter();
         let unprocessed = effects.find(|(item, effects)| *effects == 0 && !is_dropped(item));
-        unprocessed.map(|(item, _)| format!("there is no {item}"))
+        unprocessed.map(|(item, _)| format!("there is no {item}")).or_else(|| self.unfinished_batches())
     }
 
     /// Lists some keys that do not have the same value on all sites.

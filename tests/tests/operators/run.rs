@@ -21,7 +21,7 @@ use super::clients::{produce, write};
 use super::ledger::{Item, Journal, Ledger};
 use super::merged::{PREFIXES, count_execution, write_merged};
 use super::steps::Step;
-use super::{CONSUMER, FIRST_ITEM, ROUNDS, SECOND, SINK};
+use super::{CONSUMER, FIRST_ITEM, ROUNDS, SECOND, SECOND_TREE, SINK};
 use crate::streams::consumer_failover::{STREAMS, work_with};
 
 /// The site that holds only some keys. It comes after the first three sites and their replacements.
@@ -74,9 +74,12 @@ pub(super) struct SiteState {
     pub(super) backup: Option<(MemDisk, MemMeta)>,
     /// The number of records that it holds of each origin.
     pub(super) records: BTreeMap<OriginTag, u64>,
+    /// The same for the second tree.
+    pub(super) second_records: BTreeMap<OriginTag, u64>,
     /// The highest stable frontier of any site for which this one counted.
     pub(super) stable: VersionVector,
     pub(super) was_lost: bool,
+    pub(super) was_restored: bool,
     pub(super) has_paused_sink: bool,
 }
 
@@ -103,6 +106,8 @@ pub(super) struct Run {
     pub(super) dropped_earlier: BTreeSet<Vec<u8>>,
     /// A long wait costs as much as a whole round, so a run has only one.
     pub(super) has_waited: bool,
+    /// The name of a third tree that all sites are to have for a while.
+    pub(super) scratch_tree: Option<String>,
     pub(super) ledger: Arc<Mutex<Ledger>>,
     /// The randomness of the writers of merged values, which has no effect on the choice of steps.
     merged_random: Random,
@@ -126,7 +131,10 @@ impl Run {
         };
         let mut world = World::of_edges(seed, PARTIAL + 1, &[], &limits);
         world.sites.iter_mut().for_each(|site| site.alone());
+        world.add_trees(&[SECOND_TREE]);
         world.hold(PARTIAL, &PARTIAL_INTEREST);
+        world.sites[PARTIAL]
+            .configure_tree(SECOND_TREE, |tree| tree.interest = vec![PARTIAL_INTEREST[0].to_owned()]);
         Self {
             states: world.sites.iter().map(|_| SiteState::default()).collect(),
             world,
@@ -138,6 +146,7 @@ impl Run {
             was_sink_reset: false,
             dropped_earlier: BTreeSet::new(),
             has_waited: false,
+            scratch_tree: None,
             ledger: Arc::default(),
             merged_random: Random::from_seed(!seed),
             journal: Journal::new(),
@@ -163,6 +172,8 @@ impl Run {
         let source = if self.world.random.chance(0.5) { source.shared() } else { source };
         let options = ConsumerOptions { lease_millis: 2_000, ..ConsumerOptions::new(source) };
         self.world.tree(0).consumer(CONSUMER).create(options).await.expect("created");
+        // The first batch across trees needs an answer from every peer.
+        self.write_pair(0);
         sleep(2 * SECOND).await;
         self.world.watch_stalls();
     }
@@ -204,6 +215,8 @@ impl Run {
         self.journal.note(&format!("{} starts", self.id(at)));
         self.world.start(at).await;
         self.check_nothing_was_forgotten(at);
+        self.check_pairs(at);
+        self.align_scratch_tree(at).await;
         if at == PARTIAL {
             return;
         }
@@ -263,6 +276,10 @@ impl Run {
         self.world.sites[at].cluster().expect("it runs").clone()
     }
 
+    pub(super) fn both_trees(&self, at: usize) -> [Tree; 2] {
+        [self.world.tree(at), self.world.tree_named(at, SECOND_TREE)]
+    }
+
     /// Returns the members that hold all keys.
     pub(super) fn full_members(&self) -> Vec<usize> {
         self.members.iter().copied().filter(|at| *at != PARTIAL).collect()
@@ -314,10 +331,10 @@ impl Run {
             _ = write!(text, "\nsite {id}: digest {digest:x}, records {records:?}, {:?}", status.health);
             _ = write!(text, "\n  {:?}\n  {}", status.retirements, describe_homes(&tree));
             for link in &status.peers {
-                let (peer, lag) = (&link.id, link.lag.entries);
+                let (peer, tree, lag) = (&link.id, &link.tree, link.lag.entries);
                 _ = write!(
                     text,
-                    "\n  {:?} {peer}: {:?}, lag {lag}, {:?}",
+                    "\n  {:?} {peer} ({tree}): {:?}, lag {lag}, {:?}",
                     link.direction, link.state, link.reason
                 );
             }

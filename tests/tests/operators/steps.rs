@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tidewire::Tree;
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tokio::time::sleep;
 
-use super::SECOND;
 use super::run::{Fate, Kept, PARTIAL, Run};
+use super::{SECOND, SECOND_TREE, TREE};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Step {
@@ -43,10 +45,23 @@ pub(super) enum Step {
     Reseed,
     Gc,
     Verify,
+    Batch,
+    /// Cuts the link of one tree, and writes a batch whose other part arrives.
+    CutTree,
+    PrepareSaga,
+    CommitSaga,
+    AbortSaga,
+    ExpireSaga,
+    /// Commits or aborts a saga that another site began.
+    InheritSaga,
+    DeleteWhere,
+    CreateTree,
+    DeleteTree,
+    DumpAndLoad,
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
-pub(super) const STEPS: [(Step, usize); 31] = [
+const STEPS: [(Step, usize); 31] = [
     (Step::Cut, 4),
     (Step::Heal, 4),
     (Step::Delay, 2),
@@ -80,7 +95,47 @@ pub(super) const STEPS: [(Step, usize); 31] = [
     (Step::Verify, 2),
 ];
 
+/// The steps that concern trees and their contents, with their weights. One of them precedes each of the other steps.
+const DATA_STEPS: [(Step, usize); 11] = [
+    (Step::Batch, 8),
+    (Step::CutTree, 2),
+    (Step::PrepareSaga, 6),
+    (Step::CommitSaga, 4),
+    (Step::AbortSaga, 1),
+    (Step::ExpireSaga, 1),
+    (Step::InheritSaga, 6),
+    (Step::DeleteWhere, 3),
+    (Step::CreateTree, 2),
+    (Step::DeleteTree, 2),
+    (Step::DumpAndLoad, 1),
+];
+
+pub(super) fn all_steps() -> impl Iterator<Item = Step> {
+    STEPS.into_iter().chain(DATA_STEPS).map(|(step, _)| step)
+}
+
 impl Run {
+    /// Takes one of the [`DATA_STEPS`]. Its writes are often still in progress when the next step begins.
+    pub(super) async fn random_data_step(&mut self, excluded: &BTreeSet<Step>) {
+        let allowed = DATA_STEPS.iter().filter(|(step, _)| !excluded.contains(step));
+        let lots: Vec<Step> = allowed.flat_map(|(step, weight)| vec![*step; *weight]).collect();
+        for _ in 0..10 {
+            let sites = self.running(&self.full_members());
+            let (Some(step), Some(at)) = (self.pick(&lots), self.pick(&sites)) else { return };
+            let taken = match step {
+                Step::Batch => self.write_pair(at),
+                Step::CutTree => self.cut_tree(at),
+                Step::DeleteWhere => self.delete_finished_jobs(at),
+                Step::CreateTree | Step::DeleteTree => self.change_scratch_tree(step, at).await,
+                Step::DumpAndLoad => self.dump_and_load(at).await,
+                _ => self.saga_step(step, at),
+            };
+            if taken.is_some() {
+                return sleep(Duration::from_millis(self.world.random.below(10))).await;
+            }
+        }
+    }
+
     /// Takes a step. The pause after it is often shorter than a command takes, so that commands overlap.
     pub(super) async fn random_step(&mut self, excluded: &BTreeSet<Step>) {
         let allowed = STEPS.iter().filter(|(step, _)| !excluded.contains(step));
@@ -160,6 +215,8 @@ impl Run {
         for (at, other) in reachable().flat_map(|at| reachable().map(move |other| (at, other))) {
             if at != other {
                 self.world.network.heal(&self.id(at), &self.id(other));
+                self.world.heal_tree(at, other, TREE);
+                self.world.heal_tree(at, other, SECOND_TREE);
             }
         }
     }
@@ -202,7 +259,10 @@ impl Run {
         self.observe();
         // The site gets its newer writes back from the survivors, so no other site may have more of them than they do.
         let most = |sites: &[usize]| {
-            sites.iter().filter(|other| **other != at).map(|other| self.records(*other, at)).max()
+            let (others, origin) = (sites.iter().filter(|other| **other != at), self.id(at).tag());
+            let in_second_tree =
+                |other: &usize| self.states[*other].second_records.get(&origin).copied().unwrap_or(0);
+            (others.clone().map(|other| self.records(*other, at)).max(), others.map(in_second_tree).max())
         };
         let is_recoverable = most(&self.survivors()) == most(&self.members);
         (self.round.restored.is_none() && is_recoverable).then_some(())?;
@@ -213,6 +273,9 @@ impl Run {
         backup.1.commit(vec![MetaChange::put("restored", "1")]).await.expect("stored");
         self.world.sites[at].restore_alone(backup).await;
         self.round.restored = Some(at);
+        self.states[at].was_restored = true;
+        // The backup may lack the scratch tree, and the peers would refuse a new one with the same name.
+        self.delete_scratch_tree().await;
         if at != self.round.victim {
             self.inherited = Kept::default();
         }
@@ -220,7 +283,7 @@ impl Run {
         self.done(Step::Restore, &format!("of {}", self.id(at)));
         self.start(at).await;
         self.round.restored_letters =
-            self.world.tree(at).dead_letters().iter().map(|letter| letter.origin).collect();
+            self.both_trees(at).iter().flat_map(Tree::dead_letters).map(|letter| letter.origin).collect();
         self.repeat_readmissions(at).await;
         Some(())
     }

@@ -1,0 +1,83 @@
+//! The steps that create, delete, dump and load trees while batches and sagas are in progress.
+
+use std::time::Duration;
+
+use tidewire::config::TreeConfig;
+use tidewire_tests::{World, values};
+
+use super::SECOND_TREE;
+use super::run::Run;
+use super::steps::Step;
+
+const SCRATCH: &str = "scratch-";
+
+impl Run {
+    /// Creates a third tree on all sites, or deletes it during a batch. Sites that are down follow when they start.
+    pub(super) async fn change_scratch_tree(&mut self, step: Step, at: usize) -> Option<()> {
+        (self.scratch_tree.is_some() == (step == Step::DeleteTree)).then_some(())?;
+        if step == Step::DeleteTree {
+            self.write_pair(at);
+            self.pass(Duration::from_millis(self.world.random.below(12))).await;
+            self.delete_scratch_tree().await;
+        } else {
+            self.scratch_tree = Some(format!("{SCRATCH}{}", self.world.random.below(1_000_000)));
+            self.align_running_sites().await;
+        }
+        Some(())
+    }
+
+    pub(super) async fn delete_scratch_tree(&mut self) {
+        self.scratch_tree = None;
+        self.align_running_sites().await;
+    }
+
+    async fn align_running_sites(&self) {
+        for at in self.running(&self.members) {
+            self.align_scratch_tree(at).await;
+        }
+    }
+
+    /// Gives a running site the current scratch tree, and deletes earlier ones.
+    pub(super) async fn align_scratch_tree(&self, at: usize) {
+        let (id, cluster) = (self.id(at), self.cluster(at));
+        let names = cluster.tree_members().into_iter().map(|tree| tree.name);
+        for name in names.filter(|name| name.starts_with(SCRATCH) && Some(name) != self.scratch_tree.as_ref())
+        {
+            cluster.delete_tree(&name, true).await.expect("a scratch tree is deleted");
+            self.done(Step::DeleteTree, &format!("{name} on {id}"));
+        }
+        if let Some(name) = self.scratch_tree.as_ref().filter(|name| cluster.find_tree(name).is_none()) {
+            let settings = TreeConfig { partitions: 4, ..TreeConfig::new(name.as_str()) };
+            cluster.create_tree(settings).await.expect("a scratch tree is created");
+            self.done(Step::CreateTree, &format!("{name} on {id}"));
+        }
+    }
+
+    /// Exports the second tree as `dump` does, and loads it into a new site. That site has no trace of any saga.
+    pub(super) async fn dump_and_load(&self, at: usize) -> Option<()> {
+        let source = self.world.tree_named(at, SECOND_TREE);
+        // An export fails while the tree imports a seed.
+        let streams = source.export_streams().ok()?.next_page().ok()?;
+        assert!(streams.is_empty(), "a tree without streams exports {streams:?}");
+        let (mut export, mut elements) = (source.export_collections(), Vec::new());
+        while let Some(page) = Some(export.next_page().ok()?).filter(|page| !page.is_empty()) {
+            elements.extend(page);
+        }
+        let dumped = values(&source);
+        let mut world = World::new(self.world.seed, 1);
+        world.start_all().await;
+        let target = world.tree(0);
+        for (key, value) in
+            dumped.iter().filter(|(key, _)| elements.iter().all(|element| element.key != key[..]))
+        {
+            assert!(key.starts_with(b"eu/pair") || key.starts_with(b"us/pair"), "{key:?} is in a dump");
+            target.put(key.clone(), value.clone()).await.expect("loaded");
+        }
+        target.import_collections(elements).await.expect("loaded");
+        assert_eq!(values(&target), dumped, "a loaded tree differs from its dump");
+        assert_eq!(target.open_saga_count(), 0, "a saga was loaded");
+        world.sites[0].crash().await;
+        self.done(Step::DumpAndLoad, &format!("of {}", self.id(at)));
+        Some(())
+    }
+}
