@@ -61,6 +61,9 @@ impl Client {
         let from = pick(&self.random, 3);
         let to =
             if trees.len() == 1 { (from + 1 + pick(&self.random, 2)) % 3 } else { pick(&self.random, 3) };
+        // The conditions of a saga are checked by its commit and have mostly failed by then, so most sagas use counters.
+        let uses_counters = outcome == Outcome::Hidden && trees.len() > 1 && self.random.chance(0.7);
+        let (from, to) = if uses_counters { (2, 2) } else { (from, to) };
         let entry =
             |tree, index: usize, amount| Entry { tree, account: account(self.at, ACCOUNTS[index]), amount };
         let entries = vec![entry(trees[0], from, -amount), entry(trees[1 % trees.len()], to, amount)];
