@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tidewire::config::OnStall;
 use tidewire_core::limits::Limits;
+use tidewire_core::tree::LogView;
 use tidewire_tests::{Edge, Topology, World, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -76,6 +77,36 @@ fn apply_after_lets_a_part_through_alone_and_counts_it() {
     }
 }
 
+#[test]
+fn parts_that_the_receiver_cannot_store_are_retried_together_and_logged_once() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let world = start(World::new(seed, 2)).await;
+            write(&world, 0, &["t", "u"], "first").await;
+            until(&world, "the first batch arrives", || shows(&world, 1, "first") == [true, true]).await;
+            world.sites[1].faults.fill();
+            write(&world, 0, &["t", "u"], "second").await;
+            write(&world, 0, &["t", "u"], "third").await;
+            until(&world, "health reports the disk", || !is_healthy(&world, 1)).await;
+            sleep(Duration::from_millis(world.random.below(5_000))).await;
+            assert_eq!(shows(&world, 1, "second"), [false, false], "seed {seed}");
+
+            world.sites[1].faults.heal();
+            until(&world, "the batches arrive", || {
+                let shown = ["second", "third"].map(|key| shows(&world, 1, key));
+                assert!(shown.iter().all(|[in_t, in_u]| in_t == in_u), "seed {seed}: {shown:?}");
+                shown[1] == [true, true]
+            })
+            .await;
+            until(&world, "the site is healthy", || is_healthy(&world, 1)).await;
+            for tree in ["t", "u"] {
+                let [here, there] = [1, 0].map(|at| world.tree_named(at, tree).end().lsn);
+                assert_eq!(here, there, "seed {seed}: the log of {tree} has each record once");
+            }
+        });
+    }
+}
+
 const TREES: [&str; 3] = ["t", "u", "v"];
 const BATCHES: [&[&str]; 4] = [&["t", "u"], &["u", "v"], &["t", "v"], &["t", "u", "v"]];
 
@@ -132,6 +163,8 @@ fn batches_with_different_partners_stay_whole_through_relays_with_small_buffers(
             world.heal_trees();
             world.demand_convergence(300 * SECOND).await;
             demand_whole_batches(&world);
+            let alone = [0, 1, 2].map(|at| applied_alone(&world, at));
+            assert_eq!(alone, [0; 3], "seed {seed}: links that work never block each other");
         });
     }
 }
