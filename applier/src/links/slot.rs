@@ -96,7 +96,8 @@ impl Slot {
     /// Fails if two processes use the peer's ID. The existing session then ends too.
     pub(crate) fn enter(&self, boot: BootId, port: &Arc<Port>) -> Result<(), Refusal> {
         let mut state = self.state.lock();
-        if state.boots.arrive(boot) == Arrival::TwoCopies {
+        let arrival = state.boots.arrive(boot);
+        if arrival == Arrival::TwoCopies {
             let detail = format!(
                 "two processes are running as {0}; stop the copy, then run `tidewire peers restart {0}` on \
                  the site that refuses the link",
@@ -107,6 +108,10 @@ impl Slot {
                 other.end(Ending::Refused(refusal.clone()));
             }
             return Err(refusal);
+        }
+        if arrival == Arrival::Restarted {
+            // The peer may have been restored from a backup, so its log may end earlier than it did.
+            state.tails.values_mut().for_each(|tail| tail.end = Offset::ZERO);
         }
         let now = Instant::now();
         state.heard = now;
