@@ -32,7 +32,7 @@ test('a tree shows its open sagas, its held parts and a partial seed', async () 
     partially_seeded: { 'us-east': '1' },
     stuck_batch: 'the disk does not respond',
   });
-  await page.route('**/v1/status', (route) => route.fulfill({ json: status }));
+  await page.route((url) => url.pathname === '/v1/status', (route) => route.fulfill({ json: status }));
   await page.getByRole('row', { name: /^us-east.*stock.*KiB.*40/ }).waitFor();
   await page.getByRole('definition').filter({ hasText: /parts of batches from us-east/ }).waitFor();
   await page.getByRole('definition').filter({ hasText: 'the disk does not respond' }).waitFor();
