@@ -58,12 +58,15 @@ fn readers_can_join_the_parts_and_the_repair_of_a_copy_names_the_batches_that_it
     let hlc = |version: &str| version.trim_end_matches("@a").parse::<u64>().expect("an HLC");
     let repeated =
         eventually("a newer batch", 30, || Some(write_both(&a, "copy")).filter(|new| hlc(new) > hlc(&lost)));
-    b.start();
     let (code, output) = a.tidewire(&["peers", "reseed", "b"]);
     assert_eq!(code, Some(0), "{output}");
+    b.start();
     await_both(&a, "lost");
-    await_both(&b, "copy");
     let log = a.log();
+    // A link that was refused before the seed is retried only after 30 seconds, or after a restart.
+    a.kill();
+    a.start();
+    await_both(&b, "copy");
     let count = |text: &str, version: &str| {
         log.lines().filter(|line| line.contains(text) && line.contains(version)).count()
     };
