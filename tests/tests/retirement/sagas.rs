@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidewire::SagaState;
 use tidewire::retirement::RetireOptions;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_tests::{World, costly_seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, cluster, cut, mesh, retire_completely, stage, until};
@@ -14,7 +14,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 #[test]
 fn only_the_heir_ends_the_sagas_of_a_retired_site() {
-    for seed in seeds(1) {
+    for seed in costly_seeds(1) {
         virtual_time(async {
             let mut world = mesh(seed, 3, |world| world.add_trees(&["stock"])).await;
             let lost = cluster(&world, 2);
