@@ -21,8 +21,7 @@ pub(crate) fn is_seeded_up_to(tree: &Tree, version: Version) -> bool {
 
 /// Returns how many parts a site says that it holds back for their other trees.
 pub(crate) fn held_parts(cluster: &Cluster) -> usize {
-    let reasons = cluster.status().peers.into_iter().filter_map(|link| link.reason);
-    reasons.filter(|reason| reason.contains("A batch across trees is held")).count()
+    cluster.status().trees.iter().map(|tree| tree.held_parts.len()).sum()
 }
 
 /// Returns the balance of an account, or `None` if it was never written.

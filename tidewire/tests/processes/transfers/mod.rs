@@ -76,7 +76,7 @@ fn kill(sites: &mut Sites, progress: &Progress, at: usize) {
     progress.kills[at].fetch_add(1, Ordering::SeqCst);
 }
 
-/// Backs a site up, cuts a link, kills every site, and then restores the first from its backup.
+/// Backs a site up, cuts a link, kills sites, and then restores the first from its backup.
 fn run_round(sites: &mut Sites, progress: &Progress, random: &Random, restored: usize) {
     let_transfers_flow(sites, progress);
     let before_backup = progress.acknowledged(restored);
@@ -84,7 +84,7 @@ fn run_round(sites: &mut Sites, progress: &Progress, random: &Random, restored: 
     let missing = before_backup.iter().find(|marker| !in_backup.contains(*marker));
     assert!(missing.is_none(), "the backup lacks {missing:?}");
     sites.proxies[usize::from(random.chance(0.5))].cut(100 + random.below(300));
-    for at in 0..SITES.len() {
+    for at in (1..=sized(1, 3)).map(|step| (restored + step) % SITES.len()) {
         pause(random.below(150));
         kill(sites, progress, at);
         sites.servers[at].start();
