@@ -80,6 +80,7 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     };
     link.receiver.admitted();
     let (applier, slot, port) = (admission.applier.clone(), admission.slot.clone(), admission.port.clone());
+    server.drop_held_parts(&admission.caller, &applier).await;
     open(link, admission, &server).await;
     applier.gaps().disconnected(&port.peer, port.number, Instant::now());
     slot.leave(&port);

@@ -44,6 +44,30 @@ fn a_part_is_held_while_the_link_of_its_partner_is_away_and_health_says_so() {
 }
 
 #[test]
+fn a_held_part_is_dropped_when_its_origin_is_restored_without_the_batch() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = start(World::new(seed, 2)).await;
+            write(&world, 0, &["t", "u"], "kept").await;
+            let backup = world.sites[0].take_backup().await.unwrap();
+            world.cut_tree(0, 1, "u");
+            write(&world, 0, &["t", "u"], "lost").await;
+            sleep(SECOND).await;
+
+            world.sites[0].crash().await;
+            world.sites[0].restore_backup(backup).await;
+            world.heal().await;
+            until(&world, "both sites are healthy", || is_healthy(&world, 0) && is_healthy(&world, 1)).await;
+            world.tree(0).put("later", "v").await.unwrap();
+            world.recover().await;
+            assert_eq!(shows(&world, 1, "kept"), [true, true], "seed {seed}");
+            assert_eq!(shows(&world, 1, "lost"), [false, false], "seed {seed}");
+            assert!(has(&world, 1, "t", "later"), "seed {seed}");
+        });
+    }
+}
+
+#[test]
 fn apply_after_lets_a_part_through_alone_and_counts_it() {
     for seed in seeds(1) {
         virtual_time(async {
