@@ -11,10 +11,11 @@ use tidewire_core::record::Interest;
 
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
-use tidewire_core::id::{ClusterId, OriginTag};
+use tidewire_core::id::{BootId, ClusterId, OriginTag};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::tree::{ApplyTarget, TreeIdentity};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::admission::budget::{Budget, Permit};
@@ -70,6 +71,8 @@ pub(crate) struct Shared {
     pub(crate) exhausted: Mutex<BTreeSet<OriginTag>>,
     /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.
     pub(crate) has_parts: AtomicBool,
+    /// The current run of each peer that has connected, and when it first did.
+    pub(crate) boots: Mutex<BTreeMap<OriginTag, (BootId, Instant)>>,
 }
 
 /// Applies the writes that peers send to one tree.

@@ -86,6 +86,7 @@ impl Applier {
             levelled: LevelledOrigins::default(),
             exhausted: Mutex::default(),
             has_parts: AtomicBool::new(false),
+            boots: Mutex::default(),
             identity,
         };
         Ok((Self(Arc::new(shared)), messages))

@@ -80,7 +80,6 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
     };
     link.receiver.admitted();
     let (applier, slot, port) = (admission.applier.clone(), admission.slot.clone(), admission.port.clone());
-    server.drop_held_parts(&admission.caller, &applier).await;
     open(link, admission, &server).await;
     applier.gaps().disconnected(&port.peer, port.number, Instant::now());
     slot.leave(&port);
@@ -110,6 +109,7 @@ async fn open(link: Link, admission: Admission, server: &ServerInner) {
         }
     };
     server.register_source(&applier, &caller, &port);
+    server.drop_lost_parts(&applier, &caller).await;
     let mut view = applier.view();
     let now = view.get();
     if !port.is_of(now.epoch) {

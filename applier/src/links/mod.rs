@@ -6,6 +6,7 @@ pub(crate) mod comparing;
 mod enrolling;
 pub(crate) mod link;
 pub(crate) mod loop_guard;
+mod lost_parts;
 mod orders;
 pub(crate) mod port;
 mod reporting;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use tidewire_core::id::{ClusterId, TreeName};
 
-use crate::apply::applier::Applier;
 use crate::links::port::Ending;
 use crate::links::server::{Enrolled, Server, ServerInner};
 use crate::links::slot::Slot;
@@ -153,28 +152,6 @@ impl Enrolled {
 }
 
 impl ServerInner {
-    /// Drops the waiting writes of a peer that has just connected, if the first of them is held for another tree.
-    ///
-    /// They were not acknowledged, so the peer sends them again. But if it was restored from a backup, it may have lost
-    /// the other part. It would then wait forever for this site to apply writes that are newer than its backup.
-    pub(crate) async fn drop_held_parts(&self, caller: &Caller, applier: &Applier) {
-        let origin = caller.peer.tag();
-        if applier.held_parts().iter().all(|held| held.origin != origin) {
-            return;
-        }
-        // Sessions that carry these writes must start over from the applied position, also those that open meanwhile.
-        let end_carriers = || {
-            let state = self.state.lock();
-            let slots = state.peers.values().filter_map(|peer| peer.slots.get(&caller.tree));
-            for slot in slots.filter(|slot| slot.carried().contains(&origin)) {
-                slot.end(Ending::Goodbye("the origin of a held part has reconnected"));
-            }
-        };
-        end_carriers();
-        applier.forget(vec![origin]).await;
-        end_carriers();
-    }
-
     /// Checks that the caller may forward the writes of `origin`.
     pub(crate) fn may_bring(&self, caller: &Caller, origin: &ClusterId) -> Result<(), Refusal> {
         let (me, state) = (&self.config.cluster, self.state.lock());

@@ -68,6 +68,27 @@ fn a_held_part_is_dropped_when_its_origin_is_restored_without_the_batch() {
 }
 
 #[test]
+fn held_parts_of_two_relays_stay_held_when_one_of_them_reconnects() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let world = start(World::of_topology(seed, Topology::Flood)).await;
+            let [first, last] = [0, world.sites.len() - 1].map(|at| world.sites[at].id().clone());
+            let at = world.sites.len() - 1;
+            (0..at).for_each(|from| world.cut_tree(from, at, "u"));
+            write(&world, 0, &["t", "u"], "first").await;
+            write(&world, 1, &["t", "u"], "second").await;
+            sleep(SECOND).await;
+            world.network.cut(&first, &last);
+            sleep(SECOND).await;
+            world.network.heal_all();
+            // If each reconnection dropped the parts, the two links would restart each other, and no wait would last.
+            until(&world, "health reports the wait", || health(&world, at).contains("is held until tree u"))
+                .await;
+        });
+    }
+}
+
+#[test]
 fn apply_after_lets_a_part_through_alone_and_counts_it() {
     for seed in seeds(1) {
         virtual_time(async {
