@@ -10,10 +10,13 @@ use super::record::{SagaInfo, SagaRecord, SagaState, StepRecord};
 use super::stored::{StoredSaga, tree_name, unreadable};
 use super::update::{ATTEMPTS, TreeUpdate, may_be_overtaken};
 use crate::error::{Error, ErrorKind};
-use crate::limits::{MAX_BATCH_OPERATIONS, MAX_BATCH_TREES, MAX_NAME_BYTES, MAX_OPEN_SAGAS, MAX_SAGA_STEPS};
+use crate::limits::{
+    MAX_BATCH_OPERATIONS, MAX_BATCH_TREES, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_OPEN_SAGAS, MAX_SAGA_STEPS,
+};
 use crate::record::Mutation;
+use crate::record::merged::{HiddenKey, ItemName, Part};
 use crate::tree::write::key_changes::KeyChanges;
-use crate::tree::{Batch, Tree};
+use crate::tree::{Batch, MergeOperation, Tree};
 
 /// The plans of one step, by the name of their tree.
 type Plans = BTreeMap<String, (Tree, Bytes)>;
@@ -165,10 +168,15 @@ impl Saga {
 }
 
 /// Checks the write of a plan, and everything of its batch that does not depend on stored data. Returns the size of the
-/// batch, and the number of its operations and conditions.
+/// batch, and the number of its operations and conditions. Each element of a collection counts as an operation.
 fn check_plan(tree: &Tree, write: &Mutation) -> Result<(usize, usize), Error> {
     let batch = plan::decode(&write.value).ok_or_else(|| unreadable(tree))?;
-    let operations = batch.operations.len() + batch.merges.len() + batch.conditions.len();
+    let (mut operations, mut overhead) = (batch.operations.len() + batch.conditions.len(), 0);
+    for merge in &batch.merges {
+        let (records, bytes) = check_merge(&merge.key, &merge.operation)?;
+        operations += records;
+        overhead += bytes;
+    }
     let changes = KeyChanges::of(tree, batch)?;
     tree.check_mutations([write]).map_err(|error| match error.kind() {
         ErrorKind::TooLarge => {
@@ -178,7 +186,43 @@ fn check_plan(tree: &Tree, write: &Mutation) -> Result<(usize, usize), Error> {
     })?;
     // The commit also deletes the plan.
     let deletion = Mutation::delete(write.key.clone()).record_bytes();
-    Ok((write.value.len().max(changes.write_bytes) + deletion, operations))
+    Ok((write.value.len().max(changes.write_bytes + overhead) + deletion, operations))
+}
+
+/// Checks the keys that a merge operation will write. Returns the number of its records, and the bytes that they take
+/// in addition to the operation itself, because each record repeats the key.
+fn check_merge(key: &[u8], operation: &MergeOperation) -> Result<(usize, usize), Error> {
+    /// What a record adds to the approximate size of its element, other than the key.
+    const RECORD_OVERHEAD: usize = 48;
+    let name_lengths: Vec<usize> = match operation {
+        MergeOperation::Increment(_) | MergeOperation::IncrementFloat(_) => vec![0],
+        MergeOperation::IncrementField(name, _)
+        | MergeOperation::IncrementFieldFloat(name, _)
+        | MergeOperation::IncrementScore(name, _) => vec![name.len()],
+        MergeOperation::Add(names) | MergeOperation::Remove(names) | MergeOperation::RemoveFrom(_, names) => {
+            names.iter().map(Bytes::len).collect()
+        }
+        MergeOperation::SetFields(pairs) | MergeOperation::SetItems(pairs) => {
+            pairs.iter().map(|(name, _)| name.len()).collect()
+        }
+        MergeOperation::SetScores(scores) => scores.iter().map(|(name, _)| name.len()).collect(),
+        MergeOperation::Push(_, items) => vec![ItemName::BYTES; items.len()],
+        MergeOperation::Pop(..)
+        | MergeOperation::Expire(_)
+        | MergeOperation::ExpireAt(_)
+        | MergeOperation::Persist => Vec::new(),
+    };
+    let mut prefix = Vec::new();
+    HiddenKey::encode(&mut prefix, key, Part::Own, &[]);
+    if name_lengths.iter().any(|length| prefix.len() + length > MAX_KEY_BYTES) {
+        let message = format!(
+            "cannot change {:?}: the key and the element's name take more than {MAX_KEY_BYTES} bytes when encoded",
+            String::from_utf8_lossy(key)
+        );
+        return Err(Error::new(ErrorKind::TooLarge, message));
+    }
+    let records = name_lengths.len().max(1);
+    Ok((records, records * (prefix.len() + RECORD_OVERHEAD)))
 }
 
 fn check_room(tree: &Tree) -> Result<(), Error> {
@@ -195,7 +239,7 @@ fn check_limits(record: &SagaRecord, tree: &Tree) -> Result<(), Error> {
     let limits = [
         (record.steps.len() as u64, MAX_SAGA_STEPS, "steps"),
         (record.trees.len() as u64, MAX_BATCH_TREES, "trees"),
-        (record.operations, MAX_BATCH_OPERATIONS, "operations and conditions"),
+        (record.operations, MAX_BATCH_OPERATIONS, "operations, elements and conditions"),
         (record.bytes, max_bytes, "bytes"),
     ];
     limits.into_iter().find(|(used, limit, _)| *used > *limit as u64).map_or(Ok(()), |(_, limit, what)| {

@@ -13,7 +13,7 @@ use super::*;
 use crate::disk::MemDisk;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{ClusterId, Version};
-use crate::limits::{MAX_OPEN_SAGAS, MAX_SAGA_STEPS, MemoryBound, SAGA_OUTCOME_MILLIS};
+use crate::limits::{Limits, MAX_OPEN_SAGAS, MAX_SAGA_STEPS, MemoryBound, SAGA_OUTCOME_MILLIS};
 use crate::record::{Interest, Mutation};
 use crate::tree::tests::Site;
 use crate::tree::{Batch, Condition, Event, ListEnd, MergeOperation, Operation, Start, Tree};
@@ -222,6 +222,31 @@ async fn invalid_and_oversized_steps_are_refused_when_they_are_prepared() {
 
     tree.hold(Interest::new(["k"]).expect("valid")).await.expect("narrowed");
     assert_eq!(kind(begin("other", MINUTE).prepare("one", large()).await), Err(ErrorKind::Invalid));
+}
+
+#[tokio::test(start_paused = true)]
+async fn elements_count_towards_the_limits_of_a_saga() {
+    let mut site = Site::new("a", 8);
+    site.limits = Limits::default();
+    site.limits.pending_bytes = 2 << 20;
+    let (_tree, begin) = open(&mut site).await;
+    let add = |key: &str, count: usize, length: usize| {
+        let members = (0..count).map(|number| format!("{number:0length$}").into()).collect();
+        step(|batch| batch.merge(key.to_owned(), MergeOperation::Add(members)))
+    };
+    let (saga, long_key) = (begin("s", MINUTE), "k".repeat(4_000));
+    // A hidden key has 12 bytes in addition to the key and the name.
+    saga.prepare("longest name", add("a", 1, 4_083)).await.expect("prepared");
+    saga.prepare("long key", add(&long_key, 400, 3)).await.expect("prepared");
+    for (reason, parts) in [
+        ("4096 bytes", add("b", 1, 4_084)),
+        ("10000 operations", add("b", 9_600, 4)),
+        ("2097152 bytes", add(&long_key, 200, 4)),
+    ] {
+        let error = saga.prepare("refused", parts).await.expect_err(reason);
+        assert!(error.kind() == ErrorKind::TooLarge && error.to_string().contains(reason), "{error}");
+    }
+    assert_eq!(saga.commit().await.expect("committed").steps, ["longest name", "long key"]);
 }
 
 #[tokio::test(start_paused = true)]
