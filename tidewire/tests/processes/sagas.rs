@@ -49,6 +49,7 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
     }
     run(&server, &reader, &["sagas", "commit", name], 1, "a token that may write");
     run(&server, &writer, &["sagas", "commit", name, "--steps", "3"], 1, "has 2 of its steps");
+    run(&server, &writer, &["sagas", "commit", name, "--site", "b"], 1, "of b on a");
     let commit = || run(&server, &writer, &["sagas", "commit", name, "--json", "--replicas", "1"], 0, "");
     let committed: Value = serde_json::from_str(&commit()).expect("JSON");
     assert_eq!(serde_json::from_str::<Value>(&commit()).expect("JSON"), committed);

@@ -68,7 +68,7 @@ impl Saga {
             found.retain(|saga| saga.record.site == preferred);
         }
         let record = match &found[..] {
-            [] => return Err(not_found(name, host.id())),
+            [] => return Err(not_found(name, site, host.id())),
             [only] => &only.record,
             several => {
                 let sites: Vec<&str> = several.iter().map(|saga| saga.record.site.as_str()).collect();
@@ -129,7 +129,7 @@ impl Saga {
     }
 
     pub(super) fn existing(&self) -> Result<StoredSaga, Error> {
-        self.read()?.ok_or_else(|| not_found(&self.name, self.host.id()))
+        self.read()?.ok_or_else(|| not_found(&self.name, None, self.host.id()))
     }
 
     pub(super) fn check_allowed(&self, tree: &str) -> Result<(), Error> {
@@ -179,9 +179,10 @@ impl Saga {
     }
 }
 
-fn not_found(name: &str, site: &ClusterId) -> Error {
+fn not_found(name: &str, owner: Option<&str>, site: &ClusterId) -> Error {
+    let owner = owner.map(|owner| format!(" of {owner}")).unwrap_or_default();
     let message = format!(
-        "no saga {name:?} on {site}; a saga is known from its first step until one hour after its deadline"
+        "no saga {name:?}{owner} on {site}; a saga is known from its first step until one hour after its deadline"
     );
     Error::new(ErrorKind::NotFound, message)
 }

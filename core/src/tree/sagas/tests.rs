@@ -161,10 +161,11 @@ async fn a_failed_condition_leaves_the_saga_open() {
     let (tree, begin) = open(&mut site).await;
     let saga = begin("s", MINUTE);
     saga.prepare("order", step(|batch| batch.put("order", "paid"))).await.expect("prepared");
-    saga.prepare("check", step(|batch| batch.require("paid", Condition::Present))).await.expect("prepared");
+    let check = step(|batch| batch.require("order", Condition::Present).require("paid", Condition::Present));
+    saga.prepare("check", check).await.expect("prepared");
     let error = saga.commit().await.expect_err("not paid");
     assert_eq!(error.detail(), Some(ErrorDetail::ConditionFailed));
-    assert!(error.to_string().contains("step \"check\""), "{error}");
+    assert!(error.to_string().contains(r#"step "check", key "paid""#), "{error}");
     assert_eq!((text(&tree, "order"), kind(saga.info())), (None, Ok(SagaState::Open)));
     tree.put("paid", "yes").await.expect("written");
     assert_eq!(kind(saga.commit().await), Ok(SagaState::Committed));

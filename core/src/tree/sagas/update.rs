@@ -68,7 +68,11 @@ impl TreeUpdate {
             }),
         })?;
         for (name, step) in &self.steps {
-            step.decide(transaction).map_err(|error| error.reworded(format!("step {name:?}: {error}")))?;
+            step.decide(transaction).map_err(|error| {
+                let key =
+                    step.failed_key(&error).map(|key| format!(", key {:?}", String::from_utf8_lossy(key)));
+                error.reworded(format!("step {name:?}{}: {error}", key.unwrap_or_default()))
+            })?;
         }
         Ok(())
     }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::batch::Batch;
-use super::conditions::{Condition, require_all};
-use crate::error::{Error, ErrorKind};
+use super::conditions::{Condition, FailedCondition, require_all};
+use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::limits::MAX_BATCH_OPERATIONS;
 use crate::record::Mutation;
 use crate::tree::merged::KeysRead;
@@ -73,6 +73,17 @@ impl KeyChanges {
             known: self.conditions.iter().map(|(key, _)| key.clone()).collect(),
             any: !self.merges.is_empty(),
         }
+    }
+
+    /// Returns the key whose condition does not hold, if that is the cause of an error of [`decide`](Self::decide).
+    pub(in crate::tree) fn failed_key(&self, error: &Error) -> Option<&Bytes> {
+        if error.detail() != Some(ErrorDetail::ConditionFailed) {
+            return None;
+        }
+        // The error has no index if there is only one condition.
+        let failed =
+            std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedCondition>());
+        self.conditions.get(failed.map_or(0, |failed| failed.index)).map(|(key, _)| key)
     }
 
     /// Checks the conditions and applies the operations in order. Returns the answers of the merge operations.
