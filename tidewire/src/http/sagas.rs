@@ -15,7 +15,7 @@ use tidewire_core::units::HumanDuration;
 use super::api::Api;
 use super::failure::{RequestFailure, invalid};
 use super::json::json_answer;
-use super::keys::batch::parts::parse_parts;
+use super::keys::batch::parts::parse_step;
 use super::query::Query;
 use crate::frontend::access::Caller;
 use crate::frontend::site::Site;
@@ -70,6 +70,7 @@ impl Api {
             }
             SagaResource::Prepare(name) => self.prepare_saga(&name, caller, (headers, query), body).await?,
             SagaResource::Commit(name) => {
+                self.refuse_options_in(body).await?;
                 let mut query = Query::parse(query, &["site", "steps"])?;
                 let steps = query.take_text("steps")?.map(|steps| steps.parse::<usize>()).transpose();
                 let steps = steps.map_err(|_| invalid("steps must be the number of prepared steps"))?;
@@ -83,6 +84,7 @@ impl Api {
                 self.confirm_all(wanted, &writes, response).await
             }
             SagaResource::Abort(name) => {
+                self.refuse_options_in(body).await?;
                 let saga = self.find_saga(&name, caller, &mut Query::parse(query, &["site"])?)?;
                 let wanted = self.replica_wait_all(&self.trees_of(&saga.info()?), headers)?;
                 let info = saga.abort().await?;
@@ -90,6 +92,18 @@ impl Api {
                 self.confirm_all(wanted, &writes, response).await
             }
         })
+    }
+
+    /// Refuses a body such as `{"steps":3}`, so that a client does not rely on a check that was never made.
+    async fn refuse_options_in(&self, body: &mut Body) -> Result<(), RequestFailure> {
+        let received = self.receive(body, self.config.max_batch_bytes, "the limit for a batch").await?;
+        if matches!(received.bytes.trim_ascii(), b"" | b"{}") {
+            return Ok(());
+        }
+        Err(invalid(
+            "the saga was not changed, because this request takes no body; put its options in the query",
+        )
+        .into())
     }
 
     async fn list_sagas(&self, caller: Caller<'_>, query: Option<&str>) -> Result<Response, Error> {
@@ -120,7 +134,7 @@ impl Api {
         let timeout = timeout.map_or(DEFAULT_TIMEOUT, HumanDuration::get);
         let received = self.receive_batch(headers, body).await?;
         let bytes = received.bytes.clone();
-        let parts = self.tasks.blocking(move || parse_parts(&bytes)).await??;
+        let parts = self.tasks.blocking(move || parse_step(&bytes)).await??;
         let names: Vec<&str> = parts.iter().map(|part| part.tree.as_str()).collect();
         let wanted = self.replica_wait_all(&self.writable_trees(caller, &names)?, headers)?;
         let saga = Saga::begin(self.saga_host()?, name, timeout)?.limited_to(allowed_trees(caller));

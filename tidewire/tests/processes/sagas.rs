@@ -59,6 +59,16 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
     assert_eq!(run(&server, &reader, &["get", "stock", "sold"], 0, "").trim(), "2");
     run(&server, &reader, &["sagas", "show", name], 0, committed["version"].as_str().expect("a version"));
 
+    for (action, body, status) in [
+        ("commit", r#"{"steps":3}"#, 400),
+        ("abort", r#"{"site":"b"}"#, 400),
+        ("prepare?step=empty", r#"{"trees":{}}"#, 400),
+        ("prepare?step=check", r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"}]}}}"#, 200),
+        ("commit", "{}", 412),
+    ] {
+        let answer = server.api().post(&format!("/v1/sagas/other/{action}"), &headers, body);
+        assert_eq!(answer.0, status, "{action} {body}: {}", answer.1);
+    }
     for (action, status) in
         [("other/commit", 412), ("other/abort", 200), ("other/commit", 409), ("absent/abort", 404)]
     {

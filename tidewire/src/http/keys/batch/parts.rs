@@ -135,6 +135,15 @@ impl Api {
 
 /// Parses a body that has only the field `trees`. The parts are in the order of the request.
 pub(in crate::http) fn parse_parts(body: &[u8]) -> Result<Vec<TreePart>, Error> {
+    let parts = parse_step(body)?;
+    if parts.iter().all(|part| part.shape.count == 0) {
+        return Err(invalid("a batch needs at least one operation"));
+    }
+    Ok(parts)
+}
+
+/// Like [`parse_parts`], for a step of a saga, which may consist of conditions alone.
+pub(in crate::http) fn parse_step(body: &[u8]) -> Result<Vec<TreePart>, Error> {
     parts_json(body)?.check()
 }
 
@@ -190,9 +199,6 @@ impl PartsJson {
             };
             let request = request.map_err(|error| in_tree(&tree, &error))?;
             requests.push((tree, request));
-        }
-        if self.operations == 0 {
-            return Err(invalid("a batch needs at least one operation"));
         }
         check_pops(requests.iter().flat_map(|(_, request)| &request.steps))?;
         Ok(requests)
