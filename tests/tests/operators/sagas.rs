@@ -1,6 +1,9 @@
 //! Sagas as steps. Each writes a pair, which must be invisible until the saga is committed, and whole afterwards.
 
+use std::time::Duration;
+
 use tidewire::{Cluster, Error, SagaInfo};
+use tidewire_core::clock::WallClock;
 use tokio::time::sleep;
 
 use super::SECOND;
@@ -38,6 +41,7 @@ impl Run {
         let (expires, steps) = (step == Step::ExpireSaga, 1 + usize::from(self.world.random.chance(0.5)));
         let (number, key) = self.add_pair(false, if expires { 0 } else { steps });
         let (cluster, name, parts) = (self.cluster(at), format!("pair-{number}"), parts_of(&key));
+        let clock = self.world.sites[at].clock.clone();
         self.issue((step, at, key.as_str()), |_| true, async move {
             let saga = cluster.saga(&name, if expires { SECOND } else { 3_600 * SECOND }).await?;
             for index in 0..steps {
@@ -45,7 +49,9 @@ impl Run {
                 saga.prepare(&format!("step-{index}"), of_step).await?;
             }
             if expires {
-                sleep(2 * SECOND).await;
+                // After a restart, the site's timestamps and so the deadline may be ahead of its wall clock.
+                let left = saga.info()?.deadline_ms.saturating_sub(clock.now_millis());
+                sleep(Duration::from_millis(left + 1)).await;
                 let late = saga.commit().await;
                 assert!(late.is_err(), "{name} was committed after its deadline: {late:?}");
             }

@@ -2,6 +2,7 @@
 
 use tidewire::{Batch, Cluster, Condition, Error, ErrorDetail, ErrorKind};
 use tidewire_core::random::Random;
+use tidewire_tests::SimClock;
 use tokio::time::{sleep, timeout};
 
 use super::checks::{Reader, Shown, balance};
@@ -19,6 +20,7 @@ pub(super) fn is_temporary(error: &Error) -> bool {
 pub(super) struct Client {
     pub(super) at: usize,
     pub(super) cluster: Cluster,
+    pub(super) clock: SimClock,
     pub(super) reader: Reader,
     pub(super) ledger: SharedLedger,
     pub(super) random: Random,

@@ -118,7 +118,14 @@ impl Run {
     pub(super) fn client(&self, at: usize) -> Client {
         let (cluster, ledger, random) =
             (self.world.cluster(at), self.ledger.clone(), self.world.random.fork());
-        Client { at, cluster, reader: self.reader(at), ledger, random }
+        Client {
+            at,
+            cluster,
+            clock: self.world.sites[at].clock.clone(),
+            reader: self.reader(at),
+            ledger,
+            random,
+        }
     }
 
     pub(super) async fn start_all(&mut self) {
