@@ -242,15 +242,15 @@ impl Session {
             }),
         };
         let page = self.assembler.push(part).map_err(malformed)?;
-        let Some(page) = page else { return Ok(Event::Nothing) };
+        let Some(mut page) = page else { return Ok(Event::Nothing) };
         self.check_range(&page)?;
         let (mut closed, mut faults) = (Hlc::ZERO, Vec::new());
-        for group in &page.groups {
+        for group in &mut page.groups {
             if group.blocks.len() > MAX_GROUP_FRAMES {
                 return Err(malformed("a group has too many blocks"));
             }
             let mut last = closed.next();
-            for block in &group.blocks {
+            for block in &mut group.blocks {
                 faults.append(&mut self.check_block(block, page.incarnation)?);
                 if block.first_hlc() < last {
                     return Err(malformed("the groups or blocks of a page are not in timestamp order"));
@@ -320,7 +320,7 @@ impl Session {
     }
 
     /// Finds the records of a block that can never be applied, though the origin wrote them this way.
-    fn check_block(&mut self, block: &Block, incarnation: Incarnation) -> Result<Vec<Fault>, Refusal> {
+    fn check_block(&mut self, block: &mut Block, incarnation: Incarnation) -> Result<Vec<Fault>, Refusal> {
         let peer = &self.terms.peer;
         block.verify(incarnation).map_err(|error| match error {
             FormatError::Checksum(_) => {
@@ -335,7 +335,7 @@ impl Session {
         if block.is_filtered() && !self.terms.filters {
             return Err(malformed("received a filtered block, but the receiver holds all keys"));
         }
-        let checked = block.check(self.terms.partitions);
+        let checked = block.check_and_remember(self.terms.partitions);
         self.has_parts |= checked.as_ref().map_or_else(|_| block.has_parts(), |checked| checked.cross_tree);
         let marks = || block.records().flatten().any(|record| record.kind == Kind::Mark);
         if !block.is_cover() && checked.as_ref().map_or_else(|_| marks(), |checked| checked.marks) {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proptest::prelude::*;
 use tidewire_core::id::{Offset, PartitionId};
-use tidewire_core::record::{BlockBuilder, Mutation};
+use tidewire_core::record::{BlockBuilder, Mutation, SAGA_KEYS};
 use tidewire_core::transport::pages::split;
 
 use super::*;
@@ -74,6 +74,26 @@ fn a_page_comes_out_as_it_was_sent() {
     match session().receive(frame(&page, |_| {}), &no_skew) {
         Ok(Event::Page(out, _)) => assert_eq!(out, page),
         other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn only_blocks_that_need_no_feature_are_known_to_be_plain() {
+    let saga_key = [&SAGA_KEYS[..], b"plan"].concat();
+    for (key, is_plain) in [(b"key".to_vec(), true), (saga_key, false)] {
+        let mut origin = origin();
+        origin.commit(&[&["key"]]);
+        let (mut page, partition) = (page(&origin, 0, 1), PartitionId::of(&key, PARTITIONS));
+        let hlc = page.groups[0].closed;
+        let mut builder = BlockBuilder::new(origin.origin(), PARTITIONS, 0, 1024);
+        builder.push(&Mutation::set(Bytes::from(key), "v"), partition, Offset::ZERO, hlc, false);
+        page.groups[0].blocks = vec![builder.seal(&VersionVector::default(), origin.incarnation)];
+        (page.after, page.through) = (vec![(partition, Offset::ZERO)], vec![(partition, Offset::new(1))]);
+        assert!(!page.groups[0].blocks[0].is_known_plain());
+        match session().receive(frame(&page, |_| {}), &no_skew) {
+            Ok(Event::Page(out, _)) => assert_eq!(out.groups[0].blocks[0].is_known_plain(), is_plain),
+            other => panic!("{other:?}"),
+        }
     }
 }
 

@@ -20,7 +20,8 @@ const WINDOW: usize = 256;
 /// Returns each tree other than `own` that the batches in a group write to, with the HLC of the last such batch.
 pub(super) fn partners_of(group: &ReadyGroup, own: TreeTag) -> Vec<(TreeTag, Hlc)> {
     let mut partners = BTreeMap::new();
-    for (hlc, trees) in group.blocks.iter().flat_map(|(block, _)| block.parts()) {
+    let blocks = group.blocks.iter().filter(|(block, _)| !block.is_known_plain());
+    for (hlc, trees) in blocks.flat_map(|(block, _)| block.parts()) {
         partners.extend(trees.filter(|tree| *tree != own).map(|tree| (tree, hlc)));
     }
     partners.into_iter().collect()

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::checksum::checksum;
+use super::cross_tree::is_saga_key;
 use super::error::FormatError;
 use super::merged::is_merged_key;
 use super::mutation::Kind;
@@ -51,7 +52,7 @@ impl PartitionRun {
 }
 
 /// An immutable run of encoded records from one origin, with a parsed header. Cheap to clone.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Block {
     bytes: Bytes,
     origin: OriginTag,
@@ -61,6 +62,14 @@ pub struct Block {
     deps_at: usize,
     records_at: usize,
     filtered: bool,
+    is_known_plain: bool,
+}
+
+/// Blocks with the same bytes are equal, whether or not they have been checked.
+impl PartialEq for Block {
+    fn eq(&self, other: &Self) -> bool {
+        self.bytes == other.bytes
+    }
 }
 
 fn u16_at(bytes: &[u8], at: usize) -> Option<u16> {
@@ -88,6 +97,8 @@ pub struct Checked {
     pub merged: bool,
     /// Whether the block contains a record of a batch across trees.
     pub cross_tree: bool,
+    /// Whether the block contains a record of a saga's plan.
+    pub sagas: bool,
 }
 
 impl Block {
@@ -132,6 +143,7 @@ impl Block {
             deps_at,
             records_at,
             filtered,
+            is_known_plain: false,
             bytes,
         })
     }
@@ -194,6 +206,7 @@ impl Block {
             checked.marks |= record.kind == Kind::Mark;
             checked.merged |= is_merged_key(record.key);
             checked.cross_tree |= record.is_part();
+            checked.sagas |= is_saga_key(record.key);
             if let Some(offset) = record.offset {
                 let covers = |run: PartitionRun| {
                     let in_time =
@@ -221,6 +234,24 @@ impl Block {
             return Err(FormatError::Field("a block's records do not match its header"));
         }
         Ok(checked)
+    }
+
+    /// Like [`check`](Self::check), and remembers the result for [`is_known_plain`](Self::is_known_plain).
+    ///
+    /// # Errors
+    /// Returns the first inconsistency found.
+    #[doc(hidden)]
+    pub fn check_and_remember(&mut self, partitions: u16) -> Result<Checked, FormatError> {
+        let checked = self.check(partitions)?;
+        self.is_known_plain = !(checked.merged || checked.cross_tree || checked.sagas);
+        Ok(checked)
+    }
+
+    /// Returns `true` if a check has found no merged values, batches across trees or sagas in the block, so that a search
+    /// for them can skip it.
+    #[doc(hidden)]
+    pub fn is_known_plain(&self) -> bool {
+        self.is_known_plain
     }
 
     /// Returns the stored checksum.

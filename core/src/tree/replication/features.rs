@@ -211,7 +211,8 @@ impl Tree {
     pub(crate) async fn adopt_features_of(&self, groups: &[ReadyGroup]) -> Result<(), Error> {
         let missing = {
             let blocks = groups.iter().flat_map(|group| &group.blocks);
-            self.missing_features(blocks.flat_map(|(block, _)| block.records().flatten()))
+            let unknown = blocks.filter(|(block, _)| !block.is_known_plain());
+            self.missing_features(unknown.flat_map(|(block, _)| block.records().flatten()))
         };
         for feature in missing {
             self.adopt_feature(feature).await?;

@@ -83,6 +83,7 @@ impl Tree {
         let is_own_total = |removed: Contribution<'_>| removed.site == own && removed.instance.is_some();
         let blocks = groups.iter().flat_map(|group| &group.blocks).map(|(block, _)| block);
         let keys: Vec<Bytes> = blocks
+            .filter(|block| !block.is_known_plain())
             .filter(|block| now.saturating_sub(block.first_hlc().millis()) > LATE_AFTER_MS)
             .flat_map(|block| block.records().flatten())
             .filter(|record| is_merged_key(record.key) && contributions(record.value).any(is_own_total))
