@@ -173,7 +173,10 @@ impl PartHolder {
         let Some(partner) = self.partners.get(&tag) else { return };
         // A seal does not count as progress, because the partner may still be fetching the sealed site's last writes.
         let reached = partner.tree.applied_up_to(origin);
-        gate.release(origin, tag, if partner.takes_writes_of(origin) { reached } else { Hlc::MAX });
+        // If this tree has stopped taking the origin's writes as well, a peer was removed or a site was sealed or barred.
+        // The held parts are then dropped, or wait for another peer.
+        let is_excluded = !partner.takes_writes_of(origin) && self.own.takes_writes_of(origin);
+        gate.release(origin, tag, if is_excluded { Hlc::MAX } else { reached });
 
         let waited = self
             .waits

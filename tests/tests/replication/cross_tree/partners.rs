@@ -2,7 +2,8 @@
 
 use tidewire::Batch;
 use tidewire::config::TreeConfig;
-use tidewire_tests::{World, seeds, virtual_time};
+use tidewire_core::limits::Limits;
+use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::{SECOND, applied_alone, has, is_partial, shows, start, until, write};
@@ -53,6 +54,28 @@ fn a_partner_that_takes_no_writes_of_the_origin_is_not_awaited() {
             write(&world, 0, &["t", "u"], "order").await;
             sleep(SECOND).await;
             assert_eq!(shows(&world, 1, "order"), [true, false], "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn removing_the_last_peer_does_not_release_a_held_part() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let chain = [(0, 1), (1, 2)].map(|(from, to)| Edge { from, to, forward: true });
+            let mut world = start(World::of_edges(seed, 3, &chain, &Limits::tiny())).await;
+            let last = world.cluster(2);
+            last.remove_peer("a").await.unwrap();
+            world.cut_tree(1, 2, "u");
+            write(&world, 0, &["t", "u"], "order").await;
+            let is_held = || last.status().trees.iter().any(|tree| !tree.held_parts.is_empty());
+            until(&world, "the last site holds a part", is_held).await;
+
+            world.sites[1].crash().await;
+            sleep(40 * SECOND).await;
+            last.remove_peer("b").await.unwrap();
+            sleep(3 * SECOND).await;
+            assert_eq!((shows(&world, 2, "order"), is_held()), ([false, false], true), "seed {seed}");
         });
     }
 }
