@@ -69,9 +69,20 @@ impl Coordinator {
                 self.0.tasks.blocking(move || file.make_durable()).await??;
                 *is_durable = true;
             }
+            self.advance_clock_past(&intents[at]).await?;
             append(tree, &intents[at]).await?;
         }
         intents.remove(at);
+        Ok(())
+    }
+
+    /// Orders later writes after a part. The stored ceiling does that too, unless the metadata was lost.
+    async fn advance_clock_past(&self, intent: &Intent) -> Result<(), Error> {
+        let clock = &self.0.clock;
+        intent.part.local.iter().for_each(|record| clock.observe(record.hlc));
+        if clock.last() > clock.ceiling() {
+            clock.ready().await?;
+        }
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::disk::{DiskFaults, DiskOperation, FaultyDisk, MemDisk};
 use tidewire_core::error::{Error, ErrorDetail, ErrorKind, StorageErrorKind};
+use tidewire_core::meta::MemMeta;
 use tidewire_core::tasks::Threads;
 use tidewire_core::tree::LogView;
 use tidewire_core::wal::{WalCall, WalFault};
@@ -93,6 +94,28 @@ fn a_stop_while_a_log_has_failed_leaves_the_batch_to_the_next_start() {
         machine.logs[1].1.heal();
         let node = machine.start(Arc::new(disk)).await.expect("starts");
         assert_eq!(node.count("restarted"), 1);
+        node.kill().await;
+    });
+}
+
+#[test]
+fn writes_follow_a_recovered_batch_even_if_the_metadata_was_lost() {
+    virtual_time(async {
+        let (mut machine, disk) = (Machine::new(1, &TREES).with_slow_logs(), MemDisk::new());
+        machine.wall.set_offset(10_000);
+        let node = machine.start(Arc::new(disk.clone())).await.expect("starts");
+        for (_, faults) in &machine.logs {
+            faults.always(WalCall::Append, WalFault::Fail(StorageErrorKind::Full));
+        }
+        assert_unavailable(node.count_up().await, Some(ErrorDetail::OutcomeUnknown));
+        node.kill().await;
+        machine.logs.iter().for_each(|(_, faults)| faults.heal());
+        machine.wall.set_offset(0);
+        machine.meta = MemMeta::new();
+        let node = machine.start(Arc::new(disk)).await.expect("starts");
+        let recovered = node.trees[0].get("plain").expect("recovered").version;
+        let later = node.trees[0].put("plain", "later").await.expect("written");
+        assert!(later > recovered, "{later:?} is not after {recovered:?}");
         node.kill().await;
     });
 }
