@@ -18,11 +18,13 @@ use crate::tree::{ClosedTree, Tree, TreeConfig};
 pub(super) struct Recovery {
     intents: Vec<Intent>,
     is_durable: bool,
+    /// Whether a log was cut or replaced, and has not been given its part.
+    has_skipped: bool,
 }
 
 impl Recovery {
     pub(super) fn new(intents: Vec<Intent>) -> Self {
-        Self { intents, is_durable: false }
+        Self { intents, is_durable: false, has_skipped: false }
     }
 }
 
@@ -59,11 +61,13 @@ impl Coordinator {
 
     async fn complete(&self, tree: &Tree) -> Result<(), Error> {
         let mut recovery = self.0.recovery.lock().await;
-        let Recovery { intents, is_durable } = &mut *recovery;
+        let Recovery { intents, is_durable, has_skipped } = &mut *recovery;
         let Some(at) = intents.iter().position(|intent| intent.tree == tree.identity().tree) else {
             return Ok(());
         };
-        if lacks_part(tree, &intents[at]) {
+        let state = state_of_part(tree, &intents[at]);
+        *has_skipped |= state == PartState::Skipped;
+        if state == PartState::Missing {
             if !*is_durable {
                 let file = self.0.file.clone();
                 self.0.tasks.blocking(move || file.make_durable()).await??;
@@ -89,7 +93,8 @@ impl Coordinator {
     /// Ends the recovery. Call this before the site serves reads, starts links or commits batches.
     ///
     /// # Errors
-    /// Returns `Refused` if a tree of the last batches has not been opened.
+    /// Returns `Refused` if a tree of the last batches has not been opened, and `Unavailable` if intents that no longer
+    /// match a log cannot be removed.
     pub async fn finish_recovery(&self) -> Result<(), Error> {
         if let Some(tree) = self.trees_to_recover().first() {
             let message = format!(
@@ -100,26 +105,37 @@ impl Coordinator {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         if let Err(error) = self.0.file.clear(&self.0.tasks).await {
+            // A log that was cut could grow to the end that the file names, and would get the old part at the next start.
+            if self.0.recovery.lock().await.has_skipped {
+                return Err(error);
+            }
             tracing::warn!(%error, "cannot remove the intents of completed batches across trees; they do no harm");
         }
         Ok(())
     }
 }
 
-/// Returns whether a log ends exactly where its part belongs.
-fn lacks_part(tree: &Tree, intent: &Intent) -> bool {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PartState {
+    Present,
+    /// The log ends exactly where the part belongs.
+    Missing,
+    /// The part depends on writes that the log has lost.
+    Skipped,
+}
+
+fn state_of_part(tree: &Tree, intent: &Intent) -> PartState {
     let is_same_log = tree.identity().incarnation == intent.incarnation;
     match tree.applied_end().cmp(&intent.end) {
-        Ordering::Greater if is_same_log => false,
-        Ordering::Equal if is_same_log => true,
-        // The part depends on writes that the log has lost.
+        Ordering::Greater if is_same_log => PartState::Present,
+        Ordering::Equal if is_same_log => PartState::Missing,
         _ => {
             tracing::error!(
                 tree = %intent.tree,
                 versions = ?intent.versions(),
                 "cannot complete batches across trees, because the log was cut or replaced; they may be incomplete"
             );
-            false
+            PartState::Skipped
         }
     }
 }

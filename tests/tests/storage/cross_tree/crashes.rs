@@ -237,6 +237,12 @@ fn a_part_is_not_appended_to_a_log_that_has_lost_earlier_writes() {
         let path = Path::new(DATA).join(INTENTS_FILE);
         let intents = tidewire_core::disk::read_whole(&disk, &path).expect("read");
         tidewire_core::disk::write_atomically(&older, &path, &intents).expect("written");
+        // Intents that stayed would match the log again once it has grown.
+        let faults = DiskFaults::from_seed(1);
+        faults.fail_all(DiskOperation::Remove);
+        let started = machine.start(Arc::new(FaultyDisk::over_memory(older.copy(), faults))).await;
+        let error = started.err().expect("the intents cannot be removed");
+        assert!(error.to_string().contains("cannot remove INTENTS"), "{error}");
         assert_eq!(restart(&machine, older, 0, "older logs").await, 0);
     });
 }
