@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedMutexGuard, Semaphore, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::intent_file::IntentFile;
 use super::metrics::CoordinatorMetrics;
@@ -50,7 +50,8 @@ pub struct CoordinatorStatus {
     pub waiting: usize,
     /// The trees of the batches that are being committed.
     pub closed_trees: Vec<TreeName>,
-    /// For how long and why those batches cannot be completed. Their trees reject writes meanwhile.
+    /// For how long and why those batches cannot be completed. Their trees reject writes meanwhile. Also set, without
+    /// closed trees, while batches wait for a pause that has outlasted the commit deadline.
     pub stuck: Option<(Duration, Error)>,
 }
 
@@ -90,6 +91,12 @@ impl std::fmt::Debug for Coordinator {
 pub struct Paused {
     coordinator: Coordinator,
     _turn: OwnedMutexGuard<()>,
+}
+
+impl Drop for Paused {
+    fn drop(&mut self) {
+        self.coordinator.0.queue.lock().paused = None;
+    }
 }
 
 impl Paused {
@@ -162,10 +169,12 @@ impl Coordinator {
             return Err(unfinished(cause));
         }
         let turn = self.unless_stuck(self.0.turn.clone().lock_owned()).await.map_err(unfinished)?;
-        let was_interrupted = self.0.queue.lock().cycle.is_some();
+        let mut queue = self.0.queue.lock();
+        let was_interrupted = queue.cycle.is_some();
         if was_interrupted {
             return Err(unfinished(Error::shutting_down()));
         }
+        queue.paused = Some(Instant::now());
         Ok(Paused { coordinator: self.clone(), _turn: turn })
     }
 

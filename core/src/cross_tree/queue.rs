@@ -70,13 +70,19 @@ pub(super) struct Queue {
     pub(super) waiting: Vec<Request>,
     /// Stays set if a cycle is interrupted, because its intents are still needed.
     pub(super) cycle: Option<CycleState>,
+    /// When the current pause began.
+    pub(super) paused: Option<Instant>,
     pub(super) is_stopped: bool,
 }
 
 impl Queue {
-    /// Returns for how long and why the cycle has been unable to end. A disk may take up to `deadline` to respond.
+    /// Returns for how long and why batches have been unable to proceed. A disk may take up to `deadline` to respond.
     pub(super) fn stuck(&self, deadline: Duration) -> Option<(Duration, Error)> {
-        let cycle = self.cycle.as_ref()?;
+        let Some(cycle) = &self.cycle else {
+            let age = self.paused.filter(|_| !self.waiting.is_empty())?.elapsed();
+            let message = "a backup or the deletion of a tree is waiting for the disk or the metadata store";
+            return (age >= deadline).then(|| (age, Error::new(ErrorKind::Unavailable, message)));
+        };
         let age = cycle.began.elapsed();
         let hangs =
             || (age >= deadline).then(|| Error::new(ErrorKind::Unavailable, "the disk does not respond"));

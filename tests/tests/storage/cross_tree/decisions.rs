@@ -86,6 +86,7 @@ fn waiting_batches_are_bounded_and_those_that_do_not_fit_a_group_follow_in_order
     virtual_time(async {
         let mut machine = Machine::new(1, &TREES);
         machine.limits.pending_records = 5;
+        machine.limits.commit_deadline = Duration::from_secs(120);
         let (node, value) = (machine.start_empty().await, "x".repeat(machine.limits.pending_bytes / 20));
         let paused = node.coordinator.pause().await.expect("paused");
         let batches = join_all((0..20).map(|_| node.commit([put("key", &value), put("key", "")])));

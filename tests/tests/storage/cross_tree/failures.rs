@@ -10,7 +10,7 @@ use tidewire_core::tasks::Threads;
 use tidewire_core::tree::LogView;
 use tidewire_core::wal::{WalCall, WalFault};
 use tidewire_tests::{seeds, virtual_time};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{Machine, Node};
 
@@ -142,6 +142,27 @@ fn trees_stay_closed_until_intents_that_failed_are_durably_gone() {
         faults.heal();
         node.count_up().await.expect("committed");
         assert!(node.metrics.render().contains("tidewire_cross_tree_batches_total{outcome=\"failed\"} 3"));
+        node.kill().await;
+    });
+}
+
+#[test]
+fn batches_do_not_hang_with_a_pause_that_never_ends() {
+    virtual_time(async {
+        let machine = Machine::new(1, &TREES);
+        let node = machine.start_empty().await;
+        let paused = node.coordinator.pause().await.expect("paused");
+        sleep(2 * machine.limits.commit_deadline).await;
+        assert!(node.coordinator.status().stuck.is_none(), "no batch waits");
+        let waited = timeout(machine.limits.commit_deadline, node.count_up()).await;
+        assert_unavailable(waited.expect("the caller gets an answer"), Some(ErrorDetail::OutcomeUnknown));
+        assert!(node.coordinator.status().stuck.is_some());
+        assert_unavailable(node.count_up().await, None);
+        node.trees[0].put("key", "").await.expect("other writes continue");
+        drop(paused);
+        assert!(node.coordinator.status().stuck.is_none());
+        node.count_up().await.expect("committed");
+        assert_eq!(node.count("resumed"), 1);
         node.kill().await;
     });
 }

@@ -13,6 +13,12 @@ impl Cluster {
     pub(in crate::cluster) fn stuck_batch(&self) -> Option<String> {
         let status = self.0.coordinator.status();
         let (waited, cause) = status.stuck?;
+        if status.closed_trees.is_empty() {
+            return Some(format!(
+                "batches across trees have been paused for {} s: {cause}",
+                waited.as_secs()
+            ));
+        }
         let trees: Vec<&str> = status.closed_trees.iter().map(TreeName::as_str).collect();
         Some(format!(
             "a batch across the trees {} has been stuck for {} s, so they accept no writes and other batches wait: \
