@@ -64,9 +64,9 @@ pub(super) fn decide(
     clock: &HybridClock,
     limits: &Limits,
 ) -> Decisions {
-    let drafts = closed.iter().map(|closed| Draft {
+    let drafts = closed.iter().zip(ClosedTree::deciders(closed)).map(|(closed, decider)| Draft {
         closed,
-        decider: closed.decider(),
+        decider,
         part: LogPart::default(),
         size: PartSize::default(),
     });

@@ -64,12 +64,12 @@ pub(crate) struct PartDecider<'a> {
 }
 
 impl<'a> PartDecider<'a> {
-    /// Locks the state of a tree whose writes are all applied.
-    pub(in crate::tree) fn new(tree: &'a Tree) -> Self {
+    /// Creates a decider on the locked state of a tree whose writes are all applied.
+    pub(in crate::tree) fn new(tree: &'a Tree, state: RwLockReadGuard<'a, State>) -> Self {
         let mut overlay = Overlay::default();
         Self {
             tree,
-            state: tree.0.applied.read(),
+            state,
             shown_ms: tree.0.clock.shown_millis(),
             start: overlay.begin(),
             overlay,

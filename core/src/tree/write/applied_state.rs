@@ -152,13 +152,24 @@ impl AppliedState {
         StateWriteGuard { state, shown: &self.shown, has_merge: &self.has_merge, unseen: None }
     }
 
-    /// Locks several states for writing. Releases them all and starts over if one stays locked, because its reader may be
-    /// waiting for another one.
+    /// Locks several states for reading.
+    pub(crate) fn read_all<'a>(states: &[&'a Self]) -> Vec<RwLockReadGuard<'a, State>> {
+        Self::lock_all(states, |applied, patience| applied.state.try_read_for(patience))
+    }
+
+    /// Locks several states for writing.
     pub(crate) fn write_all<'a>(states: &[&'a Self]) -> Vec<StateWriteGuard<'a>> {
+        Self::lock_all(states, |applied, patience| {
+            Some(applied.guard(applied.state.try_write_for(patience)?))
+        })
+    }
+
+    /// Releases all states and starts over if one stays locked, because its reader may be waiting for another one. Read
+    /// locks need that too, because a waiting writer keeps new readers out.
+    fn lock_all<'a, G>(states: &[&'a Self], lock: impl Fn(&'a Self, Duration) -> Option<G>) -> Vec<G> {
         let mut patience = LOCK_PATIENCE.0;
         loop {
-            let lock = |applied: &'a Self| Some(applied.guard(applied.state.try_write_for(patience)?));
-            if let Some(guards) = states.iter().copied().map(lock).collect() {
+            if let Some(guards) = states.iter().copied().map(|applied| lock(applied, patience)).collect() {
                 return guards;
             }
             patience = LOCK_PATIENCE.1.min(patience * 2);
@@ -193,5 +204,30 @@ impl AppliedState {
                 return;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::MemDisk;
+    use crate::tree::tests::Site;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_state_is_not_held_while_another_stays_locked() {
+        let one = Site::new("a", 1).open(Arc::new(MemDisk::new())).await.expect("opens");
+        let other = Site::new("b", 2).open(Arc::new(MemDisk::new())).await.expect("opens");
+        let (first, second) = (&*one.0.applied, &*other.0.applied);
+        let locked = second.write();
+        std::thread::scope(|scope| {
+            let reader = scope.spawn(|| AppliedState::read_all(&[first, second]).len());
+            while !first.state.is_locked() {
+                std::thread::yield_now();
+            }
+            let was_released = first.state.try_write_for(Duration::from_secs(20)).is_some();
+            drop(locked);
+            assert!(was_released);
+            assert_eq!(reader.join().expect("ends"), 2);
+        });
     }
 }

@@ -61,9 +61,11 @@ impl Tree {
 }
 
 impl ClosedTree {
-    /// Locks the state for decisions.
-    pub(crate) fn decider(&self) -> PartDecider<'_> {
-        PartDecider::new(&self.tree)
+    /// Locks the states of these trees for decisions.
+    pub(crate) fn deciders(trees: &[Self]) -> Vec<PartDecider<'_>> {
+        let states: Vec<&AppliedState> = trees.iter().map(|closed| &*closed.tree.0.applied).collect();
+        let locked = trees.iter().zip(AppliedState::read_all(&states));
+        locked.map(|(closed, state)| PartDecider::new(&closed.tree, state)).collect()
     }
 
     /// Applies the resting groups of these trees, so that a reader who has seen one of them finds all others.
