@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::batch::in_tree;
 use super::coordinator::CoordinatorShared;
-use super::decision::{Decisions, decide};
+use super::decision::{Decisions, decide, size_of_groups};
 use super::intent::{self, Intent};
 use super::queue::{Outcome, Request, Work, blocked_by, in_doubt};
 use crate::error::{Error, ErrorKind, StorageError};
@@ -16,11 +16,24 @@ use crate::tree::{ClosedTree, Tree};
 
 /// The pause before a failed step is tried again. It doubles up to the second value.
 const RETRY_PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+/// Applying more bytes than this would keep a thread of the runtime from its other tasks for too long.
+const LARGE_BYTES: usize = 128 * 1024;
 
 /// A closed tree and the group that it gets.
 struct Member {
     closed: ClosedTree,
     intent: Intent,
+}
+
+impl Member {
+    fn bytes(&self) -> usize {
+        let part = &self.intent.part;
+        part.local.as_bytes().len() + size_of_groups(&part.foreign).bytes
+    }
+
+    fn apply_all(members: &[Self]) {
+        ClosedTree::apply_together(&members.iter().map(|member| &member.closed).collect::<Vec<_>>());
+    }
 }
 
 /// Decided requests on their way into the logs.
@@ -96,7 +109,7 @@ impl<'a> Cycle<'a> {
     }
 
     /// Commits the batches and opens the logs. Returns the outcomes that the callers have not been given yet, or `None`
-    /// if a log has stopped before it got its part.
+    /// if a log has stopped before it got its part, or the parts could not be applied.
     pub(super) async fn finish(mut self) -> Option<Vec<(Request, Outcome)>> {
         if self.members.is_empty() {
             return Some(self.decided);
@@ -104,9 +117,7 @@ impl<'a> Cycle<'a> {
         match self.store_intents().await {
             Ok(()) => {
                 self.append_parts().await?;
-                ClosedTree::apply_together(
-                    &self.members.iter().map(|member| &member.closed).collect::<Vec<_>>(),
-                );
+                self.apply_parts().await?;
             }
             Err(error) => {
                 self.decided.iter_mut().for_each(|(_, outcome)| *outcome = Outcome::Failed(error.clone()))
@@ -170,6 +181,21 @@ impl<'a> Cycle<'a> {
             let Some(cause) = cause else { return Some(()) };
             self.wait_to_retry(cause).await;
         }
+    }
+
+    /// Makes the durable parts visible. Returns `None` if that was interrupted.
+    async fn apply_parts(&mut self) -> Option<()> {
+        if self.members.iter().map(Member::bytes).sum::<usize>() <= LARGE_BYTES {
+            Member::apply_all(&self.members);
+            return Some(());
+        }
+        let members = std::mem::take(&mut self.members);
+        let applied = self.shared.tasks.blocking(move || {
+            Member::apply_all(&members);
+            members
+        });
+        self.members = applied.await.ok()?;
+        Some(())
     }
 
     /// Reports that a step has failed, so that nobody waits for the cycle, and pauses before the next attempt.

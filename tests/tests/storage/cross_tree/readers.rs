@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tidewire_core::feed::FeedSource;
 use tidewire_core::id::Version;
+use tidewire_core::limits::Limits;
 use tidewire_core::tasks::Threads;
 use tidewire_core::tree::{Batch, LogView, ObservedWrite, Observer, Tree};
 use tidewire_tests::{seeds, virtual_time};
@@ -153,4 +155,30 @@ async fn a_batch_is_whole_for_readers_on_other_threads() {
     reader.await.expect("the reader found every part");
     assert!(failure.is_none(), "{failure:?}");
     node.kill().await;
+}
+
+/// Notes the threads on which writes are applied.
+#[derive(Default)]
+struct ApplyingThreads(Mutex<Vec<ThreadId>>);
+
+impl Observer for ApplyingThreads {
+    fn applied(&self, _write: &ObservedWrite<'_>) {
+        self.0.lock().push(thread::current().id());
+    }
+}
+
+#[tokio::test]
+async fn only_small_parts_are_applied_on_a_thread_of_the_runtime() {
+    let machine =
+        Machine { threads: Threads::Spawn, limits: Limits::default(), ..Machine::new(1, &TREES[..2]) };
+    let (node, threads) = (machine.start_empty().await, Arc::new(ApplyingThreads::default()));
+    let observing = node.trees[0].observe(threads.clone());
+    for value in ["small".to_owned(), "x".repeat(100_000), "small again".to_owned()] {
+        node.commit([put("key", &value), put("key", &value)]).await.expect("committed");
+        assert!(node.trees.iter().all(|tree| tree.get("key").is_some_and(|found| found.value == value)));
+    }
+    drop(observing);
+    node.kill().await;
+    let on_runtime: Vec<bool> = threads.0.lock().iter().map(|id| *id == thread::current().id()).collect();
+    assert_eq!(on_runtime, [true, false, true]);
 }
