@@ -43,6 +43,12 @@ fn any_json<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Box<Raw
 
 /// Returns the keys and the filter of a request, and whether it is a dry run.
 fn parse(body: &[u8]) -> Result<(KeySelection, ValueFilter, bool), Error> {
+    // Serde would read an array as the fields in their order, which no client means.
+    if !body.trim_ascii_start().starts_with(b"{") {
+        return Err(invalid(
+            r#"nothing was deleted: the body must be an object, such as {"prefix":"a","value":"b"}"#,
+        ));
+    }
     let request: DeleteWhereJson = serde_json::from_slice(body)
         .map_err(|error| invalid(format!("nothing was deleted, because the request is invalid: {error}")))?;
     let prefix = bytes_of("prefix", request.prefix, request.prefix_base64)?;

@@ -43,6 +43,7 @@ async fn a_mistyped_request_deletes_nothing() {
     assert_eq!(server.put("k", b"1").status, 200);
     for body in [
         "",
+        r#" ["k",null,null,null,null,null,"1",null,null]"#,
         r#"{"from":"a","to":"z"}"#,
         r#"{"from":"a","to":"z","valeu":"1"}"#,
         r#"{"from":"a","to":"z","value":null}"#,
