@@ -9,6 +9,10 @@ use crate::error::{Error, ErrorKind};
 use crate::id::OriginTag;
 use crate::tree::Tree;
 
+/// The number of markers that a listing visits while writers wait. Each ended saga leaves the tombstone of its marker
+/// until it is collected, so there can be far more markers than open sagas.
+pub(super) const MARKERS_PER_STEP: usize = 256;
+
 /// The record of a saga in one tree.
 pub(super) struct RecordCopy {
     pub(super) tree: Tree,
@@ -104,19 +108,40 @@ impl Tree {
 
     /// Returns up to `limit` of the open sagas that concern this tree, including those of other sites, sorted by name.
     pub fn open_sagas(&self, limit: usize) -> Vec<SagaInfo> {
-        let (mut sagas, now) = (Vec::new(), self.0.clock.shown_millis());
-        if limit == 0 || self.open_saga_count() == 0 {
-            return sagas;
+        let mut sagas = Vec::new();
+        let mut next = (limit > 0 && self.open_saga_count() > 0).then(|| OPEN_SAGAS.to_vec());
+        while let Some(from) = next {
+            next = self.list_some_sagas(&from, limit, &mut sagas);
         }
+        sagas
+    }
+
+    /// Adds the open sagas among the next markers to `sagas`. Returns the key at which to continue, if there is more to
+    /// list.
+    pub(super) fn list_some_sagas(
+        &self,
+        from: &[u8],
+        limit: usize,
+        sagas: &mut Vec<SagaInfo>,
+    ) -> Option<Vec<u8>> {
         self.0.applied.settle();
+        let now = self.0.clock.shown_millis();
         let state = self.0.applied.read();
-        let wanted = limit.min(usize::try_from(state.open_sagas(now)).unwrap_or(usize::MAX));
+        // Sagas of earlier steps may have ended by now, so they do not count toward the number of open ones.
+        let open = usize::try_from(state.open_sagas(now)).unwrap_or(usize::MAX);
+        let wanted = limit.min(sagas.len().saturating_add(open));
+        let (mut visited, mut next) = (0, None);
         state.walk(
-            |key| key < &OPEN_SAGAS[..],
+            |key| key < from,
             |entry| {
                 if !entry.key().starts_with(&OPEN_SAGAS) || sagas.len() >= wanted {
                     return false;
                 }
+                if visited == MARKERS_PER_STEP {
+                    next = Some(entry.key().to_vec());
+                    return false;
+                }
+                visited += 1;
                 if entry.is_live()
                     && let Some(key) = SagaKeys::of_marker(entry.key()).map(|keys| keys.record())
                     && let Some(found) = state.get(&key, || now)
@@ -127,6 +152,6 @@ impl Tree {
                 true
             },
         );
-        sagas
+        next
     }
 }

@@ -9,7 +9,9 @@ use futures::FutureExt;
 
 use super::keys::SagaKeys;
 use super::record::SagaRecord;
+use super::stored::MARKERS_PER_STEP;
 use super::*;
+use crate::contract::stream_keys::OPEN_SAGAS;
 use crate::disk::MemDisk;
 use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{ClusterId, Version};
@@ -169,6 +171,28 @@ async fn a_failed_condition_leaves_the_saga_open() {
     assert_eq!((text(&tree, "order"), kind(saga.info())), (None, Ok(SagaState::Open)));
     tree.put("paid", "yes").await.expect("written");
     assert_eq!(kind(saga.commit().await), Ok(SagaState::Committed));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listing_passes_ended_sagas_in_short_steps() {
+    let mut site = Site::new("a", 3);
+    let (tree, begin) = open(&mut site).await;
+    let kept = [0, MARKERS_PER_STEP - 1, MARKERS_PER_STEP, MARKERS_PER_STEP + 5];
+    let name = |number: usize| format!("s{number:04}");
+    for number in 0..MARKERS_PER_STEP + 10 {
+        let saga = begin(&name(number), 60 * MINUTE);
+        saga.prepare("one", step(|batch| batch.put("k", "v"))).await.expect("prepared");
+        if !kept.contains(&number) {
+            saga.abort().await.expect("aborted");
+        }
+    }
+    let mut first = Vec::new();
+    assert!(tree.list_some_sagas(&OPEN_SAGAS, usize::MAX, &mut first).is_some());
+    assert_eq!(first.len(), 2);
+    for limit in 0..=5 {
+        let listed: Vec<_> = tree.open_sagas(limit).into_iter().map(|saga| saga.name).collect();
+        assert_eq!(listed, kept.into_iter().take(limit).map(name).collect::<Vec<_>>());
+    }
 }
 
 #[tokio::test(start_paused = true)]
