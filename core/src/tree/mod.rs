@@ -70,9 +70,9 @@ pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
     Replica, SumTerms, Verified,
 };
-pub use sagas::{Saga, SagaInfo, SagaState};
 #[doc(hidden)]
-pub use sagas::{SagaHost, SagaLocks, SagaPart};
+pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
+pub use sagas::{Saga, SagaInfo, SagaState};
 pub use store::{ContributionCounts, KeyInfo, Row, Value, ValueType};
 pub use streams::{
     Append, Appended, Fork, ForkPart, ForkedFrom, Stream, StreamEpoch, StreamInfo, StreamItem, StreamOptions,

@@ -4,7 +4,9 @@ use axum::http::header::{ALLOW, ETAG, HeaderName, RETRY_AFTER, WWW_AUTHENTICATE}
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use tidewire_core::cross_tree::FailedPart;
 use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tree::FailedStep;
 
 use super::json::json_answer;
 
@@ -47,6 +49,7 @@ pub(super) fn allowed(methods: &str) -> HeaderValue {
 #[error("{message}")]
 struct FailedPlace {
     tree: Option<String>,
+    step: Option<String>,
     operation: Option<usize>,
     condition: Option<usize>,
     message: String,
@@ -55,8 +58,7 @@ struct FailedPlace {
 impl FailedPlace {
     /// Returns the place that an error names so far, with the error's whole message.
     fn of(error: &Error) -> Self {
-        let known = std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<Self>());
-        Self { message: error.to_string(), ..known.cloned().unwrap_or_default() }
+        Self { message: error.to_string(), ..cause::<Self>(error).cloned().unwrap_or_default() }
     }
 }
 
@@ -78,13 +80,37 @@ pub(super) fn in_tree(tree: &str, error: &Error) -> Error {
     error.reworded(format!("tree {tree}")).with_source(place)
 }
 
+/// Attributes an error of a saga to the tree, step and condition that caused it, as far as they are known.
+pub(super) fn in_saga(error: Error) -> Error {
+    // A saga within one tree is written without a batch across trees, so its errors have no part.
+    let part = cause::<FailedPart>(&error);
+    let own = part.map_or(&error, |part| &part.error);
+    let failed = cause::<FailedStep>(own);
+    let Some(tree) = part.map(|part| &part.tree).or(failed.map(|failed| &failed.tree)) else { return error };
+    let place = FailedPlace {
+        tree: Some(tree.to_string()),
+        step: failed.map(|failed| failed.step.clone()),
+        condition: failed.and_then(|failed| failed.condition),
+        ..FailedPlace::of(own)
+    };
+    error.reworded(format!("tree {tree}")).with_source(place)
+}
+
+/// Returns the source of an error if it has this type.
+pub(super) fn cause<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
+    std::error::Error::source(error)?.downcast_ref()
+}
+
 /// An error as it appears in JSON.
 pub(super) fn error_json(error: &Error) -> serde_json::Value {
-    let FailedPlace { tree, operation, condition, message } = FailedPlace::of(error);
+    let FailedPlace { tree, step, operation, condition, message } = FailedPlace::of(error);
     let mut json = json!({"error": {"kind": error.name(), "message": message}});
-    for (name, value) in
-        [("tree", json!(tree)), ("operation", json!(operation)), ("condition", json!(condition))]
-    {
+    for (name, value) in [
+        ("tree", json!(tree)),
+        ("step", json!(step)),
+        ("operation", json!(operation)),
+        ("condition", json!(condition)),
+    ] {
         if !value.is_null() {
             json["error"][name] = value;
         }

@@ -13,7 +13,7 @@ use tidewire_core::tree::{Saga, SagaHost, SagaInfo, SagaState, Tree};
 use tidewire_core::units::HumanDuration;
 
 use super::api::Api;
-use super::failure::{RequestFailure, invalid};
+use super::failure::{RequestFailure, in_saga, invalid};
 use super::json::json_answer;
 use super::keys::batch::parts::parse_step;
 use super::query::Query;
@@ -77,8 +77,8 @@ impl Api {
                 let saga = self.find_saga(&name, caller, &mut query)?;
                 let wanted = self.replica_wait_all(&self.trees_of(&saga.info()?), headers)?;
                 let info = match steps {
-                    Some(steps) => saga.commit_steps(steps).await?,
-                    None => saga.commit().await?,
+                    Some(steps) => saga.commit_steps(steps).await.map_err(in_saga)?,
+                    None => saga.commit().await.map_err(in_saga)?,
                 };
                 let (writes, response) = self.saga_changed(&info)?;
                 self.confirm_all(wanted, &writes, response).await
@@ -87,7 +87,7 @@ impl Api {
                 self.refuse_options_in(body).await?;
                 let saga = self.find_saga(&name, caller, &mut Query::parse(query, &["site"])?)?;
                 let wanted = self.replica_wait_all(&self.trees_of(&saga.info()?), headers)?;
-                let info = saga.abort().await?;
+                let info = saga.abort().await.map_err(in_saga)?;
                 let (writes, response) = self.saga_changed(&info)?;
                 self.confirm_all(wanted, &writes, response).await
             }
@@ -139,7 +139,7 @@ impl Api {
         let wanted = self.replica_wait_all(&self.writable_trees(caller, &names)?, headers)?;
         let saga = Saga::begin(self.saga_host()?, name, timeout)?.limited_to(allowed_trees(caller));
         let parts: Vec<_> = parts.into_iter().map(|part| (part.tree, part.batch)).collect();
-        let info = saga.prepare(&step, parts).await?;
+        let info = saga.prepare(&step, parts).await.map_err(in_saga)?;
         // Release the budget for bodies before waiting.
         drop(received);
         let (writes, response) = self.saga_changed(&info)?;

@@ -69,6 +69,17 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
         let answer = server.api().post(&format!("/v1/sagas/other/{action}"), &headers, body);
         assert_eq!(answer.0, status, "{action} {body}: {}", answer.1);
     }
+    // One saga has two trees, and the other has one.
+    let check = r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"},{"key":"sold","absent":true}]}}}"#;
+    assert_eq!(server.api().post("/v1/sagas/single/prepare?step=check", &headers, check).0, 200);
+    for (saga, expected) in [("other", json!(["t", "main", 0])), ("single", json!(["stock", "check", 1]))] {
+        let (_, body) = server.api().post(&format!("/v1/sagas/{saga}/commit"), &headers, "");
+        let answer: Value = serde_json::from_str(&body).expect("JSON");
+        let error = &answer["error"];
+        assert_eq!(json!([error["tree"], error["step"], error["condition"]]), expected, "{body}");
+        assert_eq!(body.matches("tree ").count(), 1, "{body}");
+    }
+    run(&server, &writer, &["sagas", "abort", "single"], 0, "");
     for (action, status) in
         [("other/commit", 412), ("other/abort", 200), ("other/commit", 409), ("absent/abort", 404)]
     {

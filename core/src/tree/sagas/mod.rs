@@ -23,3 +23,4 @@ mod tests;
 pub use handle::Saga;
 pub use host::{SagaHost, SagaLocks, SagaPart};
 pub use record::{SagaInfo, SagaState};
+pub use update::FailedStep;

@@ -8,6 +8,7 @@ use super::handle::Saga;
 use super::host::SagaPart;
 use super::record::{SagaInfo, SagaRecord, SagaState};
 use crate::error::{Error, ErrorKind};
+use crate::id::TreeName;
 use crate::record::Mutation;
 use crate::tree::merged::KeysRead;
 use crate::tree::write::key_changes::KeyChanges;
@@ -16,6 +17,20 @@ use crate::wal::Conditional;
 
 /// How often a change is tried. It is overtaken only by the deadline, and by changes whose callers have left.
 pub(super) const ATTEMPTS: usize = 4;
+
+/// The source of an error that one step of a saga has caused in a tree.
+#[doc(hidden)]
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct FailedStep {
+    /// The name of the tree.
+    pub tree: TreeName,
+    /// The name of the step.
+    pub step: String,
+    /// The position of the condition that does not hold, among those that the step has for the tree.
+    pub condition: Option<usize>,
+    message: String,
+}
 
 /// What a change of a saga does in one tree, in addition to replacing the record.
 pub(super) struct TreeUpdate {
@@ -69,9 +84,16 @@ impl TreeUpdate {
         })?;
         for (name, step) in &self.steps {
             step.decide(transaction).map_err(|error| {
-                let key =
-                    step.failed_key(&error).map(|key| format!(", key {:?}", String::from_utf8_lossy(key)));
-                error.reworded(format!("step {name:?}{}: {error}", key.unwrap_or_default()))
+                let failed = step.failed_condition(&error);
+                let key = failed.map(|(_, key)| format!(", key {:?}", String::from_utf8_lossy(key)));
+                let condition = failed.map(|(index, _)| index);
+                let source = FailedStep {
+                    tree: self.tree.identity().tree.clone(),
+                    step: name.clone(),
+                    condition,
+                    message: error.to_string(),
+                };
+                error.reworded(format!("step {name:?}{}", key.unwrap_or_default())).with_source(source)
             })?;
         }
         Ok(())

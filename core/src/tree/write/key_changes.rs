@@ -75,15 +75,16 @@ impl KeyChanges {
         }
     }
 
-    /// Returns the key whose condition does not hold, if that is the cause of an error of [`decide`](Self::decide).
-    pub(in crate::tree) fn failed_key(&self, error: &Error) -> Option<&Bytes> {
+    /// Returns the index and key of the condition that caused an error of [`decide`](Self::decide), if one did.
+    pub(in crate::tree) fn failed_condition(&self, error: &Error) -> Option<(usize, &Bytes)> {
         if error.detail() != Some(ErrorDetail::ConditionFailed) {
             return None;
         }
         // The error has no index if there is only one condition.
         let failed =
             std::error::Error::source(error).and_then(|cause| cause.downcast_ref::<FailedCondition>());
-        self.conditions.get(failed.map_or(0, |failed| failed.index)).map(|(key, _)| key)
+        let index = failed.map_or(0, |failed| failed.index);
+        self.conditions.get(index).map(|(key, _)| (index, key))
     }
 
     /// Checks the conditions and applies the operations in order. Returns the answers of the merge operations.

@@ -12,7 +12,7 @@ use super::parts::{parse_parts, request_for};
 use super::{find_rejected, may_concern_one_operation};
 use crate::frontend::access::Caller;
 use crate::http::api::Api;
-use crate::http::failure::{RequestFailure, in_condition, in_tree};
+use crate::http::failure::{RequestFailure, cause, in_condition, in_tree};
 use crate::http::json::json_answer;
 use crate::record_text::version_text;
 
@@ -96,8 +96,4 @@ fn located(tree: &Tree, error: &Error, body: &[u8]) -> Option<Error> {
         None => (0, error.clone()),
     };
     request()?.conditions.get(index).map(|(key, _)| in_condition(index, key, &reason))
-}
-
-fn cause<T: std::error::Error + 'static>(error: &Error) -> Option<&T> {
-    std::error::Error::source(error)?.downcast_ref()
 }
