@@ -36,7 +36,9 @@ fn only_the_heir_ends_the_sagas_of_a_retired_site() {
                 |world: &World, at, name: &str| cluster(world, at).find_saga(name, None).expect("known");
             assert_conflict(saga(&world, 0, "partial").abort().await, "belongs to c");
 
-            retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+            let report = retire_completely(&world, 0, &["c"], &RetireOptions::default()).await;
+            let expected = "c has 3 open sagas, which a can commit or abort";
+            assert!(report.warnings.iter().any(|warning| warning.starts_with(expected)), "{report:?}");
             assert_conflict(saga(&world, 1, "whole").commit_steps(2).await, "its heir a");
             assert_conflict(saga(&world, 0, "whole").commit().await, "may have been lost");
             assert_conflict(saga(&world, 0, "partial").commit_steps(3).await, "has 2 of its steps");

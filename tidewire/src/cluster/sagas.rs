@@ -69,6 +69,18 @@ impl Cluster {
         Saga::list(&ClusterSagas(self.clone()))
     }
 
+    /// Returns the warning for a retirement if the lost site has open sagas.
+    pub(super) fn open_saga_advice(&self, lost: &ClusterId, heir: &ClusterId) -> Option<String> {
+        let count = self.open_sagas().iter().filter(|saga| saga.site == lost.as_str()).count();
+        let sagas = if count == 1 { "saga" } else { "sagas" };
+        (count > 0).then(|| {
+            format!(
+                "{lost} has {count} open {sagas}, which {heir} can commit or abort once the retirement is complete; \
+                 see `tidewire sagas list`"
+            )
+        })
+    }
+
     pub(super) fn saga_host(&self) -> Arc<dyn SagaHost> {
         Arc::new(ClusterSagas(self.clone()))
     }
