@@ -231,10 +231,7 @@ impl ClusterBuilder {
         let limits = self.limits.unwrap_or_else(|| config.limits());
         let tasks = Tasks::new(if self.commit_latency.is_some() { Threads::Inline } else { Threads::Spawn });
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
-        let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
-        let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root)).await??;
-        let meta = Meta::open(self.meta, &tasks, directory.root.join("meta.redb")).await?;
-        directory.pin_cluster(&disk, &meta.store(), &id).await?;
+        let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
         let logs = LogProviders::open(log, meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
         let clock = open_clock(wall.clone(), &meta, &limits, self.accept_clock).await?;
@@ -295,6 +292,21 @@ impl ClusterBuilder {
         })
         .await
     }
+}
+
+/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`.
+async fn open_directory(
+    config: &ClusterConfig,
+    id: &ClusterId,
+    disk: &Arc<dyn Disk>,
+    given_meta: Option<Arc<dyn MetaStore>>,
+    tasks: &Tasks,
+) -> Result<(DataDirectory, Meta), Error> {
+    let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
+    let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root)).await??;
+    let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
+    directory.pin_cluster(disk, &meta.store(), id).await?;
+    Ok((directory, meta))
 }
 
 /// Opens the site's clock. `accept` is the value of [`ClusterBuilder::accept_clock`].

@@ -59,26 +59,7 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
     assert_eq!(run(&server, &reader, &["get", "stock", "sold"], 0, "").trim(), "2");
     run(&server, &reader, &["sagas", "show", name], 0, committed["version"].as_str().expect("a version"));
 
-    for (action, body, status) in [
-        ("commit", r#"{"steps":3}"#, 400),
-        ("abort", r#"{"site":"b"}"#, 400),
-        ("prepare?step=empty", r#"{"trees":{}}"#, 400),
-        ("prepare?step=check", r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"}]}}}"#, 200),
-        ("commit", "{}", 412),
-    ] {
-        let answer = server.api().post(&format!("/v1/sagas/other/{action}"), &headers, body);
-        assert_eq!(answer.0, status, "{action} {body}: {}", answer.1);
-    }
-    // One saga has two trees, and the other has one.
-    let check = r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"},{"key":"sold","absent":true}]}}}"#;
-    assert_eq!(server.api().post("/v1/sagas/single/prepare?step=check", &headers, check).0, 200);
-    for (saga, expected) in [("other", json!(["t", "main", 0])), ("single", json!(["stock", "check", 1]))] {
-        let (_, body) = server.api().post(&format!("/v1/sagas/{saga}/commit"), &headers, "");
-        let answer: Value = serde_json::from_str(&body).expect("JSON");
-        let error = &answer["error"];
-        assert_eq!(json!([error["tree"], error["step"], error["condition"]]), expected, "{body}");
-        assert_eq!(body.matches("tree ").count(), 1, "{body}");
-    }
+    check_failed_requests(&server, &headers);
     run(&server, &writer, &["sagas", "abort", "single"], 0, "");
     for (action, status) in
         [("other/commit", 412), ("other/abort", 200), ("other/commit", 409), ("absent/abort", 404)]
@@ -87,4 +68,28 @@ fn a_prepared_saga_survives_a_kill_and_needs_rights_on_all_its_trees() {
         assert_eq!(answer.0, status, "{action}: {}", answer.1);
     }
     run(&server, &reader, &["sagas", "list"], 0, "no open sagas");
+}
+
+/// Sends invalid requests and failing commits for the open saga `other`, and for a new one called `single`.
+fn check_failed_requests(server: &Server, headers: &[(&str, &str)]) {
+    for (action, body, status) in [
+        ("commit", r#"{"steps":3}"#, 400),
+        ("abort", r#"{"site":"b"}"#, 400),
+        ("prepare?step=empty", r#"{"trees":{}}"#, 400),
+        ("prepare?step=check", r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"}]}}}"#, 200),
+        ("commit", "{}", 412),
+    ] {
+        let answer = server.api().post(&format!("/v1/sagas/other/{action}"), headers, body);
+        assert_eq!(answer.0, status, "{action} {body}: {}", answer.1);
+    }
+    // One saga has two trees, and the other has one.
+    let check = r#"{"trees":{"stock":{"if":[{"key":"sold","value":"2"},{"key":"sold","absent":true}]}}}"#;
+    assert_eq!(server.api().post("/v1/sagas/single/prepare?step=check", headers, check).0, 200);
+    for (saga, expected) in [("other", json!(["t", "main", 0])), ("single", json!(["stock", "check", 1]))] {
+        let (_, body) = server.api().post(&format!("/v1/sagas/{saga}/commit"), headers, "");
+        let answer: Value = serde_json::from_str(&body).expect("JSON");
+        let error = &answer["error"];
+        assert_eq!(json!([error["tree"], error["step"], error["condition"]]), expected, "{body}");
+        assert_eq!(body.matches("tree ").count(), 1, "{body}");
+    }
 }

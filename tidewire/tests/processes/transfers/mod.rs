@@ -1,7 +1,6 @@
 //! Transfers between accounts in two trees on three servers, among kills, cut links, backups and restores.
 //!
 //! The site `b` is a relay between `a` and `c`. Each transfer writes a marker in both trees, and counts itself in both.
-#![expect(clippy::disallowed_methods, reason = "edits and moves real files beside real processes")]
 
 mod clients;
 mod sites;
