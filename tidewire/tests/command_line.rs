@@ -102,6 +102,21 @@ fn put_sends_a_time_to_live_in_seconds_and_delete_range_both_ends() {
 }
 
 #[test]
+fn delete_range_accepts_keys_that_resemble_newer_options() {
+    let answer = ok("Tidewire-Version: 7@eu\r\n", "");
+    for (from, warns) in [("--prefix", true), ("--dry-run", true), ("--want", false), ("-ca", false)] {
+        let (output, asked) = against(&[&answer], &["delete-range", "t", from, "p"], b"");
+        assert_eq!((output.status.code(), stdout(&output).as_str()), (Some(0), "7@eu\n"), "{output:?}");
+        assert!(asked[0].starts_with(&format!("DELETE /v1/trees/t/keys?from={from}&to=p ")), "{asked:?}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stderr).contains("only delete-where"),
+            warns,
+            "{output:?}"
+        );
+    }
+}
+
+#[test]
 fn put_sends_its_condition_and_one_that_does_not_hold_is_exit_1() {
     let found =
         answer("412 Precondition Failed", "", r#"{"error":{"kind":"condition_failed","message":"no"}}"#);

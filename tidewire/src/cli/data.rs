@@ -13,7 +13,7 @@ use tidewire_core::units::HumanDuration;
 
 use super::CommandFailure;
 use super::client::{Client, Connection, Written};
-use super::hyphens::{any_bytes, range_start};
+use super::hyphens::{any_bytes, range_start_warning};
 use super::printable::Printable;
 use super::replicas::ReplicaArgs;
 
@@ -48,7 +48,7 @@ pub(crate) struct RangeArgs {
     /// The tree
     tree: String,
     /// The start of the range (inclusive)
-    #[arg(allow_hyphen_values = true, value_parser = range_start())]
+    #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
     from: OsString,
     /// The end of the range (exclusive)
     #[arg(allow_hyphen_values = true, value_parser = any_bytes())]
@@ -113,6 +113,9 @@ pub(crate) fn delete(args: DeleteArgs, out: &mut dyn Write) -> Result<(), Comman
 
 pub(crate) fn delete_range(args: RangeArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::writer(&args.connection, args.replicas)?;
+    if let Some(warning) = range_start_warning(&args.from) {
+        CommandFailure::usage(warning).report();
+    }
     let written = client.delete_range(&args.tree, &args.from.into_vec(), &args.to.into_vec())?;
     print_written(&args.connection, &written, out)
 }

@@ -3,13 +3,15 @@
 //! Keys and values are arbitrary bytes, so an argument is rejected only if it closely resembles an option. If the
 //! command line contains `--`, it is always accepted.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
-/// The options of the commands that take keys and values.
-const OPTIONS: [&str; 10] =
-    ["url", "ca", "json", "token-file", "ttl", "if-absent", "if-match", "replicas", "wait", "help"];
+/// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
+const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if-match", "help"];
+
+const DELETE_WHERE_OPTIONS: [&str; 7] =
+    ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"];
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
@@ -21,19 +23,16 @@ pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
     })
 }
 
-/// Returns the parser for the start of a range delete. It also rejects the options of `delete-where`, because
-/// `delete-range TREE --prefix p` would otherwise delete nearly every key before `p`.
-pub(super) fn range_start() -> impl TypedValueParser<Value = OsString> {
-    any_bytes().try_map(|text| {
-        let name = text.to_str().and_then(|text| text.split('=').next()).unwrap_or_default();
-        if ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"].contains(&name)
-            && !is_marked()
-        {
-            return Err(format!(
-                "{name} is an option of delete-where. If it is a key, put -- and a space before it"
-            ));
-        }
-        Ok(text)
+/// Returns a warning if the start of a range delete looks like an option of `delete-where`.
+///
+/// `delete-range TREE --prefix p` deletes nearly every key before `p`. It cannot be rejected, because released versions
+/// accept it.
+pub(super) fn range_start_warning(from: &OsStr) -> Option<String> {
+    let name = from.to_str()?.split('=').next()?;
+    (DELETE_WHERE_OPTIONS.contains(&name) && !is_marked()).then(|| {
+        format!(
+            "warning: {from:?} is used as the first key of the range; only delete-where has the option {name}"
+        )
     })
 }
 
@@ -64,16 +63,29 @@ mod tests {
             ("--if-mtach=5", "if-match"),
             ("-json", "json"),
             ("--jsn", "json"),
-            ("--CA=ca.crt", "ca"),
-            ("-ca", "ca"),
             ("--tll=30s", "ttl"),
             ("--token-fil", "token-file"),
         ] {
             assert_eq!(meant(text), Some(option), "{text}");
         }
         for text in [
-            "", "-", "--", "-5", "-1.5e3", "-a", "-ur", "---", "--all", "--cat", "--name=x", "- json",
+            "",
+            "-",
+            "--",
+            "-5",
+            "-1.5e3",
+            "-a",
+            "-ur",
+            "---",
+            "--all",
+            "--cat",
+            "--name=x",
+            "- json",
             "a--json",
+            "-ca",
+            "--want",
+            "--wait",
+            "--replica",
         ] {
             assert_eq!(meant(text), None, "{text}");
         }

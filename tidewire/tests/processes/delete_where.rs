@@ -21,7 +21,6 @@ fn the_command_deletes_matching_keys_on_both_sites_and_mistakes_delete_nothing()
         "delete-where t --prefix o --value void --dryrun",
         "delete-where t --prefix o --value --dry-run",
         "delete-range t o p --value void",
-        "delete-range t --prefix p",
     ] {
         let (code, output) = run(line);
         assert_eq!(code, Some(2), "{line}: {output}");
