@@ -151,6 +151,21 @@ fn a_refusal_is_one_line_with_the_exit_code_of_its_kind() {
 }
 
 #[test]
+fn commands_that_a_server_does_not_know_say_that_it_is_too_old() {
+    for line in ["batch -", "sagas list", "sagas commit s", "delete-where t --prefix p --value v"] {
+        for (message, is_old) in
+            [("nothing has this path; GET / names what there is", true), ("no tree t", false)]
+        {
+            let body = format!(r#"{{"error":{{"kind":"not_found","message":"{message}"}}}}"#);
+            let arguments: Vec<&str> = line.split(' ').collect();
+            let (output, _) = against(&[&answer("404 Not Found", "", &body)], &arguments, b"");
+            assert_eq!(output.status.code(), Some(1), "{line}: {output:?}");
+            assert_eq!(complaint(&output).contains("release 0.3 or later"), is_old, "{line}: {output:?}");
+        }
+    }
+}
+
+#[test]
 fn a_write_that_may_have_happened_says_so_and_is_exit_3() {
     let said = "{\"error\":{\"kind\":\"outcome_unknown\",\"message\":\"the write may have happened\"}}";
     let unknown = answer("504 Gateway Timeout", "", said);

@@ -23,7 +23,8 @@ pub(crate) struct BatchArgs {
 /// Sends a batch. Its results are printed even if too few replicas confirm it, because popped items exist nowhere else.
 pub(super) fn batch(args: &BatchArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let client = Client::writer(&args.connection, args.replicas)?;
-    let (response, confirmed) = client.post_write("/v1/batch", &read_body(&args.file)?)?;
+    let sent = client.post_write("/v1/batch", &read_body(&args.file)?);
+    let (response, confirmed) = sent.map_err(|failure| failure.or_server_too_old("batch"))?;
     if args.connection.json {
         writeln!(out, "{response}")?;
     } else {

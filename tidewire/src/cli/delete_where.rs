@@ -102,14 +102,7 @@ pub(crate) fn delete_where(args: &DeleteWhereArgs, out: &mut dyn Write) -> Resul
     } else {
         client.post_write(&path, &body)
     };
-    let (response, confirmed) = sent.map_err(|failure| {
-        // This is how release 0.2 words an unknown path. An unknown tree has the same status.
-        if failure.is_missing() && failure.to_string().contains("nothing has this path") {
-            failure.with("nothing was deleted, because delete-where needs a server of release 0.3 or later")
-        } else {
-            failure
-        }
-    })?;
+    let (response, confirmed) = sent.map_err(|failure| failure.or_server_too_old("delete-where"))?;
     if args.connection.json {
         writeln!(out, "{response}")?;
         return confirmed;

@@ -97,6 +97,10 @@ impl SagaJson {
 }
 
 pub(crate) fn run(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    send(command, out).map_err(|failure| failure.or_server_too_old("sagas"))
+}
+
+fn send(command: &SagasCommand, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         SagasCommand::List(connection) => list(connection, out),
         SagasCommand::Show(saga) => {
