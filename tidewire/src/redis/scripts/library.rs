@@ -41,8 +41,15 @@ fn error_reply(call: &NativeCall<'_>) -> Returned {
     let text = text.as_bytes();
     let text = error_text(text.strip_prefix(b"-").unwrap_or(&text));
     // The first of several words is the error's code.
-    let code = if text.contains(&b' ') { "" } else { "ERR " };
-    one(error_table(call.lua, &CommandError::from_text([code.as_bytes(), text].concat()))?)
+    let (code, mut message) = match memchr::memchr(b' ', text) {
+        Some(space) => text.split_at(space + 1),
+        None => (b"ERR ".as_slice(), text),
+    };
+    // Redis also trims line breaks from the start of the message. The others become spaces when the reply is written.
+    while let [b'\r' | b'\n', rest @ ..] = message {
+        message = rest;
+    }
+    one(error_table(call.lua, &CommandError::from_text([code, message].concat()))?)
 }
 
 fn status_reply(call: &NativeCall<'_>) -> Returned {

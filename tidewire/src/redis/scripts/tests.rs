@@ -187,6 +187,20 @@ async fn other_writers_get_their_turn_during_a_pipeline_of_slow_scripts() {
 }
 
 #[tokio::test]
+async fn an_error_with_line_breaks_is_one_line() {
+    let mut site = Fixture::start().await;
+    for (script, expected) in [
+        (r"return redis.error_reply('A b\r\n+OK')", "-A b  +OK|"),
+        (r"return redis.error_reply('A \r\nb\n')", "-A b|"),
+        (r"return redis.error_reply('\r\na\nb')", "-ERR a b|"),
+        (r"return {redis.error_reply('A\nB c'), 1}", "*2|-A B c|:1|"),
+    ] {
+        assert_eq!(site.send(&["EVAL", script, "0"]).await, expected, "{script}");
+    }
+    site.stop().await;
+}
+
+#[tokio::test]
 async fn deep_nesting_is_an_error_and_does_not_overflow_the_stack() {
     let mut site = Fixture::start().await;
     site.check(&[
