@@ -69,6 +69,18 @@ fn a_load_begins_where_it_is_told_to_and_reads_standard_input() {
 }
 
 #[test]
+fn a_pipe_that_is_named_by_a_path_is_read_only_once() {
+    // In a file, this deadline starts a second reader, which would take the last line out of a pipe.
+    let element =
+        r#"{"key":"s","type":"set","element":"e","value":"","collection_deadline_ms":"1796024777443"}"#;
+    let input = format!("{element}\n{}\n{{\"key\":\"last\",\"value\":\"1\"}}\n", " ".repeat(2_000_000));
+    let answers = [&*ok("", WRITTEN), &*ok("", WRITTEN)];
+    let (output, asked) = against(&answers, &["load", "t", "/dev/stdin"], input.as_bytes());
+    assert!(stdout(&output).starts_with("2 lines written to t in "), "{output:?}");
+    assert!(asked[1].contains(r#""key":"last""#), "{asked:?}");
+}
+
+#[test]
 fn a_batch_that_a_busy_server_did_not_take_is_sent_again() {
     let busy = answer("503 Service Unavailable", "", r#"{"error":{"kind":"unavailable","message":"full"}}"#);
     let (output, asked) =
