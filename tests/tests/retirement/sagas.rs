@@ -11,6 +11,8 @@ use super::{SECOND, cluster, cut, mesh, retire_completely, stage, until};
 use crate::sagas::{assert_conflict, prepare, sale, sold, state};
 
 const HOUR: Duration = Duration::from_secs(3_600);
+/// The timeout of the saga that nobody ends.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn only_the_heir_ends_the_sagas_of_a_retired_site() {
@@ -20,7 +22,7 @@ fn only_the_heir_ends_the_sagas_of_a_retired_site() {
             let lost = cluster(&world, 2);
             let partial = prepare(&lost, "partial", "stock", HOUR).await.expect("prepared");
             let finished = prepare(&lost, "finished", "stock", HOUR).await.expect("prepared");
-            prepare(&lost, "ignored", "stock", HOUR).await.expect("prepared");
+            prepare(&lost, "ignored", "stock", SHORT_TIMEOUT).await.expect("prepared");
             sleep(SECOND).await;
             // Only b gets the next writes, and no survivor gets the last one.
             cut(&world, 0, 2);
@@ -56,12 +58,18 @@ fn only_the_heir_ends_the_sagas_of_a_retired_site() {
             world.demand_convergence(120 * SECOND).await;
             sleep(5 * SECOND).await;
             assert_conflict(saga(&world, 2, "ignored").commit().await, "was retired after it began");
+            assert_conflict(saga(&world, 2, "ignored").abort().await, "was retired after it began");
+            assert_conflict(saga(&world, 0, "ignored").abort().await, "belongs to c");
             assert_conflict(saga(&world, 2, "partial").commit().await, "was aborted");
             assert_eq!(state(saga(&world, 2, "whole").commit().await), Ok(SagaState::Committed));
             let new = prepare(&cluster(&world, 2), "new", "stock", HOUR).await.expect("prepared");
             new.commit().await.expect("committed");
             world.demand_convergence(60 * SECOND).await;
-            assert_eq!([0, 1, 2].map(|at| sold(&world, at)), [3; 3]);
+            sleep(SHORT_TIMEOUT).await;
+            for at in 0..3 {
+                assert_eq!(state(saga(&world, at, "ignored").info()), Ok(SagaState::Expired));
+                assert_eq!((cluster(&world, at).open_sagas(), sold(&world, at)), (Vec::new(), 3));
+            }
         });
     }
 }
