@@ -18,7 +18,7 @@ use crate::observe::status::{ReceiveLag, ReceiveState, ReceiveStatus, WaitsFor};
 use crate::observe::view::View;
 use crate::protocol::boot_history::{Arrival, BootHistory};
 use crate::protocol::hello::Caller;
-use crate::protocol::holdings::Holdings;
+use crate::protocol::holdings::{Holdings, covered};
 use crate::protocol::pause::{Pause, Stall};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 
@@ -419,8 +419,23 @@ impl SlotState {
         let behind =
             self.tails.iter().map(|((origin, partition), tail)| tail.end.since(applied(*origin, *partition)));
         // The offsets come from the peer and cannot be trusted not to overflow.
-        let by_pages = behind.fold(0, u64::saturating_add);
+        let by_pages = behind.fold(0, u64::saturating_add).max(self.queued_before_restart(view));
         let announced = self.holdings.iter().flat_map(|(holdings, _)| holdings.undelivered(watermarks));
         by_pages.max(announced.map(|(_, records)| records).fold(0, u64::saturating_add))
+    }
+
+    /// Counts the records that arrived before the peer restarted and are still waiting. A peer that was restored from a
+    /// backup no longer has them, so its heartbeats and announcements leave them out.
+    fn queued_before_restart(&self, view: &View) -> u64 {
+        if self.tails.values().all(|tail| tail.paged <= tail.end) {
+            return 0;
+        }
+        let queued = view.received.iter().map(|(origin, received)| {
+            let applied = covered(&view.progress.watermarks, *origin);
+            let tails = self.tails.iter().filter(|((of, _), _)| of == origin);
+            let paged = tails.map(|(_, tail)| tail.paged.get()).fold(0, u64::saturating_add);
+            paged.min(*received).saturating_sub(applied)
+        });
+        queued.fold(0, u64::saturating_add)
     }
 }
