@@ -7,9 +7,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidewire::plugin::async_trait;
 use tidewire_core::error::{LinkError, LinkErrorKind};
-use tidewire_core::id::{OriginTag, PartitionId};
-use tidewire_core::transport::wire::{Frame, frame::Body};
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, MemTransport, Transport};
+use tidewire_core::id::{ClusterId, OriginTag, PartitionId};
+use tidewire_core::transport::wire::{Frame, Welcome, frame::Body};
+use tidewire_core::transport::{
+    DialTarget, Link, LinkReceiver, LinkSender, Listener, MemTransport, Transport,
+};
 
 use crate::site::TREE;
 
@@ -21,7 +23,11 @@ pub(crate) type PageEnds = BTreeMap<(OriginTag, PartitionId), u64>;
 
 /// The ends of the pages of [`TREE`] that a site has received, by the peer that sent them. Clones share their state.
 #[derive(Clone, Default)]
-pub(crate) struct Arrivals(Arc<Mutex<BTreeMap<String, PageEnds>>>);
+pub(crate) struct Arrivals {
+    ends: Arc<Mutex<BTreeMap<String, PageEnds>>>,
+    /// How often the site has dropped all waiting pages of each peer.
+    drops: Arc<Mutex<BTreeMap<String, u64>>>,
+}
 
 impl Arrivals {
     /// Returns a transport that behaves like `inner` and records its incoming pages here.
@@ -30,7 +36,36 @@ impl Arrivals {
     }
 
     pub(crate) fn by_peer(&self) -> BTreeMap<String, PageEnds> {
-        self.0.lock().clone()
+        self.ends.lock().clone()
+    }
+
+    /// Returns how often a drop has left no page from `peer` waiting.
+    pub(crate) fn drops(&self, peer: &str) -> u64 {
+        self.drops.lock().get(peer).copied().unwrap_or(0)
+    }
+
+    /// Forgets the pages of `origin` that the site has dropped, if its Welcome to that origin says that none are waiting.
+    ///
+    /// Held parts are dropped when their origin restarts, and all waiting pages when a seed is imported. Sending them
+    /// again is the work of the sites that still have them. After a restore there may be no such site.
+    fn forget_dropped(&self, origin: OriginTag, welcome: &Welcome) {
+        if welcome.received > 0 {
+            return;
+        }
+        let applied = |(of, partition): (OriginTag, PartitionId)| {
+            let marks = welcome.watermarks.iter().filter(|marks| marks.origin == of.get());
+            let mut marks = marks.flat_map(|marks| &marks.partitions);
+            marks.find(|mark| mark.partition == u32::from(partition.get())).map_or(0, |mark| mark.next)
+        };
+        let is_waiting = |ends: &PageEnds| ends.iter().any(|(place, end)| applied(*place) < *end);
+        for (peer, ends) in self.ends.lock().iter_mut().filter(|(_, ends)| is_waiting(ends)) {
+            for (place, end) in ends.iter_mut().filter(|(place, _)| place.0 == origin) {
+                *end = applied(*place).min(*end);
+            }
+            if !is_waiting(ends) {
+                *self.drops.lock().entry(peer.clone()).or_default() += 1;
+            }
+        }
     }
 }
 
@@ -57,14 +92,17 @@ impl Transport for Tapped<MemTransport> {
 impl Listener for Tapped<Box<dyn Listener>> {
     async fn accept(&mut self) -> Result<Link, LinkError> {
         let link = self.inner.accept().await?;
+        let hello = Caller::default();
+        let sender =
+            TappedSender { inner: link.sender, arrivals: self.arrivals.clone(), hello: hello.clone() };
         let receiver = TappedReceiver {
             inner: link.receiver,
             arrivals: self.arrivals.clone(),
             cuts: self.cuts.clone(),
-            hello: (String::new(), String::new()),
+            hello,
             is_broken: false,
         };
-        Ok(Link { receiver: Box::new(receiver), ..link })
+        Ok(Link { sender: Box::new(sender), receiver: Box::new(receiver), ..link })
     }
 
     fn address(&self) -> String {
@@ -76,12 +114,37 @@ impl Listener for Tapped<Box<dyn Listener>> {
     }
 }
 
+/// The peer and the tree in a link's hello.
+type Caller = Arc<Mutex<(String, String)>>;
+
+struct TappedSender {
+    inner: Box<dyn LinkSender>,
+    arrivals: Arrivals,
+    hello: Caller,
+}
+
+#[async_trait]
+impl LinkSender for TappedSender {
+    async fn send(&mut self, frame: Frame) -> Result<(), LinkError> {
+        if let Some(Body::Welcome(welcome)) = &frame.body {
+            let (peer, tree) = self.hello.lock().clone();
+            if let Some(peer) = ClusterId::new(&peer).ok().filter(|_| tree == TREE) {
+                self.arrivals.forget_dropped(peer.tag(), welcome);
+            }
+        }
+        self.inner.send(frame).await
+    }
+
+    async fn close(&mut self) {
+        self.inner.close().await;
+    }
+}
+
 struct TappedReceiver {
     inner: Box<dyn LinkReceiver>,
     arrivals: Arrivals,
     cuts: CutTrees,
-    /// The peer and the tree in the link's hello.
-    hello: (String, String),
+    hello: Caller,
     is_broken: bool,
 }
 
@@ -90,17 +153,18 @@ impl LinkReceiver for TappedReceiver {
     async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
         let frame = if self.is_broken { None } else { self.inner.receive().await? };
         let body = frame.as_ref().and_then(|frame| frame.body.as_ref());
+        let mut caller = self.hello.lock();
         if let Some(Body::Hello(hello)) = body {
-            self.hello = (hello.cluster.clone(), hello.tree.clone());
+            *caller = (hello.cluster.clone(), hello.tree.clone());
         }
-        self.is_broken |= self.cuts.lock().contains(&self.hello);
+        self.is_broken |= self.cuts.lock().contains(&*caller);
         if self.is_broken {
             return Err(LinkError::new(LinkErrorKind::Unreachable, "the link of this tree is cut"));
         }
         match body {
-            Some(Body::Page(page)) if page.last && self.hello.1 == TREE => {
-                let mut arrivals = self.arrivals.0.lock();
-                let ends = arrivals.entry(self.hello.0.clone()).or_default();
+            Some(Body::Page(page)) if page.last && caller.1 == TREE => {
+                let mut arrivals = self.arrivals.ends.lock();
+                let ends = arrivals.entry(caller.0.clone()).or_default();
                 for mark in &page.through {
                     let partition = PartitionId::new(u16::try_from(mark.partition).expect("a partition"));
                     let end = ends.entry((OriginTag::new(page.origin), partition)).or_default();

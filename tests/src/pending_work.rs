@@ -112,6 +112,8 @@ pub(crate) struct SiteRun {
 #[derive(Default)]
 pub(crate) struct SiteProbe {
     pub(crate) run: Option<SiteRun>,
+    /// A run that is shutting down. It has no health to check, but it still applies what its peers send.
+    pub(crate) stopping: Option<SiteRun>,
     pub(crate) writes: WriteTally,
     /// The most that the site has ever held. Its peers cannot know if it has lost records since.
     held: RecordCounts,
@@ -165,9 +167,8 @@ impl SiteProbe {
 
     /// Returns the records of the site whose own origin is `origin`.
     pub(crate) fn held(&mut self, origin: OriginTag) -> HeldRecords {
-        if let Some((tree, arrivals)) =
-            self.run.as_ref().map(|run| (run.tree.clone(), run.arrivals.by_peer()))
-        {
+        let run = self.run.as_ref().or(self.stopping.as_ref());
+        if let Some((tree, arrivals)) = run.map(|run| (run.tree.clone(), run.arrivals.by_peer())) {
             self.note(&tree);
             let marks = tree.progress().watermarks;
             for (peer, ends) in arrivals {
@@ -244,7 +245,9 @@ impl SiteRun {
                 |(origin, partition)| marks.origin(origin).map_or(0, |marks| marks.get(partition).next.get());
             let position: u64 = ends.iter().map(|(place, end)| applied(*place).min(*end)).sum();
             let mention = format!("peer {peer} ({TREE}): ");
-            (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, position, [mention]))
+            // A drop ends the wait, even if the same pages arrive again before the next measurement.
+            let progress = position + self.arrivals.drops(&peer);
+            (position < ends.values().sum()).then(|| work(WorkKind::Receiving, &peer, progress, [mention]))
         });
         behind.collect()
     }

@@ -244,9 +244,11 @@ impl Site {
     pub async fn stop(&mut self) {
         self.tree.lock().take();
         let run = self.probe.lock().run.take();
+        self.probe.lock().stopping = run;
         if let Some(cluster) = self.cluster.take() {
             cluster.shutdown().await.expect("a clean stop");
         }
+        let run = self.probe.lock().stopping.take();
         run.inspect(|run| self.probe.lock().note(&run.tree));
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidewire::Batch;
 use tidewire::status::{HealthState, TreeStatus};
-use tidewire_tests::{World, virtual_time};
+use tidewire_tests::{WorkKind, World, virtual_time};
 use tokio::time::sleep;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -65,6 +65,29 @@ fn a_held_part_and_a_partial_seed_are_reported_and_a_backup_keeps_the_mark() {
         sleep(45 * SECOND).await;
         assert!(status(&world).partially_seeded.is_empty());
         assert_eq!(world.cluster(1).status().health.reasons, Vec::<String>::new());
+    });
+}
+
+#[test]
+fn a_held_part_is_stuck_work_until_a_restore_of_its_origin_discards_it() {
+    virtual_time(async {
+        let mut world = two_sites(3).await;
+        world.watch_stalls();
+        let backup = world.sites[0].take_backup().await.expect("a backup");
+        world.cut_tree(0, 1, "u");
+        world.cluster(0).batch(order()).await.expect("committed");
+        sleep(66 * SECOND).await;
+        super::demand_stall(&world, 1, WorkKind::Receiving, &["peer a (t)", "until tree u has its part"]);
+
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(backup).await;
+        world.heal_trees();
+        world.start(0).await;
+        // No further write takes the offset of the lost part.
+        sleep(66 * SECOND).await;
+        assert!(status(&world).held_parts.is_empty() && world.tree(1).get("order").is_none());
+        assert_eq!([0, 1].map(|at| super::health(&world, at).reasons), [[""; 0]; 2]);
+        world.demand_no_silent_stall();
     });
 }
 

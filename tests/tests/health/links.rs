@@ -4,7 +4,7 @@ use tidewire::status::HealthState;
 use tidewire_core::disk::DiskOperation;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, WorkKind, World, virtual_time};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{SECOND, STUCK_SECONDS, demand_recovery, demand_stall, health, watched, write_for};
 
@@ -90,6 +90,46 @@ fn writes_that_wait_for_their_causes_name_the_missing_site_even_after_their_send
         sleep(70 * SECOND).await;
         demand_stall(&world, 2, WorkKind::Receiving, &["peer b (t)", "b is not connected"]);
         demand_recovery(&mut world).await;
+    });
+}
+
+#[test]
+fn waiting_writes_count_as_lag_after_their_sender_has_lost_them_in_a_restore() {
+    virtual_time(async {
+        let mut world = watched(World::new(10, 3)).await;
+        let backup = world.sites[1].take_backup().await.expect("a backup");
+        cut(&world, 0, 2);
+        write_for(&world, &[0], 1).await;
+        // Only c receives the writes of b, which depend on the one from a.
+        cut(&world, 0, 1);
+        write_for(&world, &[1], 2).await;
+        world.sites[1].crash().await;
+        world.sites[1].restore_backup(backup).await;
+        world.start(1).await;
+        sleep(70 * SECOND).await;
+        demand_stall(&world, 2, WorkKind::Receiving, &["peer b (t)", "2 records to receive"]);
+        demand_stall(&world, 2, WorkKind::Receiving, &["from b are held back", "a, which is unreachable"]);
+        demand_recovery(&mut world).await;
+        assert_eq!(world.tree(1).get("key-1").expect("recovered from c").value, "1");
+    });
+}
+
+#[test]
+fn a_link_that_delivers_while_its_peer_shuts_down_is_not_stuck() {
+    virtual_time(async {
+        let mut world = watched(World::new(11, 3)).await;
+        world.cluster(0).pause_peer("b").await.expect("paused");
+        write_for(&world, &[0], STUCK_SECONDS).await;
+        demand_stall(&world, 0, WorkKind::Sending, &["peer b (t)", "paused"]);
+        // The shutdown of b waits for c to acknowledge this write.
+        cut(&world, 1, 2);
+        let (tree, began) = (world.tree(1), Instant::now());
+        tree.put("last", "v").await.expect("written");
+        world.cluster(0).resume_peer("b").await.expect("resumed");
+        world.sites[1].stop().await;
+        assert!(began.elapsed() >= 5 * SECOND, "the shutdown took only {:?}", began.elapsed());
+        assert_eq!(tree.get("key-0").expect("applied during the shutdown").value, "65");
+        world.demand_no_silent_stall();
     });
 }
 
