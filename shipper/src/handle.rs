@@ -102,6 +102,13 @@ impl ShipperHandle {
         self.board.failure().filter(|_| running)
     }
 
+    /// Returns whether, when the last session opened, the peer had received writes that this site lost in a restore, and
+    /// had not applied them. Call it after [`status`](Self::status), so that it describes that session or a later one.
+    #[doc(hidden)]
+    pub fn peer_holds_lost_writes(&self) -> bool {
+        self.board.holds_lost_writes()
+    }
+
     /// Returns a client for the peer's copy of the tree, for comparing it with the local one.
     #[doc(hidden)]
     pub fn replica(&self) -> Arc<dyn Replica> {

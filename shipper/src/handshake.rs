@@ -218,21 +218,12 @@ pub(crate) fn check_incarnation(
     }
 }
 
-/// Checks that the peer is not about to apply writes that a restored log lacks. Its watermarks do not show them yet, and
-/// it would drop new writes at the same offsets as duplicates.
-pub(crate) fn check_received(
-    log: &dyn LogView,
-    welcomed: &PeerWelcome,
-    peer: &ClusterId,
-) -> Result<(), ShipError> {
-    if !log.is_catching_up() || welcomed.received <= log.tails().covered() {
-        return Ok(());
-    }
-    let detail = format!(
-        "it has received writes from this site that are newer than the backup, and has not applied them yet; \
-         `tidewire status` on {peer} shows what they are waiting for"
-    );
-    Err(ShipError::Refused { peer: peer.clone(), kind: "busy".to_owned(), detail, retry: true })
+/// Returns whether the peer is about to apply writes that a restored log lacks. Its watermarks do not show them yet, and
+/// it would drop new writes at the same offsets as duplicates, so this site must not accept writes.
+///
+/// The session opens nevertheless. Those writes may be waiting for writes of a third site that only this link forwards.
+pub(crate) fn holds_lost_writes(log: &dyn LogView, welcomed: &PeerWelcome) -> bool {
+    log.is_catching_up() && welcomed.received > log.tails().covered()
 }
 
 /// Checks that the peer supports everything that the tree uses. A tree can gain a feature at any time, so

@@ -17,7 +17,7 @@ use tidewire_core::tree::{Located, LogView, TreeFeature};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use self::config::{Hold, ShipperConfig};
-use self::renewal::RENEWAL;
+use self::renewal::{LOST_WRITES_RECHECK, RENEWAL};
 use crate::dial::{DialedPeer, part};
 use crate::error::ShipError;
 use crate::forward::Forward;
@@ -64,7 +64,7 @@ pub struct Shipper {
     asked: BTreeSet<OriginTag>,
     /// When to next read the closed timestamps at the end of the log.
     stand_at: Instant,
-    /// When the session ends to see whether an origin that was left out can be carried by now.
+    /// When the session ends to see whether an origin that was left out can be carried, or lost writes are applied.
     look_again_at: Option<Instant>,
     relief: MemoryRelief,
 }
@@ -167,7 +167,6 @@ impl Shipper {
         }
         let from = handshake::start(located, &peer)?;
         log.meet(&peer, welcomed.knows_streams);
-        handshake::check_received(log.as_ref(), &welcomed, &peer)?;
         let mut route = Route::new(&me, own, from);
         match self.config.forward {
             Forward::Never if !welcomed.levels && self.asked.is_empty() => {}
@@ -216,8 +215,10 @@ impl Shipper {
         self.metrics.left_out.set(i64::try_from(route.reasons.len()).unwrap_or(i64::MAX));
         (self.config.hold)(from);
         self.config.news.tell();
-        self.look_again_at = route.look_again_after(&welcomed.barred).map(|after| Instant::now() + after);
-        if self.board.opened(route.carried.clone(), from, &route.reasons) {
+        let holds_lost = handshake::holds_lost_writes(log.as_ref(), welcomed);
+        let after = holds_lost.then_some(LOST_WRITES_RECHECK).or(route.look_again_after(&welcomed.barred));
+        self.look_again_at = after.map(|after| Instant::now() + after);
+        if self.board.opened(route.carried.clone(), from, &route.reasons, holds_lost) {
             route.log_reasons(&me, &peer, &welcomed.barred);
         }
         let announcer = || HoldingsAnnouncer::new(session, peer.clone(), &route, Instant::now());

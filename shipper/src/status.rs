@@ -91,6 +91,8 @@ struct CurrentStatus {
     peer: Option<PeerMarks>,
     /// The origins that the link has to leave out, with reasons.
     left_out: Option<String>,
+    /// Whether the peer had unapplied writes that this site lost in a restore, when the last session opened.
+    holds_lost_writes: bool,
     /// Whether the peer's trees can be compared, by its last answer.
     compares: Option<bool>,
     /// The watermarks in the last Welcome, if the peer sends no reports.
@@ -136,6 +138,7 @@ impl StatusBoard {
             failure: None,
             peer: None,
             left_out: None,
+            holds_lost_writes: false,
             compares: None,
             older_peer_marks: None,
             joins_appends: false,
@@ -160,8 +163,15 @@ impl StatusBoard {
     }
 
     /// Records that a session has opened. Returns whether the excluded origins or their reasons have changed.
-    pub(crate) fn opened(&self, peer: PeerMarks, cursor: Cursor, left_out: &[String]) -> bool {
+    pub(crate) fn opened(
+        &self,
+        peer: PeerMarks,
+        cursor: Cursor,
+        left_out: &[String],
+        holds_lost_writes: bool,
+    ) -> bool {
         let mut now = self.now.lock();
+        now.holds_lost_writes = holds_lost_writes;
         let before = now.left_out.take();
         now.left_out = (!left_out.is_empty()).then(|| left_out.join("; "));
         (now.state, now.reason, now.failure) = (ShipperState::Streaming, None, None);
@@ -193,6 +203,10 @@ impl StatusBoard {
     /// Returns whether the peer accepts a forwarded append in several parts.
     pub(crate) fn joins_appends(&self) -> bool {
         self.now.lock().joins_appends
+    }
+
+    pub(crate) fn holds_lost_writes(&self) -> bool {
+        self.now.lock().holds_lost_writes
     }
 
     pub(crate) fn failure(&self) -> Option<ShipError> {

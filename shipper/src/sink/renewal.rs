@@ -10,6 +10,9 @@ use crate::error::ShipError;
 
 /// How long a link that is being replaced waits for its pages to arrive.
 pub(super) const RENEWAL: Duration = Duration::from_secs(10);
+/// How long a session lasts while the peer holds writes that this site lost in a restore. Only a handshake shows whether
+/// the peer has dropped them.
+pub(super) const LOST_WRITES_RECHECK: Duration = Duration::from_secs(3);
 
 impl Shipper {
     /// Ends the session if a new one would have a newer connection or might carry more origins. Waits for the pages in

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use tidewire::ErrorKind;
-use tidewire::config::TreeConfig;
+use tidewire::config::{Forward, TreeConfig};
 use tidewire_core::disk::MemDisk;
 use tidewire_core::limits::Limits;
 use tidewire_core::meta::{MemMeta, MetaChange, MetaStore};
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{World, seeds, virtual_time};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -216,6 +216,43 @@ fn a_restored_site_waits_for_its_writes_that_a_peer_has_received_but_not_applied
             assert!(reason.contains("has not applied them yet"), "{reason:?}: {}", world.account());
 
             world.sites[1].cluster().expect("it runs").resume_peer("c").await.expect("resumed");
+            demand_recovery(&mut world, &["before", "cause", "effect"]).await;
+        });
+    }
+}
+
+#[test]
+fn a_restored_relay_forwards_the_writes_that_its_own_lost_writes_wait_for() {
+    for (seed, on_demand) in seeds(1).flat_map(|seed| [(seed, false), (seed, true)]) {
+        virtual_time(async {
+            let mut world = World::with_default_peers(seed, 3, &Limits::tiny());
+            let [a, b, c] = [0, 1, 2].map(|at| world.sites[at].id().clone());
+            world.sites[0].link(&b, true, false);
+            world.start_all().await;
+            put(&world, 0, "before").await;
+            world.demand_convergence(60 * SECOND).await;
+            let backup = world.sites[0].backup();
+            world.network.cut(&b, &c);
+            put(&world, 2, "cause").await;
+            sleep(2 * SECOND).await;
+            world.network.cut(&a, &c);
+            put(&world, 0, "effect").await;
+            sleep(2 * SECOND).await;
+            assert!(has(&world, 0, "cause") && !has(&world, 1, "effect") && !has(&world, 2, "effect"));
+
+            // Only b has the effect, and it can get the cause only from a, which now forwards.
+            crash_and_restore(&mut world, 0, backup).await;
+            world.sites[0].link(&b, true, if on_demand { Forward::OnDemand } else { Forward::Always });
+            world.network.heal(&a, &c);
+            world.start(0).await;
+            let deadline = Instant::now() + 120 * SECOND;
+            while refusal(&world).is_some() {
+                assert!(Instant::now() < deadline, "{:?}: {}", refusal(&world), world.account());
+                sleep(SECOND / 10).await;
+            }
+            assert!(has(&world, 0, "effect"), "a accepts writes too early: {}", world.account());
+
+            world.network.heal_all();
             demand_recovery(&mut world, &["before", "cause", "effect"]).await;
         });
     }

@@ -222,7 +222,15 @@ impl Links {
                 (Some(failure), _) if has_another_tree(&failure, takers.contains(&peer)) => {}
                 (_, Some(status))
                     if status.sessions > 0
-                        && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) => {}
+                        && !matches!(status.state, ShipperState::Paused | ShipperState::Connecting) =>
+                {
+                    if shipper.is_some_and(|shipper| shipper.peer_holds_lost_writes()) {
+                        missing.busy = Some(format!(
+                            "{peer} has received writes from this site that are newer than the backup, and has not \
+                             applied them yet; `tidewire status` on {peer} shows what they are waiting for"
+                        ));
+                    }
+                }
                 _ => _ = missing.unheard.insert(peer),
             }
         }
