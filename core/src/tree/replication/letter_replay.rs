@@ -62,7 +62,8 @@ impl Tree {
     ///
     /// # Errors
     /// Returns `NotFound` if there is no dead letter with this ID, `Conflict`, with the reason, if it still cannot be
-    /// applied, and `Unavailable` if it has a value and memory is full. Also fails if the outcome cannot be stored.
+    /// applied, and `Unavailable` if it has a value and memory is full, or while a batch across trees is stuck. Also fails
+    /// if the outcome cannot be stored.
     pub async fn replay_letter(&self, dot: Dot) -> Result<u64, Error> {
         let (tree, name) = (self.clone(), format!("replay of a dead letter of {}", self.0.identity.tree));
         self.0.tasks.finish(name, async move { tree.replay(dot).await }).await
@@ -124,6 +125,9 @@ impl Tree {
         checked: Vec<Letter>,
         restarts_readers: bool,
     ) -> Result<(), Error> {
+        if let Some(refusal) = self.0.writer.closure_refusal() {
+            return Err(refusal);
+        }
         let missing = self.missing_features(checked.iter().flat_map(Letter::parsed));
         for feature in missing {
             self.adopt_feature(feature).await?;
@@ -148,6 +152,15 @@ impl Tree {
             decide: Arc::new(|_| Err(Error::condition_failed("there is nothing to write"))),
         };
         let _refused = self.0.writer.append_if(&starts_a_round).await;
+        // A batch across trees that is stuck refuses the round. It has checked its conditions, so it must be applied first.
+        let has_not_run = self.0.applied.before_round.lock().is_some();
+        if has_not_run {
+            let stop = self.0.tasks.stop_token();
+            tokio::select! { biased;
+                () = stop.cancelled() => {}
+                () = self.0.writer.opened() => {}
+            }
+        }
         // A log that has failed or is stopping starts no round, but the outcome is already stored.
         self.0.applied.run_before_round();
     }

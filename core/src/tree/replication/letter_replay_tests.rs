@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::disk::MemDisk;
+use crate::error::{Error, ErrorKind};
 use crate::id::Dot;
 use crate::limits::MemoryBound;
 use crate::record::Kind;
@@ -86,6 +87,33 @@ async fn a_reader_gets_the_sum_after_a_replayed_increment() {
     assert_eq!(drain(&mut open).await, ["first=1", "k=10"]);
     tree.replay_letter(letter.dot()).await.expect("replayed");
     assert_eq!(drain(&mut open).await, ["first=1", "k=15"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_does_not_overtake_a_batch_across_trees_that_is_stuck() {
+    let mut site = Site::new("b", 2);
+    let (tree, dot) = parked(&mut site, &MemDisk::new(), Kind::Set).await;
+    let (older, stuck) =
+        (tree.get("k").expect("a value").version, Error::new(ErrorKind::Unavailable, "stuck"));
+    let is_replayed = || tree.get("k").expect("a value").version != older;
+
+    let closed = tree.close_log().await.expect("closes");
+    closed.log.refuse_writers(stuck.clone());
+    assert_eq!(tree.replay_letter(dot).await.expect_err("refused").kind(), ErrorKind::Unavailable);
+    assert!(!is_replayed() && tree.dead_letters().len() == 1);
+    drop(closed);
+
+    // The batch gets stuck after the outcome of the replay was stored.
+    let closed = tree.close_log().await.expect("closes");
+    let batch = async {
+        sleep(Duration::from_millis(50)).await;
+        closed.log.refuse_writers(stuck);
+        sleep(Duration::from_secs(1)).await;
+        assert!(!is_replayed(), "the replay came between the batch's conditions and its records");
+        drop(closed);
+    };
+    let (replayed, ()) = tokio::join!(tree.replay_letter(dot), batch);
+    assert!(replayed.is_ok() && is_replayed(), "{replayed:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -64,6 +64,8 @@ impl ClosedTree {
     /// Locks the states of these trees for decisions.
     pub(crate) fn deciders(trees: &[Self]) -> Vec<PartDecider<'_>> {
         let states: Vec<&AppliedState> = trees.iter().map(|closed| &*closed.tree.0.applied).collect();
+        // As in a round, a replayed dead letter that is waiting must not come between the decision and its records.
+        states.iter().for_each(|state| state.run_before_round());
         let locked = trees.iter().zip(AppliedState::read_all(&states));
         locked.map(|(closed, state)| PartDecider::new(&closed.tree, state)).collect()
     }

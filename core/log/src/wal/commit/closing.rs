@@ -183,6 +183,20 @@ impl Writer {
         closed.await.map(|()| log)
     }
 
+    /// Returns the error that writers get because the owner of the closed log is stuck.
+    #[doc(hidden)]
+    pub fn closure_refusal(&self) -> Option<Error> {
+        self.shared().state.lock().closure.refusal.clone()
+    }
+
+    /// Waits until the log is open or stopping.
+    #[doc(hidden)]
+    pub async fn opened(&self) {
+        self.shared()
+            .wait_until(|state| (state.stopping || state.closure.admits_write()).then_some(()))
+            .await;
+    }
+
     /// Like [`step_above`](Self::step_above), but waits while the log is closed. The records of its owner may have HLCs
     /// that are too low for the new offsets.
     #[doc(hidden)]
