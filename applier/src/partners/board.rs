@@ -73,24 +73,27 @@ impl PartnerTrees {
         Self(Arc::new(Board { coordinator, tasks, entries: Mutex::default() }))
     }
 
-    /// Compares a newly added tree with its partners. One that has applied parts without the other is marked as
-    /// partially seeded.
+    /// Compares a newly added tree with its partners, or all trees with theirs if `tree` is `None`. One that has applied
+    /// parts without the other is marked as partially seeded.
+    ///
+    /// Each call visits every tree, so a site that starts adds all its trees and then makes one call.
     ///
     /// # Errors
     /// Fails if a mark cannot be stored.
-    pub async fn introduce(&self, tree: &TreeName) -> Result<(), Error> {
-        let members = self.members();
-        let Some(new) = members.get(&tree.tag()) else { return Ok(()) };
-        for other in members.values() {
-            if other.tag == new.tag {
-                continue;
-            }
-            for (one, partner) in [(other, new), (new, other)] {
-                let received = one.last_parts.lock().clone();
-                one.tree.meet_partner(&partner.tree, &received).await?;
-                if one.tree.partially_seeded().is_some() {
-                    one.wake.notify_one();
+    pub async fn introduce(&self, tree: Option<&TreeName>) -> Result<(), Error> {
+        let (members, new) = (self.members(), tree.map(TreeName::tag));
+        let is_new = |member: &Member| new.is_none_or(|new| new == member.tag);
+        for one in members.values() {
+            for tag in one.tree.partners() {
+                if let Some(partner) = members.get(&tag)
+                    && (is_new(one) || is_new(partner))
+                {
+                    let received = one.last_parts.lock().clone();
+                    one.tree.meet_partner(&partner.tree, &received).await?;
                 }
+            }
+            if one.tree.partially_seeded().is_some() {
+                one.wake.notify_one();
             }
         }
         Ok(())

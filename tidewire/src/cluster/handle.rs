@@ -225,6 +225,7 @@ impl Cluster {
         for tree in self.trees() {
             self.enroll(&tree).await?;
         }
+        self.0.partners.introduce(None).await?;
         self.recall_first_catch_up().await?;
         self.0.links.recall(&config.peers).await?;
         for peer in &config.peers {
@@ -245,7 +246,6 @@ impl Cluster {
         let Inner { links, limits, random, partners, .. } = &*self.0;
         let bounds = self.0.log_bounds_of(tree.identity().tree.as_str());
         links.enroll_tree(tree, limits, random, self.apply_after(tree), bounds, partners).await?;
-        partners.introduce(&tree.identity().tree).await?;
         self.keep_readers(tree).await?;
         self.let_compare(tree);
         self.guard_creation(tree);
@@ -314,6 +314,7 @@ impl Cluster {
         let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
         let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
         self.enroll(&tree).await?;
+        self.0.partners.introduce(Some(&tree.identity().tree)).await?;
         self.0.links.connect(&self.0.random).await?;
         Ok(tree)
     }
