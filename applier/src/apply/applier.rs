@@ -69,6 +69,8 @@ pub(crate) struct Shared {
     pub(crate) levelled: LevelledOrigins,
     /// The retired origins of which no more writes will arrive.
     pub(crate) exhausted: Mutex<BTreeSet<OriginTag>>,
+    /// The peers that do not have this tree, according to their last answers to this site's shippers.
+    pub(crate) peers_without_tree: Mutex<BTreeSet<OriginTag>>,
     /// Whether a session has seen a part of a batch across trees. Until then the gate does not search for parts.
     pub(crate) has_parts: AtomicBool,
     /// The current run of each peer that has connected, and when it first did.

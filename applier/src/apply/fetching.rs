@@ -53,6 +53,12 @@ impl Applier {
         flag
     }
 
+    /// Sets the peers that have said that they do not have this tree. A partial seed does not wait for their links.
+    #[doc(hidden)]
+    pub fn set_peers_without_tree(&self, peers: BTreeSet<OriginTag>) {
+        *self.0.peers_without_tree.lock() = peers;
+    }
+
     pub(crate) fn has_dead_letters(&self, origin: OriginTag) -> bool {
         self.target().parking().is_some_and(|parking| parking.counts.contains_key(&origin))
     }

@@ -72,9 +72,16 @@ impl Member {
             return false;
         }
         let here = self.applier.target().progress().watermarks;
+        let without_tree = self.applier.0.peers_without_tree.lock().clone();
         let gaps = self.applier.gaps();
-        let mut heard = gaps.sources().filter(|(_, source)| source.initial.is_some()).peekable();
-        let has_answers = heard.peek().is_some() || gaps.rules().senders.is_empty();
+        let rules = gaps.rules();
+        // Any other peer will neither answer, nor deliver what it has announced earlier.
+        let can_send = |peer: &OriginTag| !rules.barred.contains(peer) && !without_tree.contains(peer);
+        let mut heard = gaps
+            .sources()
+            .filter(|(peer, source)| source.initial.is_some() && can_send(&peer.tag()))
+            .peekable();
+        let has_answers = heard.peek().is_some() || !rules.senders.iter().any(can_send);
         has_answers && !heard.any(|(_, source)| source.terms.is_complete && source.is_ahead(origin, &here))
     }
 

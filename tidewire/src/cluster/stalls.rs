@@ -44,6 +44,7 @@ impl Cluster {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
                 let links = cluster.0.links.status();
                 cluster.report_links(&links);
+                cluster.note_peers_without_trees();
                 cluster.stalls(&links, &cluster.0.sinks.status());
             }
         };

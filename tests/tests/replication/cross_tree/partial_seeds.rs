@@ -1,5 +1,6 @@
 //! A seed may show one part of a batch early, and the tree says so until its partners have caught up.
 
+use tidewire::config::TreeConfig;
 use tidewire_tests::{World, seeds, virtual_time};
 use tokio::time::sleep;
 
@@ -44,6 +45,29 @@ fn a_partial_seed_survives_a_crash_is_handed_on_and_ends_when_the_partner_has_ca
             }
             world.kill_and_start(1).await;
             assert!(!is_partial(&world, 1, "t"), "seed {seed}: the end is stored too");
+        });
+    }
+}
+
+#[test]
+fn a_partial_seed_ends_although_no_peer_has_the_partner() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            world.start_all().await;
+            let settings = TreeConfig { partitions: 4, ..TreeConfig::new("u") };
+            for at in 0..2 {
+                world.cluster(at).create_tree(settings.clone()).await.unwrap();
+            }
+            sleep(40 * SECOND).await;
+            write(&world, 0, &["t", "u"], "order").await;
+            until(&world, "the batch arrives", || shows(&world, 1, "order") == [true, true]).await;
+            for at in 0..2 {
+                world.cluster(at).delete_tree("u", true).await.unwrap();
+            }
+            world.cluster(1).create_tree(settings).await.unwrap();
+            assert!(is_partial(&world, 1, "t"), "seed {seed}");
+            until(&world, "the mark ends", || !is_partial(&world, 1, "t")).await;
         });
     }
 }

@@ -1,9 +1,12 @@
 //! Describes what batches across trees are waiting for, for the status and for health.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tidewire_core::id::TreeName;
+use tidewire_applier::RefusalCause;
+use tidewire_core::id::{OriginTag, TreeName};
 use tidewire_core::tree::Tree;
+use tidewire_shipper::ShipError;
 
 use crate::cluster::handle::Cluster;
 use crate::status::HeldPartStatus;
@@ -35,6 +38,23 @@ impl Cluster {
         status.closed_trees.contains(&tree.identity().tree).then(|| cause.to_string())
     }
 
+    /// Tells each applier which peers do not have its tree. Such a peer never connects, so only the shippers find out.
+    pub(in crate::cluster) fn note_peers_without_trees(&self) {
+        let state = self.0.links.state.lock();
+        let mut peers = BTreeMap::<&TreeName, BTreeSet<OriginTag>>::new();
+        for ((peer, tree), shipper) in &state.shippers {
+            if let Some(ShipError::Refused { kind, detail, .. }) = shipper.failure()
+                && kind == "unknown_tree"
+                && matches!(RefusalCause::find(&detail), Some(RefusalCause::NoSuchTree(_)))
+            {
+                peers.entry(tree).or_default().insert(peer.tag());
+            }
+        }
+        for (tree, enrolled) in &state.trees {
+            enrolled.applier.set_peers_without_tree(peers.remove(tree).unwrap_or_default());
+        }
+    }
+
     /// Returns the received writes of `tree` that wait for another tree.
     pub(in crate::cluster) fn held_parts(&self, tree: &Tree) -> Vec<HeldPartStatus> {
         let state = self.0.links.state.lock();
@@ -59,7 +79,9 @@ pub(in crate::cluster) fn long_partial_seed(tree: &Tree, waited: Duration) -> Op
     let partners: Vec<String> = tree.partners().into_iter().map(|partner| tree.tree_name(partner)).collect();
     Some(format!(
         "tree {} has been partially seeded for {} s, so it may show parts of batches without the rest; this ends once \
-         it and its partner trees ({}) have caught up with the writes of {}, so check their links in `tidewire status`",
+         it and its partner trees ({}) have caught up with the writes of {}, so check their links in `tidewire status`; \
+         if one of those sites is lost, retire it; if it no longer sends one of the trees, set write = false for that \
+         tree in its rights here; if it is sealed and a peer has more of its writes, reseed from that peer",
         tree.identity().tree,
         waited.as_secs(),
         partners.join(", "),
