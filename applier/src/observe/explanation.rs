@@ -32,7 +32,16 @@ impl Enrolled {
         let partner = self.trees.get(tree).unwrap_or(applier);
         let (origin, waited) = (waiting.origin, waiting.since.elapsed());
         let cause = self.explain(partner, &MissingWrites { origin, waited, needed_by: None });
-        format!("A batch across trees is held until tree {tree} has its part. {cause}")
+        let held = format!("A batch across trees is held until tree {tree} has its part. {cause}");
+        let peer = self.peers.iter().find(|(id, _)| id.tag() == origin);
+        if peer.and_then(|(_, peer)| peer.slots.get(tree)).is_some_and(|slot| slot.is_reachable()) {
+            return held;
+        }
+        let name = applier.name(origin);
+        format!(
+            "{held} If {name} has deleted tree {tree} or no longer sends it, delete it here too, or set write = false \
+             for it in the rights of {name} here."
+        )
     }
 
     fn explain(&self, applier: &Applier, missing: &MissingWrites) -> String {

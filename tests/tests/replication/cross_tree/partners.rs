@@ -1,12 +1,12 @@
 //! A part does not wait for a partner that will never get its own.
 
 use tidewire::Batch;
-use tidewire::config::TreeConfig;
+use tidewire::config::{TreeConfig, TreeRight};
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Edge, World, seeds, virtual_time};
 use tokio::time::sleep;
 
-use super::{SECOND, applied_alone, has, is_partial, shows, start, until, write};
+use super::{SECOND, applied_alone, has, health, is_partial, shows, start, until, write};
 
 #[test]
 fn a_deleted_partner_is_not_awaited_and_creating_it_again_marks_the_tree_that_is_ahead() {
@@ -37,6 +37,34 @@ fn a_deleted_partner_is_not_awaited_and_creating_it_again_marks_the_tree_that_is
             until(&world, "the mark ends", || !is_partial(&world, 1, "t")).await;
             assert_eq!(shows(&world, 1, "unserved"), [true, true], "seed {seed}");
             assert_eq!(applied_alone(&world, 1), 0, "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn health_says_how_to_release_a_part_whose_origin_has_deleted_the_partner() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let mut world = World::new(seed, 2);
+            world.sites[1].add_tree("u");
+            world.start_all().await;
+            let settings = TreeConfig { partitions: 4, ..TreeConfig::new("u") };
+            world.cluster(0).create_tree(settings).await.unwrap();
+            sleep(40 * SECOND).await;
+            world.cut_tree(0, 1, "u");
+            write(&world, 0, &["t", "u"], "order").await;
+            world.cluster(0).delete_tree("u", true).await.unwrap();
+            world.heal_trees();
+            let advice =
+                "If a has deleted tree u or no longer sends it, delete it here too, or set write = false";
+            until(&world, "health names the remedy", || health(&world, 1).contains(advice)).await;
+            assert_eq!(shows(&world, 1, "order"), [false, false], "seed {seed}");
+
+            let origin = world.sites[0].id().clone();
+            let right = |tree: &str| TreeRight { tree: tree.to_owned(), read: true, write: tree == "t" };
+            world.sites[1].exchange(&origin, |peer| peer.rights = vec![right("t"), right("u")]);
+            world.kill_and_start(1).await;
+            until(&world, "the part is released", || has(&world, 1, "t", "order")).await;
         });
     }
 }
