@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use tidewire::config::TreeConfig;
 use tidewire::status::HealthState;
-use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
+use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorDetail, ErrorKind};
 use tidewire_core::disk::{Disk, DiskOperation, remove_all};
+use tidewire_core::limits::Limits;
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
 use tokio::time::{sleep, timeout};
 
@@ -211,5 +213,48 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
         assert_eq!(read(&cluster, "t").await, read(&cluster, "v").await);
         world.sites[0].take_backup().await.expect("a backup");
         cluster.delete_tree("v", true).await.expect("deleted");
+    });
+}
+
+/// Writes a batch in `t` and `u` whose intents are stored, after which the disk takes only `log_writes` more writes.
+async fn fill_disk_during_batch(world: &World, log_writes: u64) {
+    let faults = world.sites[0].faults.clone();
+    world.sites[0].faults.before_nth(DiskOperation::Write, 2 + log_writes, move || faults.fill());
+    let error = write(&world.cluster(0), &["t", "u"], "new").await.expect_err("the disk is full");
+    assert_eq!(error.detail(), Some(ErrorDetail::OutcomeUnknown), "{error}");
+}
+
+#[test]
+fn a_batch_that_a_restored_copy_completes_does_not_hide_the_later_writes_from_a_peer() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(6, 3, &Limits::tiny());
+        let [a, b] = [0, 1].map(|at| world.sites[at].id().clone());
+        world.add_trees(&["u"]);
+        world.start_all().await;
+        write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
+        world.demand_convergence(Duration::from_mins(1)).await;
+        world.isolate(1);
+        fill_disk_during_batch(&world, 0).await;
+        let copy = world.sites[0].backup();
+        world.sites[0].faults.heal();
+        sleep(Duration::from_secs(15)).await;
+        world.tree(0).put("after", "1").await.expect("written");
+        let after = world.tree(0).last_local_version();
+        sleep(Duration::from_secs(2)).await;
+
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(copy).await;
+        world.isolate(2);
+        world.network.heal(&a, &b);
+        world.start(0).await;
+        sleep(Duration::from_secs(30)).await;
+        assert_eq!(read(&world.cluster(1), "t").await, "new", "{}", world.account());
+        let closed = world.tree(1).progress().frontier.get(after.origin);
+        assert!(closed < after.hlc, "b counts on having every write of a up to {closed}");
+
+        world.network.heal_all();
+        sleep(Duration::from_secs(30)).await;
+        world.demand_convergence(Duration::from_mins(2)).await;
+        assert!((0..3).all(|at| world.tree(at).get("after").is_some()), "{}", world.account());
     });
 }

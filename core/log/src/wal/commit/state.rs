@@ -264,12 +264,21 @@ impl WriterState {
         std::mem::replace(&mut self.pending, successor)
     }
 
+    /// Returns the HLC of the last local record if the records are older than the closing of the log, and so from an
+    /// earlier run. Their group must close no later timestamp: the files may be a copy that lacks the rest of that run.
+    fn last_recovered(&self, pending: &Pending) -> Option<Hlc> {
+        let hlcs = self.closure.withholds_promises().then(|| pending.local().map(|record| record.hlc))?;
+        hlcs.take_while(|hlc| !self.closure.may_write_up_to(*hlc)).last()
+    }
+
     fn seal(&mut self, shared: &WriterShared, outcome: StorageOutcome) -> Arc<Group> {
         let pending = self.take_pending();
         let (ticket, opened, writers) = (pending.ticket.clone(), pending.opened(), pending.writers());
         // Under the lock that gives out positions: later writes get higher HLCs. Without room below the ceiling the
         // last HLC given out is as true.
-        let closed = if pending.has_local() {
+        let closed = if let Some(last) = self.last_recovered(&pending) {
+            last
+        } else if pending.has_local() {
             shared.clock.tick().unwrap_or_else(|_| shared.clock.last().min(shared.clock.ceiling()))
         } else {
             Hlc::ZERO
