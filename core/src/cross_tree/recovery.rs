@@ -51,9 +51,11 @@ impl Coordinator {
     pub async fn open_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
         let tree = Tree::open_quietly(config).await?;
         Box::pin(self.complete(&tree)).await.map_err(|error| {
-            let message =
-                format!("cannot complete the last batches across trees in {}", tree.identity().tree);
-            error.reworded(message).with_source(error)
+            error.reworded(format!(
+                "cannot complete the last batches across trees in {}: {error}; free some space or repair the disk, \
+                 and start again without deleting {INTENTS_FILE}",
+                tree.identity().tree
+            ))
         })?;
         self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
         Ok(tree.begun())

@@ -258,3 +258,23 @@ fn a_batch_that_a_restored_copy_completes_does_not_hide_the_later_writes_from_a_
         assert!((0..3).all(|at| world.tree(at).get("after").is_some()), "{}", world.account());
     });
 }
+
+#[test]
+fn a_start_without_room_for_a_missing_part_asks_for_space_and_loses_nothing() {
+    for log_writes in [0, 1] {
+        virtual_time(async {
+            let mut world = one_site(7).await;
+            write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
+            fill_disk_during_batch(&world, log_writes).await;
+            world.sites[0].crash().await;
+            let refused = world.sites[0].start().await.expect_err("a part is missing");
+            let message = refused.to_string();
+            assert_eq!(refused.kind(), ErrorKind::Unavailable, "{message}");
+            assert!(message.contains("last batches") && message.contains("free some space"), "{message}");
+            world.sites[0].faults.heal();
+            world.start(0).await;
+            let cluster = world.cluster(0);
+            assert_eq!([read(&cluster, "t").await, read(&cluster, "u").await], ["new", "new"]);
+        });
+    }
+}

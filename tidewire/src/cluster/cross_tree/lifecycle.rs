@@ -34,6 +34,10 @@ impl Cluster {
         let mut opened = Vec::new();
         for name in self.0.coordinator.trees_to_recover() {
             let tree = self.open_tree(&TreeConfig::new(name.as_str())).await.map_err(|error| {
+                // Other settings would not help with a full or failing disk.
+                if error.kind() == ErrorKind::Unavailable {
+                    return error;
+                }
                 let problem =
                     format!("is not configured and cannot be opened with default settings ({error})");
                 let advice = "list the tree in the configuration with its settings for one start";
