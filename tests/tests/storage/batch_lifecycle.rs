@@ -6,7 +6,7 @@ use std::time::Duration;
 use tidewire::config::TreeConfig;
 use tidewire::status::HealthState;
 use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorDetail, ErrorKind};
-use tidewire_core::disk::{Disk, DiskOperation, remove_all};
+use tidewire_core::disk::{Disk, DiskOperation, read_whole, remove_all};
 use tidewire_core::limits::Limits;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::ApplyTarget;
@@ -277,4 +277,31 @@ fn a_start_without_room_for_a_missing_part_asks_for_space_and_loses_nothing() {
             assert_eq!([read(&cluster, "t").await, read(&cluster, "u").await], ["new", "new"]);
         });
     }
+}
+
+#[test]
+fn a_tree_that_is_opened_only_to_complete_a_batch_keeps_its_interest() {
+    virtual_time(async {
+        let mut world = World::new(8, 1);
+        let narrow = TreeConfig { interest: vec!["k".to_owned()], ..TreeConfig::new("u") };
+        world.add_trees(&["u"]);
+        world.sites[0].configure_tree("u", |tree| *tree = narrow.clone());
+        world.start_all().await;
+        write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
+        fill_disk_during_batch(&world, 0).await;
+        world.sites[0].crash().await;
+        world.sites[0].faults.heal();
+        let seed_record = |world: &World| {
+            read_whole(world.sites[0].disk(), &path(world, "trees/u/SEED")).expect("readable")
+        };
+        let before = seed_record(&world);
+
+        world.sites[0].configure_tree("u", |tree| *tree = TreeConfig::new("other"));
+        world.start(0).await;
+        assert_eq!(seed_record(&world), before, "the stored interest has changed");
+        world.sites[0].stop().await;
+        world.sites[0].configure_tree("other", |tree| *tree = narrow);
+        world.start(0).await;
+        assert_eq!(read(&world.cluster(0), "u").await, "new");
+    });
 }

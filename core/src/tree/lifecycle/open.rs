@@ -28,6 +28,7 @@ use crate::tree::metrics::{TreeGauges, TreeMetrics};
 use crate::tree::replication::features::Features;
 use crate::tree::replication::older_copy::RunFile;
 use crate::tree::replication::partners::Partners;
+use crate::tree::replication::seed::SeedRecord;
 use crate::tree::replication::sink_host::SinkReports;
 use crate::tree::replication::stable::open_board;
 use crate::tree::streams::Streams;
@@ -132,6 +133,19 @@ pub struct TreeConfig {
 }
 
 impl TreeConfig {
+    /// Returns the interest that the tree had when it was last open, which is all keys if it does not exist.
+    ///
+    /// # Errors
+    /// Fails if the tree's files cannot be read.
+    #[doc(hidden)]
+    pub async fn stored_interest(&self) -> Result<Interest, Error> {
+        let Some(found) = self.log.find(&self.name).await? else { return Ok(Interest::all()) };
+        let (disk, dir, incarnation) = (self.disk.clone(), self.dir.clone(), found.identity.incarnation);
+        let record =
+            self.tasks.blocking(move || SeedRecord::load(disk.as_ref(), &dir, incarnation)).await??;
+        Ok(record.held)
+    }
+
     /// Returns the identity that peers know the tree by.
     fn identity(&self, incarnation: Incarnation) -> TreeIdentity {
         TreeIdentity {

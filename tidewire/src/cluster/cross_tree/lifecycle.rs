@@ -7,7 +7,6 @@ use tidewire_core::cross_tree::{INTENTS_FILE, Paused};
 use tidewire_core::error::{Error, ErrorKind};
 
 use crate::cluster::handle::Cluster;
-use crate::config::TreeConfig;
 
 impl Cluster {
     /// Checks that the trees of the last batches still exist. Opening a missing one would create an empty tree.
@@ -33,7 +32,7 @@ impl Cluster {
     pub(in crate::cluster) async fn complete_last_batches(&self) -> Result<(), Error> {
         let mut opened = Vec::new();
         for name in self.0.coordinator.trees_to_recover() {
-            let tree = self.open_tree(&TreeConfig::new(name.as_str())).await.map_err(|error| {
+            let tree = self.open_unconfigured_tree(name.as_str()).await.map_err(|error| {
                 // Other settings would not help with a full or failing disk.
                 if error.kind() == ErrorKind::Unavailable {
                     return error;

@@ -16,12 +16,20 @@ use crate::config::{self, ClusterConfig};
 /// How many trees are opened at once when a cluster starts.
 const OPEN_AT_ONCE: usize = 16;
 
+/// Where the interest of a tree that is being opened comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum InterestSource {
+    Settings,
+    Files,
+}
+
 impl Cluster {
     /// Opens the configured trees, several at a time, because most of the time is spent waiting for the disk.
     pub(in crate::cluster) async fn open_trees(&self, config: &ClusterConfig) -> Result<(), Error> {
         let guard = self.0.opening.lock().await;
         // Collect first: holding the iterator across an await would make the caller's future non-`Send`.
-        let opening: Vec<_> = config.trees.iter().map(|tree| self.open_alone(tree)).collect();
+        let opening: Vec<_> =
+            config.trees.iter().map(|tree| self.open_alone(tree, InterestSource::Settings)).collect();
         let opened: Vec<_> = futures::stream::iter(opening).buffered(OPEN_AT_ONCE).collect().await;
         drop(guard);
         opened.into_iter().try_for_each(|opened| opened.map(drop))
@@ -29,13 +37,19 @@ impl Cluster {
 
     pub(in crate::cluster) async fn open_tree(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
         let guard = self.0.opening.lock().await;
-        let tree = self.open_alone(settings).await;
+        let tree = self.open_alone(settings, InterestSource::Settings).await;
         drop(guard);
         tree
     }
 
+    /// Opens a tree whose settings are unknown. It keeps its interest, because a change of that is stored.
+    pub(in crate::cluster) async fn open_unconfigured_tree(&self, name: &str) -> Result<Tree, Error> {
+        let _one = self.0.opening.lock().await;
+        self.open_alone(&config::TreeConfig::new(name), InterestSource::Files).await
+    }
+
     /// Opens a tree. The caller must hold the `opening` lock.
-    async fn open_alone(&self, settings: &config::TreeConfig) -> Result<Tree, Error> {
+    async fn open_alone(&self, settings: &config::TreeConfig, source: InterestSource) -> Result<Tree, Error> {
         if let Some(tree) = self.find_tree(&settings.name) {
             return Ok(tree);
         }
@@ -53,7 +67,7 @@ impl Cluster {
         let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
         let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
         let log = self.0.logs.source(&name, files).await?;
-        let tree_config = TreeConfig {
+        let mut tree_config = TreeConfig {
             cluster: self.0.id.clone(),
             name,
             dir,
@@ -79,6 +93,9 @@ impl Cluster {
             wal_metrics: self.0.wal_metrics.clone(),
             tree_metrics: self.0.tree_metrics.clone(),
         };
+        if source == InterestSource::Files {
+            tree_config.interest = tree_config.stored_interest().await?;
+        }
         let tree = self.0.coordinator.open_tree(tree_config).await?;
         tree.record_start().await?;
         self.load_features(&tree).await?;
