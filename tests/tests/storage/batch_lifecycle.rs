@@ -305,3 +305,42 @@ fn a_tree_that_is_opened_only_to_complete_a_batch_keeps_its_interest() {
         assert_eq!(read(&world.cluster(0), "u").await, "new");
     });
 }
+
+#[test]
+fn a_tree_gets_no_first_batch_while_it_is_being_deleted() {
+    virtual_time(async {
+        let mut world = World::new(9, 1);
+        world.add_trees(&["u"]);
+        world.sites[0].allow_meta_faults();
+        world.start_all().await;
+        let (cluster, faults) = (world.cluster(0), &world.sites[0].faults);
+        let meta = world.sites[0].meta_faults().expect("allowed");
+        for tree in ["kept", "deleted"] {
+            cluster.create_tree(TreeConfig::new(tree)).await.expect("created");
+        }
+        write(&cluster, &["t", "u"], "old").await.expect("committed");
+
+        // A deletion removes INTENTS just before it is recorded.
+        let failing = meta.clone();
+        faults.before_nth(DiskOperation::Remove, 1, move || failing.fail_next_commits(1));
+        cluster.delete_tree("kept", true).await.expect_err("it cannot be recorded");
+        write(&cluster, &["t", "kept"], "old").await.expect("the tree still exists");
+
+        // If INTENTS cannot be removed, the deletion continues without a pause.
+        let hanging = meta.clone();
+        faults.before_nth(DiskOperation::Remove, 1, move || hanging.hang());
+        faults.fail_nth(DiskOperation::Remove, 1);
+        let batch = async {
+            sleep(Duration::from_millis(100)).await;
+            let written = timeout(Duration::from_secs(1), write(&cluster, &["t", "deleted"], "new")).await;
+            meta.heal();
+            written.expect("it does not try to store the feature").expect_err("refused").to_string()
+        };
+        let (deleted, refusal) = tokio::join!(cluster.delete_tree("deleted", true), batch);
+        deleted.expect("deleted");
+        assert!(refusal.contains("is being deleted"), "{refusal}");
+        world.sites[0].crash().await;
+        world.start(0).await;
+        assert_eq!(read(&world.cluster(0), "t").await, "old");
+    });
+}

@@ -32,7 +32,8 @@ type FindTreeName = Box<dyn Fn(TreeTag) -> Option<String> + Send + Sync>;
 pub(in crate::tree) struct Features {
     /// Unset for a tree that does not belong to a site, and therefore has no data directory.
     store: OnceLock<StoreFeatures>,
-    storing: tokio::sync::Mutex<()>,
+    /// Locked while a feature is being stored. Holds `true` while the tree is being deleted, and may gain none.
+    storing: tokio::sync::Mutex<bool>,
     /// The flag for `merge` is kept with the applied state, where the committer reads it.
     has_cross_tree: AtomicBool,
     /// Finds the other trees of the site.
@@ -189,9 +190,16 @@ impl Tree {
     #[doc(hidden)]
     pub async fn adopt_feature(&self, feature: TreeFeature) -> Result<(), Error> {
         let features = &self.0.features;
-        let _one = features.storing.lock().await;
+        let is_frozen = features.storing.lock().await;
         if self.has_feature(feature) {
             return Ok(());
+        }
+        if self.0.deleted.is_cancelled() {
+            return Err(self.gone().await);
+        }
+        if *is_frozen {
+            let message = format!("tree {} is being deleted", self.0.identity.tree);
+            return Err(Error::new(ErrorKind::Unavailable, message));
         }
         if let Some(store) = features.store.get() {
             let all: Vec<_> =
@@ -205,6 +213,13 @@ impl Tree {
             "the tree now uses a feature that older versions do not support"
         );
         Ok(())
+    }
+
+    /// Keeps the tree from gaining features while it is being deleted, or allows that again. Waits for a feature that
+    /// is being stored.
+    #[doc(hidden)]
+    pub async fn freeze_features(&self, is_frozen: bool) {
+        *self.0.features.storing.lock().await = is_frozen;
     }
 
     /// Gains the features that the records of another site need. Call it before they are added to the log.

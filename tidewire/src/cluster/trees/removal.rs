@@ -4,6 +4,7 @@
 //! process crashes, the next start removes the remaining files before it opens anything. The record is
 //! removed last, in the same transaction as the rest of the tree's metadata.
 
+use tidewire_core::cross_tree::Paused;
 use tidewire_core::cursors::{Registry, SINK};
 use tidewire_core::disk::remove_all;
 use tidewire_core::error::{Error, ErrorKind};
@@ -67,8 +68,7 @@ impl Cluster {
         }
         // Nobody opens it meanwhile.
         let _closed = self.0.opening.lock().await;
-        let paused = self.pause_batches_to_delete(text).await?;
-        store(&self.0.meta.store(), text, &StoredTree { deleting: true, kept: None }).await?;
+        let paused = self.record_deletion(text).await?;
         self.0.change_config(|config| {
             config.trees.retain(|tree| tree.name != text);
             config.sinks.retain(|sink| sink.tree != text);
@@ -87,6 +87,25 @@ impl Cluster {
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
+    }
+
+    /// Records that a tree is deleted. Keep the result until the tree's writer has stopped.
+    async fn record_deletion(&self, name: &str) -> Result<Option<Paused>, Error> {
+        // A tree that has had no batch is deleted even if batches cannot be paused, so it must not get its first one now.
+        let tree = self.find_tree(name);
+        if let Some(tree) = &tree {
+            tree.freeze_features(true).await;
+        }
+        let record = async {
+            let paused = self.pause_batches_to_delete(name).await?;
+            store(&self.0.meta.store(), name, &StoredTree { deleting: true, kept: None }).await?;
+            Ok::<_, Error>(paused)
+        };
+        let recorded = record.await;
+        if let Some(tree) = tree.filter(|_| recorded.is_err()) {
+            tree.freeze_features(false).await;
+        }
+        recorded
     }
 
     async fn is_half_deleted(&self, tree: &str) -> Result<bool, Error> {
