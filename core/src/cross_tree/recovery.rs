@@ -49,6 +49,19 @@ impl Coordinator {
     /// # Errors
     /// Fails if the tree cannot be opened, and with `Unavailable` if the parts cannot be written.
     pub async fn open_tree(&self, config: TreeConfig) -> Result<Tree, Error> {
+        self.open_tree_with(config, |_| {}).await
+    }
+
+    /// Like [`open_tree`](Self::open_tree), but calls `prepare` before the tree's background tasks can write.
+    ///
+    /// # Errors
+    /// Fails like [`open_tree`](Self::open_tree).
+    #[doc(hidden)]
+    pub async fn open_tree_with(
+        &self,
+        config: TreeConfig,
+        prepare: impl FnOnce(&Tree),
+    ) -> Result<Tree, Error> {
         let tree = Tree::open_quietly(config).await?;
         Box::pin(self.complete(&tree)).await.map_err(|error| {
             error.reworded(format!(
@@ -58,6 +71,7 @@ impl Coordinator {
             ))
         })?;
         self.0.unrecovered.lock().retain(|name| *name != tree.identity().tree);
+        prepare(&tree);
         Ok(tree.begun())
     }
 

@@ -14,6 +14,7 @@ mod ranges;
 mod reaping;
 mod replayed_letters;
 mod restored;
+mod restored_upkeep;
 mod retention;
 mod snapshots;
 mod trees;

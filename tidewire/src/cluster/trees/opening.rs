@@ -96,11 +96,13 @@ impl Cluster {
         if source == InterestSource::Files {
             tree_config.interest = tree_config.stored_interest().await?;
         }
-        let tree = self.0.coordinator.open_tree(tree_config).await?;
+        // The upkeep of consumers may write at once, which a restored or retired site must not do.
+        let tree = self.0.coordinator.open_tree_with(tree_config, |tree| self.hold_writes(tree)).await?;
         tree.record_start().await?;
         self.load_features(&tree).await?;
         self.0.tree_roll.lock().disks.insert(settings.name.clone(), disk);
         self.0.trees.insert(settings.name.clone(), tree.clone());
+        // The reason may have changed while the tree was not listed.
         self.hold_writes(&tree);
         Ok(tree)
     }
