@@ -112,7 +112,7 @@ pub(crate) struct SiteRun {
 #[derive(Default)]
 pub(crate) struct SiteProbe {
     pub(crate) run: Option<SiteRun>,
-    /// A run that is shutting down. It has no health to check, but it still applies what its peers send.
+    /// A run that is shutting down. It has no health to check, but its last records are progress for its peers.
     pub(crate) stopping: Option<SiteRun>,
     pub(crate) writes: WriteTally,
     /// The most that the site has ever held. Its peers cannot know if it has lost records since.
