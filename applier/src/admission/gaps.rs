@@ -148,7 +148,9 @@ impl Gaps {
     /// Records the end of the log of an older peer, which announces no holdings.
     pub(crate) fn hear_older_peer(&mut self, peer: &ClusterId, own_records: u64) {
         if let Some(source) = self.sources.get_mut(peer) {
-            source.initial.get_or_insert_with(|| BTreeMap::from([(peer.tag(), own_records)]));
+            // The log is shorter than before if the peer was restored from a backup.
+            let first = source.initial.get_or_insert_default().entry(peer.tag()).or_insert(own_records);
+            *first = own_records.min(*first);
             source.holdings = Holdings::default();
         }
     }
@@ -268,9 +270,9 @@ impl Gaps {
             let is_wanted = !self.rules.excludes(origin) && !self.is_paused(origin);
             origin == peer.tag() || source.terms.is_complete && is_wanted && is_obtainable
         };
-        let missing = source.initial.as_ref()?.iter().filter(|(origin, _)| counts(**origin));
-        let missing =
-            missing.map(|(origin, records)| records.saturating_sub(covered(&here.watermarks, *origin)));
+        let origins = source.initial.as_ref()?.keys().copied().filter(|origin| counts(*origin));
+        let missing = origins
+            .map(|origin| source.initial_records(origin).saturating_sub(covered(&here.watermarks, origin)));
         Some(missing.fold(0, u64::saturating_add))
     }
 }

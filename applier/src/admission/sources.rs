@@ -62,8 +62,15 @@ impl Source {
 
     /// Returns the number of records of `origin` that a new tree must get from this peer, or 0 for any other tree.
     pub(crate) fn to_fill(&self, origin: OriginTag) -> u64 {
-        let initial = self.initial.as_ref().filter(|_| self.fills_tree);
-        initial.and_then(|initial| initial.get(&origin)).copied().unwrap_or(0)
+        if self.fills_tree { self.initial_records(origin) } else { 0 }
+    }
+
+    /// Returns the number of records of `origin` that the peer first announced and still has. It may have been restored
+    /// from a backup since, and the records that it lost may exist nowhere.
+    pub(crate) fn initial_records(&self, origin: OriginTag) -> u64 {
+        let first = self.initial.as_ref().and_then(|initial| initial.get(&origin)).copied().unwrap_or(0);
+        let is_older_release = self.holdings.origins.is_empty();
+        if is_older_release { first } else { first.min(self.holdings.records(origin)) }
     }
 
     /// Notes that a seed was imported, refused or declined. No further seed is requested for the gaps that remain.

@@ -1,5 +1,6 @@
 //! A site with a new data directory fills itself, and is not ready before it has.
 
+use tidewire::Batch;
 use tidewire::status::HealthState;
 use tidewire_core::limits::Limits;
 use tidewire_tests::{Topology, World, seeds, virtual_time};
@@ -126,5 +127,38 @@ fn a_peer_that_refuses_a_new_site_keeps_it_unready() {
         assert!(is_ready(&world, 0), "a site that has been ready stays ready");
         within(&world, 5, "b is ready", || is_ready(&world, 1)).await;
         assert!(has(&world, 1, "key 0"));
+    });
+}
+
+#[test]
+fn a_new_site_does_not_wait_for_writes_that_a_peer_has_lost_in_a_restore() {
+    virtual_time(async {
+        let mut world = World::with_default_peers(3, 2, &Limits::tiny());
+        let new = world.sites[1].id().clone();
+        world.add_trees(&["u"]);
+        world.sites[0].alone();
+        world.start(0).await;
+        write(&world, 0, "kept", 1).await;
+        let backup = world.sites[0].take_backup().await.expect("backed up");
+        let mut part = Batch::new();
+        part.put("lost", "1");
+        let parts = [("t", part.clone()), ("u", part)];
+        world.cluster(0).batch(parts).await.expect("written");
+
+        // The new site hears of the batch, but gets only one of its parts.
+        world.cut_tree(0, 1, "u");
+        world.sites[0].connect(&new);
+        world.sites[0].join().await;
+        world.start(1).await;
+        sleep(5 * SECOND).await;
+        demand_catching_up(&world, 1, "1 record behind a in tree t");
+
+        world.sites[0].crash().await;
+        world.sites[0].restore_backup(backup).await;
+        world.heal_trees();
+        world.start(0).await;
+        within(&world, 20, "both sites are ready", || is_ready(&world, 0) && is_ready(&world, 1)).await;
+        assert!(has(&world, 1, "kept 0") && !has(&world, 1, "lost"), "{}", world.account());
+        assert_eq!(health(&world, 1), "");
     });
 }
