@@ -17,7 +17,7 @@ use crate::apply::applier::Applier;
 use crate::apply::exclusive_task::Work;
 use crate::links::link::{End, Running, SHUTTING_DOWN};
 use crate::links::port::Ending;
-use crate::links::server::ServerInner;
+use crate::links::server::{Server, ServerInner};
 use crate::protocol::hello::Caller;
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
@@ -95,6 +95,14 @@ impl ServerInner {
         };
         let origins = carried.iter().filter(|(_, (name, _))| here(name)).map(|(origin, _)| origin.get());
         Some(wire::SnapshotRequest { now: now || fills_gap, origins: origins.collect() })
+    }
+}
+
+impl Server {
+    /// Returns why `peer` cannot seed `tree`, if its last Hello showed that.
+    #[doc(hidden)]
+    pub fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
+        self.inner.state.lock().peers.get(peer)?.slots.get(tree)?.unfit()
     }
 }
 

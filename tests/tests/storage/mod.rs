@@ -15,6 +15,7 @@ mod reaping;
 mod replayed_letters;
 mod restored;
 mod restored_upkeep;
+mod restored_interest;
 mod retention;
 mod snapshots;
 mod trees;

@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use super::RESTORED;
 use super::old_seals::OldSeals;
+use super::seed_retries::SeedRetries;
 use crate::cluster::handle::Cluster;
 use crate::cluster::peers::links::{Links, PEER};
 
@@ -97,10 +98,10 @@ impl Cluster {
         let (inner, stop) = (std::sync::Arc::downgrade(&self.0), self.stop_token());
         let mut seals = OldSeals::of(self);
         self.0.tasks.spawn("catch up after a restore", async move {
-            let mut seeded = SeededTrees::default();
+            let (mut seeded, mut retries) = (SeededTrees::default(), SeedRetries::default());
             loop {
                 let Some(cluster) = inner.upgrade().map(Cluster) else { return };
-                match cluster.look_who_is_missing(&mut seeded, &mut seals).await {
+                match cluster.look_who_is_missing(&mut seeded, &mut retries, &mut seals).await {
                     Ok(true) => return,
                     Ok(false) => {}
                     Err(error) => {
@@ -120,6 +121,7 @@ impl Cluster {
     async fn look_who_is_missing(
         &self,
         seeded: &mut SeededTrees,
+        retries: &mut SeedRetries,
         seals: &mut OldSeals,
     ) -> Result<bool, Error> {
         // The seals are read first. A site that is resumed in between is then awaited twice, instead of not at all.
@@ -127,9 +129,12 @@ impl Cluster {
         for tree in self.trees() {
             let name = tree.identity().tree.clone();
             let missing = self.0.links.missing_of(&name);
+            let giver = missing.ahead.iter().find(|peer| self.0.links.seed_obstacle(&name, peer).is_none());
+            let dead_end = self.0.links.explain_dead_end(&name, &missing);
             if let Some(wish) = tree.seed_wish() {
                 let from = wish.from.map_or_else(|| "a peer".to_owned(), |from| from.to_string());
                 waits.push(format!("tree {name} is waiting for a snapshot from {from}"));
+                waits.extend(dead_end);
                 seeded.insert(name, None);
             } else if let Some(greeted) =
                 seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < ANSWER))
@@ -140,7 +145,9 @@ impl Cluster {
                     self.0.links.greet_again(&name);
                 }
                 waits.push(format!("tree {name} is checking with its peers again"));
-            } else if let Some(ahead) = missing.ahead.first() {
+            } else if let Some(ahead) =
+                giver.or_else(|| missing.ahead.first().filter(|_| retries.try_attempt(&name)))
+            {
                 tracing::info!(tree = %name, peer = %ahead,
                     "a peer has writes from this site that are newer than the backup; requesting them");
                 tree.wish_for_seed(SeedWish { from: Some(ahead.clone()) }).await?;
@@ -152,6 +159,9 @@ impl Cluster {
                 waits.push(format!(
                     "tree {name} has not heard from {unheard}: start that site, or seal it if it is gone"
                 ));
+            } else if let Some(ahead) = missing.ahead.first() {
+                // The peer may have become able to send a seed just now.
+                waits.push(dead_end.unwrap_or_else(|| format!("tree {name} lacks writes that {ahead} has")));
             }
         }
         let checks_seals = seals.is_check_due(!waits.is_empty());
@@ -202,6 +212,23 @@ impl Links {
         let state = self.state.lock();
         let of_tree = state.shippers.iter().filter(|((_, name), _)| name == tree);
         of_tree.for_each(|(_, shipper)| shipper.restart());
+    }
+
+    fn seed_obstacle(&self, tree: &TreeName, peer: &ClusterId) -> Option<String> {
+        self.server()?.seed_obstacle(tree, peer)
+    }
+
+    /// Returns advice if every peer has answered, and none of those that have later writes can send them back.
+    fn explain_dead_end(&self, tree: &TreeName, missing: &AwaitedPeers) -> Option<String> {
+        let have_all_answered = missing.unheard.is_empty() && missing.busy.is_none();
+        let peer = missing.ahead.first().filter(|_| have_all_answered)?;
+        let obstacles: Option<Vec<String>> =
+            missing.ahead.iter().map(|peer| self.seed_obstacle(tree, peer)).collect();
+        Some(format!(
+            "tree {tree} cannot get its later writes back from {peer}, because {}; if that is permanent, stop \
+             {peer}, run `tidewire peers retire {peer}` and add it again under a new ID, which loses those writes",
+            obstacles?.first()?
+        ))
     }
 
     fn missing_of(&self, tree: &TreeName) -> AwaitedPeers {

@@ -18,6 +18,7 @@ mod old_seals;
 mod ownership;
 #[cfg(feature = "server")]
 mod restore;
+mod seed_retries;
 #[cfg(feature = "server")]
 mod target;
 #[cfg(all(test, feature = "server"))]

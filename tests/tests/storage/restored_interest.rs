@@ -1,0 +1,61 @@
+//! A site that holds only some keys cannot give a restored site its later writes back.
+
+use std::time::Duration;
+
+use tidewire::retirement::{RetireOptions, RetirementState};
+use tidewire_core::limits::Limits;
+use tidewire_tests::{World, virtual_time};
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+const RESTORED: usize = 0;
+
+/// Restores the first site. Its last write has reached only the second, which holds some keys, and not the others.
+async fn restore_with_a_write_on_a_partial_site(sites: usize) -> World {
+    let mut world = World::with_default_peers(1, sites, &Limits::tiny());
+    world.hold(1, &["eu/"]);
+    world.start_all().await;
+    world.tree(RESTORED).put("eu/before", "1").await.expect("written");
+    sleep(3 * SECOND).await;
+    let backup = world.sites[RESTORED].take_backup().await.expect("backed up");
+    (2..sites).for_each(|at| world.isolate(at));
+    world.tree(RESTORED).put("eu/after", "1").await.expect("written");
+    sleep(SECOND).await;
+    assert!(world.tree(1).get("eu/after").is_some(), "{}", world.account());
+    world.sites[RESTORED].crash().await;
+    world.sites[RESTORED].restore_backup(backup).await;
+    world.network.heal_all();
+    world.start(RESTORED).await;
+    world
+}
+
+#[test]
+fn a_restored_site_whose_later_writes_cannot_come_back_says_how_to_continue() {
+    for sites in [2, 3] {
+        virtual_time(async {
+            let mut world = restore_with_a_write_on_a_partial_site(sites).await;
+            sleep(90 * SECOND).await;
+            let refused = world.tree(RESTORED).put("eu/new", "1").await.expect_err("b has a later write");
+            let seeds = world.sites[RESTORED].counter("tidewire_reseeds_total");
+            assert!(seeds <= 4, "{seeds} seeds were imported in vain");
+            for text in ["because b holds only the keys under", "`tidewire peers retire b`"] {
+                assert!(refused.to_string().contains(text), "{sites} sites: {refused}");
+            }
+
+            world.sites[1].stop().await;
+            sleep(2 * SECOND).await;
+            let report = world.cluster(RESTORED).retire_peers(&["b"], &RetireOptions::default()).await;
+            let report = report.expect("retired");
+            assert_eq!(report.state, RetirementState::Complete, "{sites} sites: {report:?}");
+            sleep(10 * SECOND).await;
+            world.tree(RESTORED).put("eu/new", "1").await.expect("the advice works");
+            sleep(2 * SECOND).await;
+            for at in (0..sites).filter(|at| *at != 1) {
+                let found = ["eu/before", "eu/after", "eu/new"].map(|key| world.tree(at).get(key).is_some());
+                assert_eq!(found, [true, false, true], "{}", world.account());
+                let reasons = world.cluster(at).status().health.reasons;
+                assert!(reasons.is_empty(), "{sites} sites: {reasons:?}");
+            }
+        });
+    }
+}
