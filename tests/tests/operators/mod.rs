@@ -10,6 +10,7 @@ mod commands;
 mod deletes;
 mod ledger;
 mod merged;
+mod partial_site;
 mod recovery;
 mod run;
 mod sagas;

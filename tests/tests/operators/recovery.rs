@@ -48,6 +48,9 @@ impl Run {
                 }
             }
             self.share_drops();
+            if is_late {
+                self.attend_to_partial_site().await;
+            }
             self.pass(3 * SECOND).await;
             let unfinished = self.unfinished();
             calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
@@ -267,6 +270,9 @@ impl Run {
 
     /// Describes the first thing that is not yet as it has to be at the end of a round.
     fn unfinished(&self) -> Option<String> {
+        if self.is_retiring_partial_site() {
+            return Some("the site with fewer keys is not retired yet".to_owned());
+        }
         let first = self.world.tree(self.round.heir);
         for at in self.members.iter().copied() {
             let (id, tree, health) = (self.id(at), self.world.tree(at), self.cluster(at).status().health);

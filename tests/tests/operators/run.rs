@@ -58,6 +58,8 @@ pub(super) struct Round {
     /// The origins of the dead letters that came back with the backup. A seed from that site does not cover their later
     /// writes, so those can become dead letters on other sites too.
     pub(super) restored_letters: BTreeSet<OriginTag>,
+    /// Whether the site with fewer keys was stopped permanently, because only it had writes of the restored site.
+    pub(super) has_stopped_partial_site: bool,
     /// Whether the operator has dropped dead letters.
     pub(super) has_dropped: bool,
     /// The keys of those dead letters.

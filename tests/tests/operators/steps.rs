@@ -266,6 +266,11 @@ impl Run {
         };
         let is_recoverable = most(&self.survivors()) == most(&self.members);
         (self.round.restored.is_none() && is_recoverable).then_some(())?;
+        self.restore_backup(at).await
+    }
+
+    /// Restores a site's last backup without checking which sites have its newer writes.
+    pub(super) async fn restore_backup(&mut self, at: usize) -> Option<()> {
         let backup = self.states[at].backup.take()?;
         if self.world.sites[at].is_up() {
             self.stop(at, true).await;
