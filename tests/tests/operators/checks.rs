@@ -125,6 +125,7 @@ impl Run {
             survivors.iter().all(|at| {
                 keys.iter().all(|key| run.world.tree(*at).get(key).is_some())
                     || run.waits_for_paused_site(*at)
+                    || run.waits_for_dead_letters(*at)
             })
         })
         .await;
@@ -135,6 +136,17 @@ impl Run {
         let mut reasons = self.cluster(at).status().peers.into_iter().filter_map(|link| link.reason);
         reasons
             .any(|reason| reason.contains("which is paused") || reason.contains("which has paused this site"))
+    }
+
+    /// Whether a site has dead letters of the victim, and says that it therefore asks no relay for the victim's writes.
+    fn waits_for_dead_letters(&self, at: usize) -> bool {
+        let (victim, links) = (self.id(self.round.victim), self.cluster(at).status().peers);
+        let cause = format!("until the dead letters from {victim} are");
+        self.both_trees(at).iter().any(|tree| {
+            let of_tree = links.iter().filter(|link| link.tree == tree.identity().tree.as_str());
+            tree.dead_letters().iter().any(|letter| letter.origin == victim.tag())
+                && of_tree.filter_map(|link| link.reason.as_ref()).any(|reason| reason.contains(&cause))
+        })
     }
 
     async fn demand_within(&mut self, seconds: u32, what: &str, holds: impl Fn(&Self) -> bool) {
