@@ -53,6 +53,33 @@ pub fn seeds(count: u64) -> impl Iterator<Item = u64> {
     asked(count).inspect(|seed| show(*seed))
 }
 
+/// The seeds of a test that also checks that certain things occurred.
+///
+/// Any change of timing changes what a seed does, so a few fixed seeds would sometimes miss a rare event. These are the
+/// seeds of [`seeds`], followed by further ones for as long as something is missing.
+#[derive(Debug)]
+pub struct CoveringSeeds {
+    asked: Range<u64>,
+    spare: Range<u64>,
+}
+
+impl CoveringSeeds {
+    /// Enough to find an event that occurs with every fourth seed, with odds of 100,000 to 1.
+    const SPARE: u64 = 40;
+
+    /// There are no further seeds unless [`enough_seeds`] holds.
+    pub fn new(count: u64) -> Self {
+        let (asked, spare) = (asked(count), if enough_seeds(count) { Self::SPARE } else { 0 });
+        Self { spare: asked.end..asked.end + spare, asked }
+    }
+
+    /// Returns the next seed. After those that were asked for, there is one only if `needs_more` is set.
+    pub fn next_seed(&mut self, needs_more: bool) -> Option<u64> {
+        let seed = self.asked.next().or_else(|| if needs_more { self.spare.next() } else { None });
+        seed.inspect(|seed| show(*seed))
+    }
+}
+
 /// The seeds of a claim that takes seconds with each: a tenth of those that [`seeds`] would be.
 pub fn costly_seeds(count: u64) -> impl Iterator<Item = u64> {
     let asked = asked(count * 10);

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use tidewire_tests::{enough_seeds, seeds, virtual_time};
+use tidewire_tests::{CoveringSeeds, enough_seeds, virtual_time};
 
 use run::Run;
 use steps::{Step, all_steps};
@@ -69,18 +69,17 @@ async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
 
 #[test]
 fn every_promise_holds_with_operator_commands_as_random_steps() {
-    let (excluded, mut succeeded, mut failed) = (excluded_steps(), BTreeSet::new(), Vec::new());
-    for seed in seeds(SEEDS) {
+    let (excluded, mut seeds, mut failed) = (excluded_steps(), CoveringSeeds::new(SEEDS), Vec::new());
+    let mut missing: Vec<Step> = all_steps().filter(|step| !excluded.contains(step)).collect();
+    let is_narrowed = std::env::var_os("TIDEWIRE_WITHOUT").is_some();
+    while let Some(seed) = seeds.next_seed(!missing.is_empty() && failed.is_empty() && !is_narrowed) {
         // A long run lists all failing seeds instead of stopping at the first.
         match catch_unwind(AssertUnwindSafe(|| virtual_time(Box::pin(simulate(seed, &excluded))))) {
-            Ok(steps) => succeeded.extend(steps),
+            Ok(succeeded) => missing.retain(|step| !succeeded.contains(step)),
             Err(_) => failed.push(seed),
         }
     }
-    let missing: Vec<Step> =
-        all_steps().filter(|step| !succeeded.contains(step) && !excluded.contains(step)).collect();
     println!("steps that never succeeded: {missing:?}");
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
-    let is_narrowed = std::env::var_os("TIDEWIRE_WITHOUT").is_some();
     assert!(missing.is_empty() || is_narrowed || !enough_seeds(SEEDS), "too little happened");
 }

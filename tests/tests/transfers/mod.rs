@@ -16,7 +16,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use tidewire_core::random::Random;
-use tidewire_tests::{enough_seeds, seeds, virtual_time};
+use tidewire_tests::{CoveringSeeds, enough_seeds, virtual_time};
 
 use ledger::Occurrence;
 use run::Run;
@@ -43,10 +43,18 @@ async fn simulate(seed: u64) -> BTreeMap<Occurrence, u64> {
     run.finish().await
 }
 
+/// Returns what has to occur and has not, given how often each thing has.
+fn missing(total: &BTreeMap<Occurrence, u64>) -> Vec<Occurrence> {
+    let is_long = total.get(&Occurrence::Run).is_some_and(|runs| *runs >= 50);
+    let rare = Occurrence::RARE.into_iter().filter(|_| is_long);
+    Occurrence::COMMON.into_iter().chain(rare).filter(|what| !total.contains_key(what)).collect()
+}
+
 #[test]
 fn a_batch_is_whole() {
     let (mut total, mut failed) = (BTreeMap::<Occurrence, u64>::new(), Vec::new());
-    for seed in seeds(SEEDS) {
+    let mut seeds = CoveringSeeds::new(SEEDS);
+    while let Some(seed) = seeds.next_seed(!missing(&total).is_empty() && failed.is_empty()) {
         // A long run lists all failing seeds instead of stopping at the first.
         match catch_unwind(AssertUnwindSafe(|| virtual_time(Box::pin(simulate(seed))))) {
             Ok(counts) => {
@@ -57,8 +65,6 @@ fn a_batch_is_whole() {
     }
     println!("{total:?}");
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
-    let common = Occurrence::COMMON.iter().filter(|_| enough_seeds(SEEDS));
-    let rare = Occurrence::RARE.iter().filter(|_| enough_seeds(SEEDS) && total[&Occurrence::Run] >= 50);
-    let missing: Vec<_> = common.chain(rare).filter(|what| !total.contains_key(*what)).collect();
-    assert!(missing.is_empty(), "these never occurred: {missing:?}");
+    let missing = missing(&total);
+    assert!(missing.is_empty() || !enough_seeds(SEEDS), "these never occurred: {missing:?}");
 }
