@@ -45,6 +45,12 @@ impl Tree {
         frontier
     }
 
+    /// Returns the tags of the sealed sites.
+    pub(in crate::tree) fn sealed_origins(&self) -> BTreeSet<OriginTag> {
+        let members = self.0.members.lock();
+        members.iter().flat_map(|members| &members.sealed).map(ClusterId::tag).collect()
+    }
+
     /// Returns every site whose writes may still arrive, including this one, by origin tag. Returns `None` until the
     /// members have been declared.
     #[doc(hidden)]

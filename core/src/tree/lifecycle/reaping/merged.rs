@@ -93,7 +93,11 @@ impl Tree {
         members: BTreeSet<OriginTag>,
         filled: Option<SeedNumber>,
     ) -> Result<ContributionScan, Error> {
+        let (own, frontier) = (self.0.identity.origin(), self.0.applied.read().claimed().frontier);
+        let others = members.iter().copied().chain(self.sealed_origins()).filter(|site| *site != own);
+        let covered = others.map(|site| (site, frontier.get(site))).collect();
         let mut scan = ContributionScan {
+            covered,
             rule: self.repeat_rule(&members),
             members,
             dropped: self.dropped_contributions(),

@@ -184,6 +184,43 @@ async fn a_removal_is_repeated_only_once_for_a_site_that_receives_nothing() {
     assert_eq!((hub.text("k"), hub.groups_for(&edge).await.len()), ("2".into(), 2));
 }
 
+/// Has `b` delete what `a` wrote to `k`. Site `c` has sealed `a`, so it gets only the delete, and reaps past it.
+async fn delete_past_a_seal([a, b, c]: &[Node; 3]) {
+    seal(c, &[a]);
+    a.send_to(b).await;
+    let deleted = b.tree.delete("k").await.expect("deleted");
+    b.send_to(c).await;
+    c.reap().await;
+    assert!(c.tree.progress().reaped >= deleted.hlc);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_brings_a_returning_site_the_removal_of_an_element_that_the_sender_never_had() {
+    let nodes = three_nodes().await;
+    let [a, b, c] = &nodes;
+    a.add("k", "x").await;
+    delete_past_a_seal(&nodes).await;
+    seal(c, &[]);
+    c.reap().await;
+    seed(&a.tree, &c.tree).await.expect("seeded");
+    seed(&c.tree, &a.tree).await.expect("seeded");
+    exchange(&[a, b, c]).await;
+    assert_eq!([a, b, c].map(|node| node.members("k")), [""; 3]);
+    assert_eq!(c.reap().await, 0, "the addition is covered now");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_removal_is_kept_while_the_value_that_it_removes_is_a_dead_letter() {
+    let nodes = three_nodes().await;
+    let [a, _, c] = &nodes;
+    a.increment("k", 5).await;
+    delete_past_a_seal(&nodes).await;
+    let increment = park(a, c).await;
+    assert_eq!(c.reap().await, 1);
+    c.tree.replay_letter(increment).await.expect("the removal shows what became of it");
+    assert_eq!((c.reap().await, c.text("k")), (0, String::new()));
+}
+
 async fn assert_nothing_is_repeated(nodes: &[&Node]) {
     exchange(nodes).await;
     let before = nodes[0].tree.progress().watermarks;

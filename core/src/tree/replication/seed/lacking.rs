@@ -10,8 +10,6 @@
 //! writes, the seed is accepted and merged with them. If some may have been dropped with a removed prefix, another peer
 //! may have the only copy, so an operator has to choose the sender.
 
-use std::collections::BTreeSet;
-
 use super::book::Owed;
 use crate::causal::{OriginMarks, Watermarks};
 use crate::error::{Error, ErrorKind};
@@ -167,11 +165,6 @@ impl Tree {
     fn lack(&self, giver: String, owed: &Owed, since_ms: u64) -> SeedLack {
         let origin = self.origin_name(owed.origin);
         SeedLack { giver, origin, partition: owed.partition, owed: owed.owed, there: owed.there, since_ms }
-    }
-
-    fn sealed_origins(&self) -> BTreeSet<OriginTag> {
-        let members = self.0.members.lock();
-        members.iter().flat_map(|members| &members.sealed).map(ClusterId::tag).collect()
     }
 
     /// Identifies the sender of a seed by the incarnation of its log.

@@ -3,6 +3,9 @@
 //! A removed contribution goes at the same horizon as a tombstone. A removed total must also wait until its site has
 //! seen the removal. Until then that site may raise its total from 5 to 7, which would read as 7 instead of 2 without
 //! the removal point. Afterwards, each of its records repeats that point.
+//!
+//! The horizon does not wait for a sealed site, so it can pass a removal whose value has not arrived here. Such a removal
+//! is kept. A seed from this site would otherwise take the returning site past the removal and leave it the value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +13,7 @@ use bytes::Bytes;
 
 use super::State;
 use crate::causal::VersionVector;
-use crate::id::{OriginTag, Version};
+use crate::id::{Hlc, OriginTag, Version};
 use crate::record::Block;
 use crate::record::merged::{Contribution, Contributions, FORMAT_VERSION, contributions, is_merged_key};
 use crate::tree::store::RepeatRule;
@@ -24,6 +27,8 @@ const REPEATS_PER_PASS: usize = 16_384;
 pub(in crate::tree) struct ContributionScan {
     /// The sites that may still write.
     pub(in crate::tree) members: BTreeSet<OriginTag>,
+    /// For each other member and each sealed site, the HLC up to which a seed from this site covers its writes.
+    pub(in crate::tree) covered: BTreeMap<OriginTag, Hlc>,
     pub(in crate::tree) rule: RepeatRule,
     /// The writes to each hidden key that are listed as dropped.
     pub(in crate::tree) dropped: BTreeMap<Bytes, Vec<Version>>,
@@ -46,6 +51,11 @@ impl ContributionScan {
         if self.to_repeat.len() < REPEATS_PER_PASS && all.clone().any(|total| self.rule.is_due(&total)) {
             self.to_repeat.push(Bytes::copy_from_slice(key));
         }
+    }
+
+    /// Returns whether the value of a removed contribution may still arrive.
+    fn awaits_value(&self, removed: &Contribution<'_>) -> bool {
+        self.covered.get(&removed.site).is_some_and(|covered| *covered < removed.hlc)
     }
 
     /// Returns whether a dropped write may belong to a removed contribution. A seed takes such a write for missing
@@ -125,7 +135,7 @@ impl State {
     /// Returns whether a contribution may be reaped. If it has to wait for its site, notes that in `scan`.
     fn may_reap(&self, key: &[u8], contribution: &Contribution<'_>, scan: &mut ContributionScan) -> bool {
         let Some(removal) = contribution.removal.filter(|_| !contribution.is_live()) else { return false };
-        if scan.may_have_dropped(key, contribution) {
+        if scan.awaits_value(contribution) || scan.may_have_dropped(key, contribution) {
             return false;
         }
         let (site, by) = (contribution.site, removal.by);
