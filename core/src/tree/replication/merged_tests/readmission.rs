@@ -221,6 +221,46 @@ async fn a_removal_is_kept_while_the_value_that_it_removes_is_a_dead_letter() {
     assert_eq!((c.reap().await, c.text("k")), (0, String::new()));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_site_that_still_has_a_reaped_tombstone_accepts_the_stale_value_that_the_others_recovered() {
+    for is_range in [false, true] {
+        let [a, b, mut c] = three_nodes().await;
+        a.tree.put("k", "stale").await.expect("written");
+        b.tree.0.clock.observe(a.tree.local_closed().await);
+        let deleted = if is_range { b.tree.delete_range("k", "l").await } else { b.tree.delete("k").await };
+        deleted.expect("deleted");
+        exchange(&[&b, &c]).await;
+        move_on_without(&b, &[&a], false).await;
+        seal(&b, &[]);
+        // The last seed contains the deleted range, which c has not reaped yet.
+        for (to, from) in [(&a, &b), (&b, &a), (&c, &b), (&a, &c)] {
+            seed(&to.tree, &from.tree).await.expect("seeded");
+        }
+        assert_eq!([&a, &b, &c].map(|node| node.text("k")), ["stale"; 3], "range: {is_range}");
+        c.crash().await;
+        exchange(&[&a, &b, &c]).await;
+        c.reap().await;
+        assert_same(&[&a, &b, &c]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reseed_from_the_site_that_deleted_a_stale_value_removes_it_from_the_others() {
+    let nodes = three_nodes().await;
+    let [a, b, c] = &nodes;
+    a.tree.put("k", "stale").await.expect("written");
+    delete_past_a_seal(&nodes).await;
+    seal(c, &[]);
+    seed(&a.tree, &c.tree).await.expect("seeded");
+    seed(&c.tree, &a.tree).await.expect("seeded");
+    exchange(&[a, b, c]).await;
+    assert_eq!([a, b, c].map(|node| node.text("k")), ["stale", "", "stale"]);
+    for node in [a, c] {
+        seed(&node.tree, &b.tree).await.expect("seeded");
+    }
+    assert_eq!([a, b, c].map(|node| node.text("k")), [""; 3]);
+}
+
 async fn assert_nothing_is_repeated(nodes: &[&Node]) {
     exchange(nodes).await;
     let before = nodes[0].tree.progress().watermarks;

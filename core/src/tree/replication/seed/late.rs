@@ -29,6 +29,9 @@ pub struct LateRows {
 /// Suppose that this site sealed `c` and has since removed the tombstone of `k`, and that the sender has a write of `k`
 /// from `c` which never arrived here. If the sender has the delete too, it has already chosen between the two. Each of
 /// its rows has therefore won against all removed tombstones, and none can restore a deleted key.
+///
+/// The exception is a sender that was itself seeded after the tombstone was removed, and so never saw the delete. Its
+/// progress does not show that. Removals of merged values are kept for this case, but tombstones of plain keys are not.
 pub(super) fn has_reaped_deletes(mine: &Progress, theirs: &Progress) -> bool {
     mine.watermarks.iter().all(|(origin, here)| {
         // The frontier of an origin that is idle or gone may be older than `reaped`, although no write is missing.

@@ -5,6 +5,10 @@
 //! is ignored. The exception is a write whose dead letter was dropped, because a side that lists it as dropped never
 //! had it.
 //!
+//! A stale write can outlive a newer delete: once the tombstone is removed, a seed from the returning site brings the
+//! write back. A site that gets that write for the first time accepts it even if it still has the tombstone, for example
+//! from a backup. The result is then the same as if it had removed the tombstone too.
+//!
 //! The sender covers this site's own writes up to its watermark for this site, regardless of its frontier.
 
 use std::collections::BTreeSet;
@@ -79,16 +83,34 @@ impl MergeRules {
         let (choice, stand) = match (here, row) {
             (None, None) => return MergeChoice::Nothing,
             (Some(here), None) if dead => return MergeChoice::Grave(here.version, Lsn::ZERO),
+            (Some(here), Some(row)) if self.outlives_tombstone(key, here, row) => (MergeChoice::Row, row),
             (Some(here), Some(row)) if !dead && here.version >= row.version => (MergeChoice::Here, here),
             (Some(here), None) => (MergeChoice::Here, here),
             (_, Some(row)) => (MergeChoice::Row, row),
         };
         match self.ranges.covering(key) {
+            Some(cut) if row == Some(stand) && self.is_reaped_there(key, cut.version) => choice,
             Some(cut) if stand.live && cut.version > stand.version => {
                 MergeChoice::Grave(cut.version, cut.lsn)
             }
             _ => choice,
         }
+    }
+
+    /// Returns whether a value that this site has never had replaces a newer tombstone that the sender has removed.
+    fn outlives_tombstone(&self, key: &[u8], here: KeyStatus, row: KeyStatus) -> bool {
+        let is_superseded = row.live && !here.live && row.version < here.version;
+        is_superseded
+            && row.version.origin != self.own
+            && !self.covers(&self.mine, key, row.version)
+            && self.is_reaped_there(key, here.version)
+    }
+
+    /// Returns whether the sender has had a delete, and has removed the tombstones of its age.
+    fn is_reaped_there(&self, key: &[u8], delete: Version) -> bool {
+        delete.hlc <= self.theirs.reaped
+            && self.covers(&self.theirs, key, delete)
+            && !self.dropped_there.contains(delete, key)
     }
 
     /// Whether a side covers a write that one of the two has dropped.

@@ -110,6 +110,19 @@ fn an_old_tombstone_does_not_let_back_in_what_was_deleted_here() {
 }
 
 #[test]
+fn a_new_value_replaces_a_newer_tombstone_only_if_the_sender_has_had_and_reaped_it() {
+    let mut rules = rules();
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 30), live(THIRD, 20)), MergeChoice::Here, "not reaped");
+    rules.theirs.reaped = Hlc::new(30);
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 30), live(THIRD, 20)), MergeChoice::Row);
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 30), live(THIRD, 10)), MergeChoice::Here, "deleted here");
+    assert_eq!(rules.resolve(KEY, grave(ME, 30), live(THIRD, 20)), MergeChoice::Here, "never sent");
+    assert_eq!(rules.resolve(KEY, live(ME, 30), live(THIRD, 20)), MergeChoice::Here, "no tombstone");
+    rules.dropped_there.insert_span(GIVER, Hlc::new(30), Hlc::new(30));
+    assert_eq!(rules.resolve(KEY, grave(GIVER, 30), live(THIRD, 20)), MergeChoice::Here, "dropped there");
+}
+
+#[test]
 fn what_one_side_has_dropped_the_other_one_keeps_and_gives_back() {
     let mut rules = rules();
     rules.dropped_there.insert(version(THIRD, 50), KEY);
