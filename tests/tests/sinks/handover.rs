@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tidewire::KeyRange;
 use tidewire_core::limits::Limits;
-use tidewire_tests::{SharedSink, World, seeds, virtual_time};
+use tidewire_tests::{SharedSink, World, forgetful, seeds, virtual_time};
 use tokio::time::sleep;
 
 use super::owners::{
@@ -125,6 +126,76 @@ fn dropping_a_write_that_a_former_owner_delivered_corrects_the_destination() {
                 );
             });
         }
+    }
+}
+
+/// Site b takes over from a snapshot. The delivered writes of `new` and `replaced` are too large for it.
+async fn take_over_with_dead_letters(seed: u64) -> (World, SharedSink) {
+    let (mut world, sink) = (World::with_limits(seed, 3, &forgetful()), owned_by_a());
+    world.sites[1].limit(|limits| limits.max_record_bytes = 2_048);
+    world.start_all().await;
+    sink.add_to(&world.sites[0]).await;
+    // Once a tombstone is gone, a successor looks for stale keys in the destination.
+    world.tree(0).delete("reaped").await.expect("deleted");
+    seconds(10).await;
+    world.isolate(1);
+    put(&world, 0, "replaced", "small").await;
+    cluster(&world, 1).reseed("a", None).await.expect("a is a peer");
+    world.heal().await;
+    seconds(10).await;
+    for key in ["new", "replaced"] {
+        put(&world, 0, key, &"x".repeat(4_096)).await;
+        seconds(30).await;
+    }
+    assert_eq!((world.tree(1).dead_letters().len(), sink.contents().len()), (2, 2), "seed {seed}");
+    cluster(&world, 0).pause_sink(TREE, SINK).await.expect("paused");
+    put(&world, 1, "pending", "1").await;
+    sink.add_to(&world.sites[1]).await;
+    sink.take_over(&world.sites[1]).await.expect("a standby");
+    seconds(5).await;
+    assert_eq!(sink.contents().into_keys().collect::<Vec<_>>(), ["pending", "replaced"], "seed {seed}");
+    let changes = sink.destination.changes();
+    assert_eq!(changes.iter().filter(|change| change.key == "replaced").count(), 2, "seed {seed}");
+    (world, sink)
+}
+
+/// Restarts site b with a higher limit, and replays its dead letters one at a time, in the order of their keys.
+async fn replay_on_the_successor(world: &mut World, sink: &SharedSink) {
+    world.sites[1].limit(|limits| limits.max_record_bytes = forgetful().max_record_bytes);
+    world.kill_and_start(1).await;
+    sink.add_to(&world.sites[1]).await;
+    let mut letters = world.tree(1).dead_letters();
+    letters.sort_by_key(|letter| letter.parsed().next().map(|record| record.key.to_vec()));
+    for letter in letters {
+        world.tree(1).replay_letter(letter.dot()).await.expect("replayed");
+        seconds(30).await;
+    }
+}
+
+#[test]
+fn a_successor_delivers_a_covered_write_again_after_it_removed_the_key_as_stale() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, sink) = take_over_with_dead_letters(seed).await;
+            // The replay of `new` must not bring back the older value of `replaced`.
+            replay_on_the_successor(&mut world, &sink).await;
+            sink.demand_complete(&world).await;
+            assert_eq!(sink.contents().len(), 3, "seed {seed}");
+        });
+    }
+}
+
+#[test]
+fn a_successor_delivers_a_covered_write_again_after_it_resent_an_older_value() {
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (mut world, sink) = take_over_with_dead_letters(seed).await;
+            cluster(&world, 1).resend_sink(TREE, SINK, KeyRange::one("replaced")).await.expect("resent");
+            assert_eq!(sink.contents()[&b"replaced"[..]], "small", "seed {seed}");
+            replay_on_the_successor(&mut world, &sink).await;
+            sink.demand_equal(&world).await;
+            assert_eq!(sink.contents()[&b"replaced"[..]].len(), 4_096, "seed {seed}");
+        });
     }
 }
 

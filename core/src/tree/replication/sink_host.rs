@@ -174,6 +174,10 @@ impl SinkHost for Tree {
         self.0.applied.read().parked().waiting_records().collect()
     }
 
+    fn parked_letters(&self) -> Vec<Letter> {
+        self.dead_letters()
+    }
+
     fn watch_drops(&self, sink: &SinkName, listener: DropListener) {
         self.0.sink_reports.listeners.lock().insert(sink.clone(), listener);
     }

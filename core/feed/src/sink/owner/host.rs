@@ -8,7 +8,7 @@ use super::corrections::DropListener;
 use super::ownership::{Ownership, SinkReport};
 use crate::causal::VersionVector;
 use crate::contract::Change;
-use crate::dead_letters::Stretch;
+use crate::dead_letters::{Letter, Stretch};
 use crate::error::Error;
 use crate::id::{ClusterId, OriginTag, SinkName};
 
@@ -45,6 +45,9 @@ pub trait SinkHost: Send + Sync + 'static {
 
     /// Returns the records that are dead letters of the tree.
     fn parked_records(&self) -> Vec<(OriginTag, Stretch)>;
+
+    /// Returns those dead letters with their contents.
+    fn parked_letters(&self) -> Vec<Letter>;
 
     /// Registers the listener to call before one of them is dropped. It is removed when the sink's report is withdrawn.
     fn watch_drops(&self, sink: &SinkName, listener: DropListener);

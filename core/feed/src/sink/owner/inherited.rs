@@ -5,11 +5,12 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
+use super::delivered_rows::DeliveredRows;
 use super::host::SinkHost;
 use super::progress::{SinkProgress, Span, key_checksum};
 use crate::contract::{Change, decode_block};
 use crate::feed::{Batch, Cursor, FeedError};
-use crate::id::{Incarnation, Lsn, Version};
+use crate::id::{Incarnation, Lsn, SeedNumber, Version};
 use crate::record::Kind;
 use crate::sink::pump::PumpLog;
 
@@ -21,7 +22,7 @@ const KEY_OVERHEAD: usize = 96;
 const MAX_RANGES: usize = 1_000;
 
 /// The start, the end and the version of a range delete.
-type DeletedRange = (Bytes, Bytes, Version);
+pub(super) type DeletedRange = (Bytes, Bytes, Version);
 
 /// The progress that a site took over, and the covered writes that follow an uncovered one in its log.
 ///
@@ -39,11 +40,12 @@ pub(super) struct Inherited {
     /// The position of the first range delete that the former owner has not delivered.
     first_uncovered_range: Option<Lsn>,
     bytes: usize,
+    rows: DeliveredRows,
 }
 
 impl Inherited {
-    /// Creates a filter that knows no covered writes yet.
-    pub(super) fn new(progress: SinkProgress, until: Lsn) -> Self {
+    /// Creates a filter that knows no covered writes yet. `seed` is the tree's last seed at the takeover.
+    pub(super) fn new(progress: SinkProgress, until: Lsn, seed: SeedNumber) -> Self {
         let (ranges, unsettled_ranges) = (Vec::new(), Vec::new());
         Self {
             progress,
@@ -53,6 +55,7 @@ impl Inherited {
             unsettled_ranges,
             first_uncovered_range: None,
             bytes: 0,
+            rows: DeliveredRows::new(seed),
         }
     }
 
@@ -101,13 +104,9 @@ impl Inherited {
     }
 
     /// Removes the changes of `batch` that must not be delivered.
-    pub(super) fn filter(&self, batch: &Batch, changes: &mut Vec<Change>) {
-        if batch.snapshot().is_some() {
-            // The version of a merged value says nothing about its other contributions.
-            let is_delivered =
-                |row: &Change| row.merged.is_none() && self.progress.covers_version(row.version);
-            // A delete that came with a seed can have the version of the covered value that it removes.
-            changes.retain(|row| row.kind != Kind::Set || !is_delivered(row));
+    pub(super) fn filter(&self, host: &dyn SinkHost, batch: &Batch, changes: &mut Vec<Change>) {
+        if let Some(snapshot) = batch.snapshot() {
+            self.rows.remove(host, &self.progress, snapshot.seed, changes);
         } else if batch.start().lsn < self.until && batch.rows().is_empty() {
             changes.retain_mut(|change| !self.is_covered(change) || self.repeat_as_row(change));
             let obsolete: Vec<Change> = changes.extract_if(.., |change| self.is_obsolete(change)).collect();
@@ -197,7 +196,7 @@ fn range_of(write: &Change) -> Option<DeletedRange> {
 }
 
 /// Returns whether a range delete removes the version `of` of a key.
-fn deletes((from, to, version): &DeletedRange, key: &[u8], of: Version) -> bool {
+pub(super) fn deletes((from, to, version): &DeletedRange, key: &[u8], of: Version) -> bool {
     *version > of && &from[..] <= key && key < &to[..]
 }
 

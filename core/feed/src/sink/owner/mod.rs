@@ -13,6 +13,7 @@
 //! If the successor's log does not hold every write that remains, it delivers snapshot rows instead.
 
 pub(super) mod corrections;
+mod delivered_rows;
 pub(super) mod gate;
 pub(super) mod host;
 mod inherited;

@@ -189,7 +189,8 @@ impl Standby {
         owned.save().await?;
         let stored = owned.state.lock().clone();
         let inherited = stored.inherited.filter(|_| stored.instance == owned.instance());
-        let mut inherited = inherited.map(|(until, progress)| Inherited::new(progress, until));
+        let seed = stored.takeover_seed;
+        let mut inherited = inherited.map(|(until, progress)| Inherited::new(progress, until, seed));
         if let (Some(inherited), Some(from)) = (&mut inherited, owned.stored_position()) {
             match self.unless_woken(inherited.read(owned.log.as_ref(), from)).await {
                 None => return Ok(None),

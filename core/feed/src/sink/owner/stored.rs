@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::corrections::Corrections;
 use super::ownership::{Ownership, SinkOwner, parse_owner};
 use super::progress::SinkProgress;
-use crate::id::{Lsn, SinkInstance};
+use crate::id::{Lsn, SeedNumber, SinkInstance};
 
 /// The durable state of an owner or a standby.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,6 +20,8 @@ pub(super) struct StoredOwner {
     pub(super) progress: Option<SinkProgress>,
     /// The progress that this site took over, and the end of its log then. All covered writes are before that end.
     pub(super) inherited: Option<(Lsn, SinkProgress)>,
+    /// The tree's last seed at that takeover.
+    pub(super) takeover_seed: SeedNumber,
     /// The keys to resend when this site delivers. They outlast a change of the instance.
     pub(super) corrections: Corrections,
 }
@@ -55,6 +57,9 @@ impl StoredOwner {
         }
         if let Some((until, progress)) = &self.inherited {
             _ = write!(text, "\ninherited {} {progress}", until.get());
+            if self.takeover_seed > SeedNumber::ZERO {
+                _ = write!(text, "\nseed {}", self.takeover_seed);
+            }
         }
         for line in self.corrections.lines() {
             _ = write!(text, "\nresend {line}");
@@ -74,6 +79,7 @@ impl StoredOwner {
                     let (until, progress) = text.split_once(' ')?;
                     stored.inherited = Some((Lsn::new(until.parse().ok()?), progress.parse().ok()?));
                 }
+                ("seed", number) => stored.takeover_seed = SeedNumber::new(number.parse().ok()?),
                 ("resend", line) => stored.corrections.parse_line(line)?,
                 _ => return None,
             }
@@ -92,6 +98,8 @@ mod tests {
                     inherited 12 1 1 a 9 8 0 false\nresend 6b\nresend 6b31-6c";
         let stored = StoredOwner::decode(text.as_bytes()).unwrap();
         assert_eq!(stored.encode(), text);
+        let seeded = text.replace("\nresend 6b\n", "\nseed 3\nresend 6b\n");
+        assert_eq!(StoredOwner::decode(seeded.as_bytes()).unwrap().encode(), seeded);
         assert_eq!(stored.known.map(|known| known.owner), stored.active);
         assert_eq!(StoredOwner::decode(b"instance 1f\nowner 1 2 b"), None);
     }

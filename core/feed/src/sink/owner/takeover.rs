@@ -171,9 +171,10 @@ impl Standby {
             progress.is_incomplete = from.is_none();
             progress
         });
+        let seed = self.owned.log.seeded();
         let activate = |state: &mut StoredOwner| {
             (state.active, state.progress) = (Some(owner.clone()), progress);
-            state.inherited = exact.map(|exact| (until, exact));
+            (state.inherited, state.takeover_seed) = (exact.map(|exact| (until, exact)), seed);
         };
         if self.owned.letters.count() > 0 {
             // They are from an earlier tenure of this site, and would keep it from delivering those writes again.
@@ -198,7 +199,7 @@ impl Standby {
         let Some(from) = self.position().filter(|_| self.keeps_position(progress)).or(whole_log) else {
             return Ok(None);
         };
-        match Inherited::new(progress.clone(), until).read(log, from).await {
+        match Inherited::new(progress.clone(), until, seed).read(log, from).await {
             Ok(fits) => Ok(fits.then_some((from, seed))),
             Err(error @ FeedError::Failed(_)) => Err(unreadable(error)),
             Err(_) => Ok(None),

@@ -205,7 +205,7 @@ impl ChangeView for TenureView {
     fn decode(&self, batch: &Batch, from: Lsn) -> Vec<Change> {
         let mut changes = self.0.owned.log.decode(batch, from);
         if let Some(inherited) = &self.0.inherited {
-            inherited.filter(batch, &mut changes);
+            inherited.filter(self.0.owned.host.as_ref(), batch, &mut changes);
         }
         changes
     }
