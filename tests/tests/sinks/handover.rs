@@ -261,6 +261,60 @@ fn a_pause_does_not_hide_that_a_takeover_is_waiting() {
 }
 
 #[test]
+fn a_takeover_that_began_during_a_pause_gets_no_new_grace_period() {
+    scenario(&Limits::tiny(), owned_by_a, async |world, sink| {
+        cluster(world, 1).pause_sink(TREE, SINK).await.expect("paused");
+        world.isolate(1);
+        put(world, 0, "k", "1").await;
+        seconds(2).await;
+        sink.take_over(&world.sites[1]).await.expect("a standby");
+        seconds(40).await;
+        cluster(world, 1).resume_sink(TREE, SINK).await.expect("resumed");
+        seconds(7).await;
+        demand_reason(world, 1, &["sink out (t)", "1 write from a"]);
+    });
+}
+
+#[test]
+fn neither_a_takeover_nor_a_pause_hides_that_snapshot_rows_are_waiting_for_replicas() {
+    const CAUSE: &str = "until 2 sites have the next write";
+    for seed in seeds(1) {
+        virtual_time(async {
+            let (world, sink) = (three_sites(seed, &Limits::tiny()).await, with_two_replicas());
+            sink.add_to(&world.sites[0]).await;
+            put(&world, 0, "seeded", "1").await;
+            // A standby that is added after a seed has no position, so it takes over from a snapshot.
+            cluster(&world, 1).reseed("a", None).await.expect("a is a peer");
+            seconds(10).await;
+            for (from, to) in [(0, 1), (1, 0), (1, 2), (2, 1)] {
+                world.cut_tree(from, to, TREE);
+            }
+            put(&world, 0, "delivered", "1").await;
+            put(&world, 1, "unreplicated", "1").await;
+            seconds(3).await;
+            sink.add_to(&world.sites[1]).await;
+            assert!(sink.take_over(&world.sites[1]).await.expect("a standby").waiting.is_some());
+            seconds(40).await;
+
+            // The successor gets the missing write, but still cannot send its own.
+            world.heal_tree(0, 1, TREE);
+            for _ in 0..60 {
+                seconds(1).await;
+                if state(&sink, &world, 1) == "running" {
+                    break;
+                }
+            }
+            demand_reason(&world, 1, &["sink out (t)", CAUSE]);
+            demand_reported_after_a_pause(&world, 1, CAUSE).await;
+            world.heal_trees();
+            sink.demand_complete(&world).await;
+            seconds(30).await;
+            assert_eq!(cluster(&world, 1).status().health.reasons, [""; 0], "seed {seed}");
+        });
+    }
+}
+
+#[test]
 fn a_pause_does_not_hide_that_a_write_is_waiting_for_replicas() {
     scenario(&Limits::tiny(), with_two_replicas, async |world, _| {
         // A paused peer does not count as lost, so only the wait of the write is reported.

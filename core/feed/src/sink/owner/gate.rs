@@ -21,11 +21,14 @@ pub(crate) struct ReplicaGate {
     wall: Arc<dyn WallClock>,
     /// When the current wait began, and how old the next write was then.
     waiting_since: Mutex<Option<(Instant, Duration)>>,
+    /// Since when snapshot rows have been waiting for a takeover or for copies. Rows have no position in the log that
+    /// would tell their age, so this outlasts the pump.
+    rows_due_since: Mutex<Option<Instant>>,
 }
 
 impl ReplicaGate {
     pub(super) fn new(host: Arc<dyn SinkHost>, min_replicas: usize, wall: Arc<dyn WallClock>) -> Self {
-        Self { host, min_replicas, wall, waiting_since: Mutex::default() }
+        Self { host, min_replicas, wall, waiting_since: Mutex::default(), rows_due_since: Mutex::default() }
     }
 
     /// Returns the age of the next write if it is held back. A pause or a takeover does not restart this time.
@@ -38,8 +41,15 @@ impl ReplicaGate {
         *self.waiting_since.lock() = None;
     }
 
+    /// Makes a wait for the snapshot rows that follow a takeover count from the start of that takeover.
+    pub(crate) fn note_takeover(&self, began: Instant) {
+        *self.rows_due_since.lock() = Some(began);
+    }
+
     /// Returns a reader that returns only the writes that enough sites have.
     pub(crate) fn guard(self: &Arc<Self>, reader: Box<dyn FeedReader>) -> Box<dyn FeedReader> {
+        // A sink that reads the log has no rows waiting.
+        *self.rows_due_since.lock() = None;
         Box::new(GuardedReader { gate: self.clone(), reader, held: None })
     }
 
@@ -49,14 +59,21 @@ impl ReplicaGate {
             .iter()
             .flat_map(|(origin, marks)| marks.iter().map(move |(_, mark)| (origin, mark.hlc)));
         let held: VersionVector = marks.collect();
-        self.wait_until(&held, written_ms, |replicated| replicated.covers(&held)).await;
+        let due_since = *self.rows_due_since.lock().get_or_insert_with(Instant::now);
+        let age = self.age_of(written_ms).max(due_since.elapsed());
+        self.wait_until(&held, || age, |replicated| replicated.covers(&held)).await;
+        *self.rows_due_since.lock() = None;
     }
 
-    /// Waits until the replicated part of `held` is enough, and returns it.
+    fn age_of(&self, written_ms: Option<u64>) -> Duration {
+        Duration::from_millis(written_ms.map_or(0, |written| self.wall.now_millis().saturating_sub(written)))
+    }
+
+    /// Waits until the replicated part of `held` is enough, and returns it. `age` is called only if it must wait.
     async fn wait_until(
         &self,
         held: &VersionVector,
-        written_ms: Option<u64>,
+        age: impl Fn() -> Duration,
         suffices: impl Fn(&VersionVector) -> bool,
     ) -> VersionVector {
         loop {
@@ -66,8 +83,7 @@ impl ReplicaGate {
                 self.rest();
                 return replicated;
             }
-            let age = written_ms.map_or(0, |written| self.wall.now_millis().saturating_sub(written));
-            self.waiting_since.lock().get_or_insert((Instant::now(), Duration::from_millis(age)));
+            self.waiting_since.lock().get_or_insert_with(|| (Instant::now(), age()));
             acknowledgement.await;
         }
     }
@@ -106,7 +122,8 @@ impl FeedReader for GuardedReader {
         }
         let has_first =
             |replicated: &VersionVector| groups.first().is_none_or(|group| is_replicated(group, replicated));
-        let replicated = self.gate.wait_until(&held, batch.first_millis(), has_first).await;
+        let (gate, written_ms) = (&*self.gate, batch.first_millis());
+        let replicated = gate.wait_until(&held, || gate.age_of(written_ms), has_first).await;
         let ready = groups.iter().take_while(|group| is_replicated(group, &replicated)).count();
         if ready == groups.len() {
             self.held = None;

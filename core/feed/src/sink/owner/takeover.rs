@@ -26,9 +26,7 @@ impl Standby {
     ) -> Result<bool, Error> {
         let (owned, owner) = (self.owned.clone(), ownership.owner.clone());
         self.is_informed = true;
-        if self.takeover.as_ref().is_none_or(|(known, _)| *known != owner) {
-            self.takeover = Some((owner.clone(), Instant::now()));
-        }
+        self.note_takeover(&owner);
         let record = if self.is_fenced {
             let Some(record) = self.claim(sink, &ownership).await? else { return Ok(false) };
             if let Some(rival) = record.owner.as_ref().filter(|rival| **rival > owner) {
@@ -59,6 +57,15 @@ impl Standby {
             return owned.save().await.map(|()| true);
         }
         self.wait_and_inherit(&owner, record.as_ref()).await
+    }
+
+    /// Records that the takeover as `owner` begins now, unless it has begun before.
+    pub(super) fn note_takeover(&mut self, owner: &SinkOwner) {
+        if self.takeover.as_ref().is_none_or(|(known, _)| known != owner) {
+            let began = Instant::now();
+            self.takeover = Some((owner.clone(), began));
+            self.board.note_takeover(began);
+        }
     }
 
     /// Publishes what the takeover is waiting for. The time counts from its start, even if it was paused since.

@@ -119,6 +119,11 @@ impl RunnerState {
         }
     }
 
+    /// Notes when a takeover began, so that a wait for `min_replicas` that follows it gets no new grace period.
+    pub(crate) fn note_takeover(&self, began: Instant) {
+        self.sharing.gate.iter().for_each(|gate| gate.note_takeover(began));
+    }
+
     /// Shows the position of a standby.
     pub(crate) fn stand_by_at(&self, position: Option<Cursor>) {
         let mut now = self.now.lock();
