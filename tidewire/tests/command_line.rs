@@ -117,6 +117,20 @@ fn delete_range_accepts_keys_that_resemble_newer_options() {
 }
 
 #[test]
+fn newer_options_are_keys_where_a_key_is_missing() {
+    let answer = ok("Tidewire-Version: 7@eu\r\n", "");
+    for (line, request) in [
+        (&["put", "t", "--wait", "--replicas"][..], "PUT /v1/trees/t/keys/--wait "),
+        (&["delete", "t", "--replicas"], "DELETE /v1/trees/t/keys/--replicas "),
+        (&["delete-range", "t", "--wait", "p"], "DELETE /v1/trees/t/keys?from=--wait&to=p "),
+    ] {
+        let (output, asked) = against(&[&answer], line, b"");
+        assert_eq!(output.status.code(), Some(0), "{output:?}");
+        assert!(asked[0].starts_with(request), "{asked:?}");
+    }
+}
+
+#[test]
 fn put_sends_its_condition_and_one_that_does_not_hold_is_exit_1() {
     let found =
         answer("412 Precondition Failed", "", r#"{"error":{"kind":"condition_failed","message":"no"}}"#);

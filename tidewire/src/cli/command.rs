@@ -19,6 +19,7 @@ use super::delete_where::{DeleteWhereArgs, delete_where};
 use super::dump::DumpArgs;
 use super::file_size_limit::survive_file_size_limit;
 use super::generate::GenerateCommand;
+use super::hyphens::parse_without_newer_options;
 use super::letters::DeadLettersCommand;
 use super::load::LoadArgs;
 use super::merged::{
@@ -161,7 +162,7 @@ pub fn main() -> ExitCode {
 
 /// Like [`main`], but with the plugin types of a custom server.
 pub(crate) fn main_with(types: &Types) -> ExitCode {
-    let command = match CommandLine::try_parse() {
+    let command = match CommandLine::try_parse().or_else(|error| parse_without_newer_options().ok_or(error)) {
         Ok(line) => line.command,
         Err(error) if error.kind() == DisplayHelpOnMissingArgumentOrSubcommand => {
             // Prints to stderr. A closed pipe is not an error.

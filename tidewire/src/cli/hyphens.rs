@@ -5,6 +5,7 @@
 
 use std::ffi::{OsStr, OsString};
 
+use clap::Parser;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 /// The options whose misspellings are rejected. Do not add any: released versions accept all other arguments as data.
@@ -12,6 +13,22 @@ const OPTIONS: [&str; 7] = ["url", "json", "token-file", "ttl", "if-absent", "if
 
 const DELETE_WHERE_OPTIONS: [&str; 7] =
     ["--prefix", "--from", "--to", "--value", "--field", "--equals", "--dry-run"];
+
+/// Parses the process's arguments as release 0.2 did, in which `--replicas` and `--wait` can be keys and values.
+///
+/// A line that is valid this way lacks a key or value if they are read as options, so no line has both meanings.
+pub(super) fn parse_without_newer_options<P: Parser>() -> Option<P> {
+    let mut line = P::command();
+    for name in ["put", "delete", "delete-range"] {
+        // No argument can contain a zero byte, so these names never match.
+        line = line.mut_subcommand(name, |command| {
+            command
+                .mut_arg("replicas", |option| option.long("replicas\0"))
+                .mut_arg("wait", |option| option.long("wait\0"))
+        });
+    }
+    P::from_arg_matches(&line.try_get_matches().ok()?).ok()
+}
 
 /// Returns the parser for a key or value argument.
 pub(super) fn any_bytes() -> impl TypedValueParser<Value = OsString> {
