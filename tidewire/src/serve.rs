@@ -68,7 +68,7 @@ async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result
     let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
     let limits = server_limits(&config);
     let redis = match redis_config(&config, &limits, &http)? {
-        Some(redis) => Some(RedisServer::start_loading(redis).await?),
+        Some(redis) => Some(RedisServer::start_loading(redis, RedisServer::event_loop()?).await?),
         None => None,
     };
     let builder =

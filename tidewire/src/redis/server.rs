@@ -10,7 +10,9 @@ use socket2::{SockRef, TcpKeepalive};
 use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::wal::EventLoop;
 use tokio::net::TcpStream;
+use tokio::runtime::{Builder, Handle};
 
 use super::config::RedisConfig;
 use super::connection::{CloseRequest, Connection, Socket, rare_event};
@@ -31,6 +33,8 @@ const PROTOCOL: &str = "redis";
 const TLS_REQUIRED: &[u8] = b"-ERR this port requires TLS; use rediss:// in URLs, or redis-cli --tls\r\n";
 /// Connections that are accepted beyond the client limit, so that they get an error instead of waiting.
 const SPARE_CONNECTIONS: usize = 32;
+/// On a runtime with more workers than this, connections are spread over the workers instead of sharing one thread.
+const MAX_WORKERS_FOR_EVENT_LOOP: usize = 2;
 /// How long a client may take for each 64 KiB of replies that wait for it.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Idle connections stay open, so only these probes free the connections of a machine that has vanished.
@@ -88,13 +92,28 @@ impl RedisServer {
     /// Returns `Unavailable` if the address cannot be bound yet, for example because it is in use. Returns `Invalid` if
     /// the process may not bind it, or a token is empty.
     pub async fn start(config: RedisConfig, site: Arc<dyn Site>, tasks: &Tasks) -> Result<Self, Error> {
-        let server = Self::start_loading(config).await?;
+        let server = Self::start_loading(config, None).await?;
         server.attach(site, tasks);
         Ok(server)
     }
 
+    /// Starts a thread for all connections, unless the machine has enough cores to gain from using several.
+    pub(crate) fn event_loop() -> Result<Option<EventLoop>, Error> {
+        if Handle::current().metrics().num_workers() > MAX_WORKERS_FOR_EVENT_LOOP {
+            return Ok(None);
+        }
+        let runtime = Builder::new_current_thread().enable_io().build();
+        runtime.and_then(|runtime| EventLoop::start(PROTOCOL, runtime)).map(Some).map_err(|error| {
+            Error::new(ErrorKind::Unavailable, "cannot start the threads of the Redis port")
+                .with_source(error)
+        })
+    }
+
     /// Starts a server that replies `LOADING` to commands that need the site, until [`attach`](Self::attach) is called.
-    pub(crate) async fn start_loading(mut config: RedisConfig) -> Result<Self, Error> {
+    pub(crate) async fn start_loading(
+        mut config: RedisConfig,
+        event_loop: Option<EventLoop>,
+    ) -> Result<Self, Error> {
         if config.tokens.iter().flat_map(|token| &token.secrets).any(|secret| secret.trim().is_empty()) {
             let message = "a token for redis is empty, so anyone could authenticate with it";
             return Err(Error::new(ErrorKind::Invalid, message));
@@ -111,7 +130,14 @@ impl RedisServer {
         let Self { state, own_tasks } = server.clone();
         let spawn_connection = move |stream: TcpStream, slot: ConnectionSlot| {
             let tasks = state.open.get().map_or(&own_tasks, |open| &open.tasks);
-            tasks.spawn("redis connection", serve(stream, Arc::new(slot), state.clone(), drain.clone()));
+            let connection = |stream| serve(stream, Arc::new(slot), state.clone(), drain.clone());
+            match &event_loop {
+                None => tasks.spawn("redis connection", connection(stream)),
+                Some(event_loop) => match move_socket(stream, event_loop.handle()) {
+                    Ok(stream) => event_loop.spawn(tasks, "redis connection", connection(stream)),
+                    Err(error) => log_failure(Err(error)),
+                },
+            }
         };
         server.own_tasks.spawn("redis", listener.run(Vec::new(), spawn_connection));
         Ok(server)
@@ -207,6 +233,12 @@ async fn open_socket(
     // Boxed, because the handshake's state would otherwise enlarge the task of every connection.
     let secured = Box::pin(handshake(stream, certificate, TLS_REQUIRED, with_timeout)).await?;
     Ok(Box::new(secured))
+}
+
+/// Registers a socket with another runtime.
+fn move_socket(stream: TcpStream, runtime: &Handle) -> io::Result<TcpStream> {
+    let _entered = runtime.enter();
+    TcpStream::from_std(stream.into_std()?)
 }
 
 fn set_options(stream: &TcpStream) -> io::Result<()> {

@@ -24,7 +24,9 @@ pub use commit::{
     WriterConfig, WriterStart,
 };
 #[doc(hidden)]
-pub use commit::{ClosedLog, Decider, Job, JobProgress, LogPart, OpenRound, RestingGroup, SubmittedJob};
+pub use commit::{
+    ClosedLog, Decider, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup, SubmittedJob,
+};
 pub use metrics::WalMetrics;
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]

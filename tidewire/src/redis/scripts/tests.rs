@@ -36,7 +36,7 @@ impl Fixture {
                 trees: vec![],
             });
         }
-        let server = RedisServer::start_loading(config).await.expect("a free port");
+        let server = RedisServer::start_loading(config, None).await.expect("a free port");
         server.attach(Arc::new(cluster.clone()), cluster.tasks());
         let client = TcpStream::connect(server.address()).await.expect("it listens");
         client.set_nodelay(true).expect("a TCP socket");

@@ -33,7 +33,9 @@ impl Embedded {
         cluster.tree("t").await.expect("the tree opens");
         let mut config = RedisConfig::new(([127, 0, 0, 1], 0).into(), &Limits::default());
         change(&mut config);
-        Self { cluster, server: RedisServer::start_loading(config).await.expect("a free port"), _dir: dir }
+        let event_loop = RedisServer::event_loop().expect("threads");
+        let server = RedisServer::start_loading(config, event_loop).await.expect("a free port");
+        Self { cluster, server, _dir: dir }
     }
 
     async fn start(change: impl FnOnce(&mut RedisConfig)) -> Self {

@@ -4,9 +4,11 @@
 //! flight. Groups are applied and acknowledged in sequence order, even if the provider completes them out of order.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 
+use super::event_loop::LoopShared;
 use super::failure::{FailureCause, Repair};
 use super::flight::Landed;
 use super::round::Round;
@@ -26,6 +28,8 @@ pub(super) struct Committer {
     shift: u64,
     /// Whether it runs on the thread of a caller, who waits for only one group.
     lent: bool,
+    /// The event loop that started this shift. Most writers are probably its tasks.
+    event_loop: Option<Arc<LoopShared>>,
 }
 
 impl CommitJob for Committer {
@@ -44,15 +48,19 @@ impl CommitJob for Committer {
 }
 
 impl Committer {
+    fn new(shared: &Arc<WriterShared>, shift: u64, lent: bool) -> Self {
+        Self { shared: shared.clone(), shift, lent, event_loop: shared.runner.event_loop() }
+    }
+
     /// Asks the runner for a committer.
     pub(super) fn submit(shared: &Arc<WriterShared>, shift: u64) {
-        shared.runner.submit(Arc::new(Self { shared: shared.clone(), shift, lent: false }));
+        shared.runner.submit(Arc::new(Self::new(shared, shift, false)));
     }
 
     /// Commits one group in the caller's thread, and leaves the rest to a committer.
     pub(super) fn drive_once(shared: &Arc<WriterShared>, shift: u64) {
         let watch = PanicWatch(shared);
-        let committer = Self { shared: shared.clone(), shift, lent: true };
+        let committer = Self::new(shared, shift, true);
         // One step hands the group over, the next takes the answer, which a provider that blocks has given by then.
         if committer.step() && committer.step() {
             committer.hand_over();
@@ -143,13 +151,16 @@ impl Committer {
         let (shared, group) = (&self.shared, &landed.group);
         shared.groups.apply(group);
         shared.count_commit(landed);
+        shared.last_records.store(group.records(), Ordering::Relaxed);
         let writers = {
             let mut state = shared.state.lock();
             state.queue.gathering.note_sync(landed.took);
             state.applied(landed)
         };
         let wake = landed.ticket.publish(Ok(()));
-        if self.lent || writers < MANY_WRITERS {
+        if let Some(event_loop) = &self.event_loop {
+            event_loop.wake(wake);
+        } else if self.lent || writers < MANY_WRITERS {
             drop(wake);
         } else {
             shared.runner.wake_on_runtime(wake);
@@ -188,13 +199,13 @@ impl Committer {
     /// Yields the processor while it waits.
     fn wait_for_company(&self) {
         let started = Instant::now();
-        while self.shared.expects_more(started) {
+        while self.shared.expects_more(started, self.shared.limits.linger) {
             #[cfg(test)]
-            self.shared.lingers.store(true, std::sync::atomic::Ordering::Relaxed);
+            self.shared.lingers.store(true, Ordering::Relaxed);
             std::thread::yield_now();
         }
         #[cfg(test)]
-        self.shared.lingers.store(false, std::sync::atomic::Ordering::Relaxed);
+        self.shared.lingers.store(false, Ordering::Relaxed);
     }
 }
 

@@ -3,15 +3,17 @@
 //!
 //! The sync then runs on a runtime thread, so no committer thread has to be woken, and the notified writers run on a
 //! thread that is already awake. This blocks one runtime thread during the sync, so a writer leads only while syncs are
-//! fast, or when it is the only writer.
+//! fast, or when it is the only writer. A leader on an [`EventLoop`](super::EventLoop) leaves the commit to its loop.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use tokio::time::Instant;
 
 use super::committer::Committer;
+use super::event_loop::LoopShared;
 use super::state::WriterState;
 use super::ticket::Ticket;
 use super::writer::WriterShared;
@@ -26,6 +28,12 @@ const PATIENCE: Duration = Duration::from_millis(1);
 /// linger, the committer does not wait: half of them run while the other half's group is synced. Measured in isolation:
 /// 1.12 to 1.22 times the put rate with 256 writers.
 const JOINING: Duration = Duration::from_nanos(500);
+
+/// An event loop commits only while groups have at most this many records. Larger groups take long enough to decide
+/// and apply that it pays to wake a committer, and to serve the sockets meanwhile.
+const SMALL_GROUP: u64 = 128;
+/// A leader on an event loop lingers this many times as long, because its writers return over the network.
+const LOOP_LINGER_FACTOR: u32 = 3;
 
 /// How many commits in a row a single writer leads without yielding, while no task follows the log. Yielding wakes
 /// another thread of the runtime in vain where nothing else can run; never yielding would starve the tasks of this
@@ -72,7 +80,8 @@ impl CommitRole {
             // Other writers that can run join the group first: one sync then serves all.
             tokio::task::yield_now().await;
             let since = Instant::now();
-            while shared.expects_more(since) {
+            let factor = if shared.runner.event_loop().is_some() { LOOP_LINGER_FACTOR } else { 1 };
+            while shared.expects_more(since, shared.limits.linger * factor) {
                 tokio::task::yield_now().await;
             }
         }
@@ -125,13 +134,9 @@ impl WriterShared {
             return CommitRole::Waits;
         }
         // Groups of other origins are large, and the applier that hands them over has other work meanwhile.
-        let may_lead = (state.company <= 1 || state.is_brief)
-            && !state.has_leader
-            && !state.pending.has_foreign()
-            && state.repair.is_none()
-            && was_watched
-            && !state.wants_to_gather(self.limits.linger);
-        if may_lead && self.runner.lends_threads() {
+        let may_lead =
+            !state.has_leader && !state.pending.has_foreign() && state.repair.is_none() && was_watched;
+        if may_lead && self.suits_this_thread(&state) {
             state.has_leader = true;
             return state.part_of_leader(self.groups.is_followed());
         }
@@ -139,9 +144,19 @@ impl WriterShared {
         CommitRole::Waits
     }
 
+    /// Whether the next group is better committed on the caller's thread than by a committer.
+    fn suits_this_thread(&self, state: &WriterState) -> bool {
+        if self.runner.event_loop().is_some() {
+            return state.is_brief && self.last_records.load(Ordering::Relaxed) <= SMALL_GROUP;
+        }
+        (state.company <= 1 || state.is_brief)
+            && !state.wants_to_gather(self.limits.linger)
+            && self.runner.lends_threads()
+    }
+
     /// Returns `true` if a leader or committer that has waited since `since` should keep waiting for more writers.
-    pub(super) fn expects_more(&self, since: Instant) -> bool {
-        let (state, linger) = (self.state.lock(), self.limits.linger);
+    pub(super) fn expects_more(&self, since: Instant, linger: Duration) -> bool {
+        let state = self.state.lock();
         let can_all_come = state.company as u128 * JOINING.as_nanos() <= linger.as_nanos();
         state.expects_more() && can_all_come && since.elapsed() < linger
     }
@@ -151,6 +166,9 @@ impl WriterShared {
     fn lead(self: &Arc<Self>, records: usize) {
         let mut state = self.state.lock();
         state.has_leader = false;
+        if let Some(event_loop) = self.runner.event_loop() {
+            return self.lead_on(&event_loop, state);
+        }
         let fit = (state.is_brief || state.pending.records() == records) && state.repair.is_none();
         let Some(lent) = fit.then(|| self.runner.lend_thread()).flatten() else {
             self.send_for_work(state);
@@ -162,5 +180,16 @@ impl WriterShared {
             Committer::drive_once(self, shift);
         }
         drop(lent);
+    }
+
+    /// Has the caller's event loop commit the pending group, or a committer if the loop is busy or commits are slow.
+    fn lead_on(self: &Arc<Self>, event_loop: &LoopShared, mut state: MutexGuard<'_, WriterState>) {
+        let fit = state.is_brief && state.repair.is_none();
+        let Some(shift) = state.has_work(self).then(|| state.slot.begin()).flatten() else { return };
+        drop(state);
+        let shared = self.clone();
+        if !(fit && event_loop.try_commit(Box::new(move || Committer::drive_once(&shared, shift)))) {
+            Committer::submit(self, shift);
+        }
     }
 }

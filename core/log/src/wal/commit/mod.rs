@@ -6,6 +6,7 @@
 mod closing;
 mod committer;
 mod committer_slot;
+mod event_loop;
 mod failure;
 mod flight;
 mod foreign;
@@ -23,6 +24,7 @@ mod watch;
 mod writer;
 
 pub use closing::{ClosedLog, LogPart, RestingGroup};
+pub use event_loop::EventLoop;
 pub use failure::LogState;
 pub use foreign::{Chain, Handed};
 pub use job::{Decider, Job, JobProgress, SubmittedJob};

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use super::event_loop::LoopShared;
 use super::ticket::WakeWriters;
 use crate::random::Random;
 use crate::tasks::{Tasks, Threads};
@@ -75,9 +76,14 @@ impl CommitRunner {
         self.lendable > 0 && self.has_threads()
     }
 
-    /// The caller's thread, if it may be used now.
+    /// Returns the event loop that the caller runs on, if it may commit.
+    pub(super) fn event_loop(&self) -> Option<Arc<LoopShared>> {
+        self.has_threads().then(LoopShared::current).flatten()
+    }
+
+    /// The caller's thread, if it may be used now. A task of an event loop must not block, because it would stall all others.
     pub(crate) fn lend_thread(&self) -> Option<Lent> {
-        if !self.lends_threads() {
+        if !self.lends_threads() || self.event_loop().is_some() {
             return None;
         }
         let lent = Lent(self.lent.clone());

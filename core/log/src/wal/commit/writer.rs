@@ -4,7 +4,7 @@
 //! is never assigned twice, and a failed group leaves a gap. The committer writes and applies the groups.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -114,6 +114,8 @@ pub(super) struct WriterShared {
     pub(super) changed: Notify,
     /// There is something to watch.
     pub(super) stirred: Notify,
+    /// The number of records in the group that was applied last.
+    pub(super) last_records: AtomicU64,
     /// A committer waits for more writers.
     #[cfg(test)]
     pub(super) lingers: std::sync::atomic::AtomicBool,
@@ -147,6 +149,7 @@ impl Writer {
             state: Mutex::new(state),
             changed: Notify::new(),
             stirred: Notify::new(),
+            last_records: AtomicU64::new(0),
             #[cfg(test)]
             lingers: std::sync::atomic::AtomicBool::default(),
         }))

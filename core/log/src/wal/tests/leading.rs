@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::threaded::{LINGER, Threaded};
 use crate::record::Mutation;
-use crate::wal::{WalCall, WalFault};
+use crate::wal::{EventLoop, WalCall, WalFault};
 
 /// Longer than a leader is waited for, and less than until the watch looks.
 const LATE: Duration = Duration::from_millis(2);
@@ -77,6 +77,37 @@ async fn while_commits_take_long_a_committer_commits_for_company() {
     log.put("i", 1);
     log.comes_to(&[1, 2, 2, 2, 2]).await;
     assert!(here(&log), "that one was brief");
+    log.ends().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_event_loop_commits_small_groups_and_leaves_large_ones_to_a_committer() {
+    let log = Threaded::new().await;
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let event_loop = EventLoop::start("test", runtime).unwrap();
+    let (writer, applied) = (log.writer.clone(), log.applied.clone());
+    let (sender, result) = std::sync::mpsc::sync_channel(1);
+    event_loop.spawn(&log.tasks, "a writer", async move {
+        let was_here = || applied.1.lock().last() == Some(&std::thread::current().id());
+        // The committer of the first write keeps the log for as long as it finds work.
+        let mut small = false;
+        for _ in 0..10_000 {
+            writer.append(&one("small")).await.unwrap();
+            small = was_here();
+            if small {
+                break;
+            }
+            for _ in 0..100 {
+                std::thread::yield_now();
+            }
+        }
+        let large: Vec<_> = (0..200).map(|at| Mutation::set(format!("large{at}"), "v")).collect();
+        writer.append(&large).await.unwrap();
+        writer.append(&large).await.unwrap();
+        sender.send((small, was_here())).unwrap();
+    });
+    let is_expected = |_: &Threaded| result.try_recv().inspect(|got| assert_eq!(*got, (true, false))).is_ok();
+    assert!(log.until(Duration::from_secs(20), is_expected).await);
     log.ends().await;
 }
 
