@@ -261,21 +261,6 @@ fn a_pause_does_not_hide_that_a_takeover_is_waiting() {
 }
 
 #[test]
-fn a_takeover_that_began_during_a_pause_gets_no_new_grace_period() {
-    scenario(&Limits::tiny(), owned_by_a, async |world, sink| {
-        cluster(world, 1).pause_sink(TREE, SINK).await.expect("paused");
-        world.isolate(1);
-        put(world, 0, "k", "1").await;
-        seconds(2).await;
-        sink.take_over(&world.sites[1]).await.expect("a standby");
-        seconds(40).await;
-        cluster(world, 1).resume_sink(TREE, SINK).await.expect("resumed");
-        seconds(7).await;
-        demand_reason(world, 1, &["sink out (t)", "1 write from a"]);
-    });
-}
-
-#[test]
 fn neither_a_takeover_nor_a_pause_hides_that_snapshot_rows_are_waiting_for_replicas() {
     const CAUSE: &str = "until 2 sites have the next write";
     for seed in seeds(1) {

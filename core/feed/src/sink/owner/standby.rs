@@ -115,10 +115,6 @@ impl Standby {
     pub(crate) fn pause(&mut self) {
         self.owned.report();
         self.paused_at.get_or_insert_with(Instant::now);
-        let owner = self.owned.ownership().owner;
-        if self.owned.role(&owner) == SinkRole::TakingOver {
-            self.note_takeover(&owner);
-        }
     }
 
     /// Waits until this site may deliver. Returns `None` if the runner is woken before that, for example by a pause.

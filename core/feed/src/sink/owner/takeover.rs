@@ -60,7 +60,7 @@ impl Standby {
     }
 
     /// Records that the takeover as `owner` begins now, unless it has begun before.
-    pub(super) fn note_takeover(&mut self, owner: &SinkOwner) {
+    fn note_takeover(&mut self, owner: &SinkOwner) {
         if self.takeover.as_ref().is_none_or(|(known, _)| known != owner) {
             let began = Instant::now();
             self.takeover = Some((owner.clone(), began));
