@@ -1,13 +1,15 @@
 //! Batches across trees on a site that starts, stops, deletes trees or loses its disk.
 
 use std::path::PathBuf;
+use std::sync::mpsc;
 use std::time::Duration;
 
 use tidewire::config::TreeConfig;
 use tidewire::status::HealthState;
-use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorDetail, ErrorKind};
-use tidewire_core::disk::{Disk, DiskOperation, read_whole, remove_all};
+use tidewire::{Batch, Cluster, CommittedBatch, Error, ErrorKind};
+use tidewire_core::disk::{Disk, DiskOperation, MemDisk, read_whole, remove_all};
 use tidewire_core::limits::Limits;
+use tidewire_core::meta::MemMeta;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::tree::ApplyTarget;
 use tidewire_tests::{World, enough_seeds, seeds, virtual_time};
@@ -216,12 +218,14 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
     });
 }
 
-/// Writes a batch in `t` and `u` whose intents are stored, after which the disk takes only `log_writes` more writes.
-async fn fill_disk_during_batch(world: &World, log_writes: u64) {
-    let faults = world.sites[0].faults.clone();
-    world.sites[0].faults.before_nth(DiskOperation::Write, 2 + log_writes, move || faults.fill());
-    let error = write(&world.cluster(0), &["t", "u"], "new").await.expect_err("the disk is full");
-    assert_eq!(error.detail(), Some(ErrorDetail::OutcomeUnknown), "{error}");
+/// Writes a batch in `t` and `u`. Returns a copy of the first site's files that has its intents, but only `log_writes`
+/// of the writes to the logs.
+async fn copy_during_batch(world: &World, log_writes: u64) -> (MemDisk, MemMeta) {
+    let site = &world.sites[0];
+    let (disk, (_, meta), (sender, copy)) = (site.disk().clone(), site.backup(), mpsc::channel());
+    site.faults.before_nth(DiskOperation::Write, 2 + log_writes, move || _ = sender.send(disk.copy()));
+    write(&world.cluster(0), &["t", "u"], "new").await.expect("committed");
+    (copy.try_recv().expect("the disk was copied"), meta)
 }
 
 #[test]
@@ -234,10 +238,7 @@ fn a_batch_that_a_restored_copy_completes_does_not_hide_the_later_writes_from_a_
         write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
         world.demand_convergence(Duration::from_mins(1)).await;
         world.isolate(1);
-        fill_disk_during_batch(&world, 0).await;
-        let copy = world.sites[0].backup();
-        world.sites[0].faults.heal();
-        sleep(Duration::from_secs(15)).await;
+        let copy = copy_during_batch(&world, 0).await;
         world.tree(0).put("after", "1").await.expect("written");
         let after = world.tree(0).last_local_version();
         sleep(Duration::from_secs(2)).await;
@@ -265,8 +266,10 @@ fn a_start_without_room_for_a_missing_part_asks_for_space_and_loses_nothing() {
         virtual_time(async {
             let mut world = one_site(7).await;
             write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
-            fill_disk_during_batch(&world, log_writes).await;
+            let copy = copy_during_batch(&world, log_writes).await;
             world.sites[0].crash().await;
+            world.sites[0].restore(copy);
+            world.sites[0].faults.fill();
             let refused = world.sites[0].start().await.expect_err("a part is missing");
             let message = refused.to_string();
             assert_eq!(refused.kind(), ErrorKind::Unavailable, "{message}");
@@ -288,9 +291,9 @@ fn a_tree_that_is_opened_only_to_complete_a_batch_keeps_its_interest() {
         world.sites[0].configure_tree("u", |tree| *tree = narrow.clone());
         world.start_all().await;
         write(&world.cluster(0), &["t", "u"], "old").await.expect("committed");
-        fill_disk_during_batch(&world, 0).await;
+        let copy = copy_during_batch(&world, 0).await;
         world.sites[0].crash().await;
-        world.sites[0].faults.heal();
+        world.sites[0].restore(copy);
         let seed_record = |world: &World| {
             read_whole(world.sites[0].disk(), &path(world, "trees/u/SEED")).expect("readable")
         };

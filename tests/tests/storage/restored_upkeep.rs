@@ -1,6 +1,6 @@
 //! The background tasks of a restored site write nothing, even while its trees are still opening.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -48,6 +48,7 @@ async fn last_write_after_start(world: &World, files: &(MemDisk, MemMeta)) -> Ve
         .limits(Limits::tiny())
         .simulated(Duration::from_millis(3));
     let cluster = builder.open().await.expect("starts");
+    sleep(Duration::from_secs(5)).await;
     let last = cluster.tree("t").await.expect("open").last_local_version();
     cluster.abort().await;
     last
@@ -68,13 +69,21 @@ fn a_restored_site_removes_no_obsolete_checkpoint_while_its_tree_opens() {
         let item = ("job", lease.next.item.position);
         consumer.settle(lease.epoch, item, &Outcome::Ack, Batch::new(), false).await.expect("settled");
 
-        // The copy has the deletion of the stream, but not yet the removal of its checkpoint.
-        let faults = world.sites[0].faults.clone();
-        world.sites[0].faults.before_nth(DiskOperation::Write, 2, move || faults.fill());
-        let _unfinished = stream.delete().await;
-        let (files, last) = (world.sites[0].backup(), tree.last_local_version());
-        assert!(last_write_after_start(&world, &files).await > last, "the copy needs no upkeep");
-        files.1.commit(vec![MetaChange::put("restored", "1")]).await.expect("stored");
-        assert_eq!(last_write_after_start(&world, &files).await, last);
+        // One of the copies has the deletion of the stream, but not yet the removal of its checkpoint.
+        let (site, (sender, copies)) = (&world.sites[0], mpsc::channel());
+        for nth in 1..=8 {
+            let (disk, sender) = (site.disk().clone(), sender.clone());
+            site.faults.before_nth(DiskOperation::Write, nth, move || _ = sender.send(disk.copy()));
+        }
+        stream.delete().await.expect("deleted");
+        sleep(Duration::from_secs(5)).await;
+        let (last, mut needs_upkeep) = (tree.last_local_version(), false);
+        for disk in copies.try_iter().collect::<Vec<_>>() {
+            let files = (disk, site.backup().1);
+            needs_upkeep |= last_write_after_start(&world, &files).await > last;
+            files.1.commit(vec![MetaChange::put("restored", "1")]).await.expect("stored");
+            assert!(last_write_after_start(&world, &files).await <= last, "the restored site has written");
+        }
+        assert!(needs_upkeep, "no copy had an obsolete checkpoint");
     });
 }
