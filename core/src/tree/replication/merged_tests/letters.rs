@@ -158,8 +158,10 @@ async fn a_dead_letter_whose_removal_came_with_a_seed_is_stale_and_can_be_droppe
     a.add("s", "x").await;
     let dot = park(&a, &b).await;
     a.remove("s", "x").await;
-    exchange(&[&a, &b, &c]).await;
-    assert_eq!((c.reap().await, b.reap().await), (0, 1));
+    // Site b must not get the removal itself, because it would keep that for the dead letter.
+    exchange(&[&a, &c]).await;
+    exchange(&[&b, &c]).await;
+    assert_eq!(c.reap().await, 0);
     seed(&b.tree, &c.tree).await.expect("seeded");
     assert_eq!(b.reap().await, 0);
     let refused = b.tree.replay_letter(dot).await.expect_err("it would restore the member");
