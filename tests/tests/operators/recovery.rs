@@ -31,6 +31,9 @@ impl Run {
         let (began, mut calm_turns) = (Instant::now(), 0);
         while calm_turns < 2 {
             let is_late = began.elapsed() > 60 * SECOND;
+            if is_late {
+                self.attend_to_partial_site().await;
+            }
             for at in self.members.clone() {
                 if self.states[at].commands.is_empty() {
                     self.attend_to_peers(at, is_late);
@@ -48,9 +51,6 @@ impl Run {
                 }
             }
             self.share_drops();
-            if is_late {
-                self.attend_to_partial_site().await;
-            }
             self.pass(3 * SECOND).await;
             let unfinished = self.unfinished();
             calm_turns = if unfinished.is_none() { calm_turns + 1 } else { 0 };
