@@ -154,3 +154,22 @@ fn a_restored_backup_does_not_reopen_a_committed_saga() {
         });
     }
 }
+
+#[test]
+fn a_saga_that_has_ended_in_one_of_its_trees_is_not_listed_as_open() {
+    virtual_time(async {
+        let world = mesh(1, 2, &Limits::tiny()).await;
+        let saga = prepare(&world.cluster(0), "order", "stock", HOUR).await.expect("prepared");
+        sleep(SECOND).await;
+        assert_eq!(world.cluster(1).open_sagas().len(), 1);
+        world.cut_tree(0, 1, "stock");
+        saga.commit().await.expect("committed");
+        world.cluster(1).reseed("a", Some("t")).await.expect("requested");
+        sleep(5 * SECOND).await;
+        assert_eq!(world.tree_named(1, "stock").open_saga_count(), 1, "this tree lacks the commit");
+        let found = world.cluster(1).find_saga("order", Some("a")).expect("known");
+        assert_eq!(state(found.info()), Ok(SagaState::Committed));
+        let listed = world.cluster(1).open_sagas();
+        assert!(listed.is_empty(), "{listed:?}");
+    });
+}

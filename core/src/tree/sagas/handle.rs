@@ -84,10 +84,18 @@ impl Saga {
     /// Implements `Cluster::open_sagas`.
     #[doc(hidden)]
     pub fn list(host: &dyn SagaHost) -> Vec<SagaInfo> {
-        let mut sagas: Vec<_> = host.trees().iter().flat_map(|tree| tree.open_sagas(usize::MAX)).collect();
+        let trees = host.trees();
+        let mut sagas: Vec<_> = trees.iter().flat_map(|tree| tree.open_sagas(usize::MAX)).collect();
         // The newest record of each saga comes first, and is kept.
         sagas.sort_by(|a, b| (&a.name, &a.site, b.version).cmp(&(&b.name, &b.site, a.version)));
         sagas.dedup_by(|a, b| a.name == b.name && a.site == b.site);
+        // A seed can bring the end of a saga to one of its trees alone, and a restore can make that permanent.
+        let has_ended = |saga: &SagaInfo| {
+            let Ok(site) = ClusterId::new(&saga.site) else { return false };
+            let stored = StoredSaga::read(&trees, &saga.name, site.tag()).ok().flatten();
+            stored.is_some_and(|stored| stored.record.stored_state() != SagaState::Open)
+        };
+        sagas.retain(|saga| !has_ended(saga));
         sagas
     }
 
