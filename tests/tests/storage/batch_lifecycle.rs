@@ -222,7 +222,7 @@ fn a_stuck_batch_is_reported_and_refuses_backups_and_deletions_until_the_disk_wo
 /// of the writes to the logs.
 async fn copy_during_batch(world: &World, log_writes: u64) -> (MemDisk, MemMeta) {
     let site = &world.sites[0];
-    let (disk, (_, meta), (sender, copy)) = (site.disk().clone(), site.backup(), mpsc::channel());
+    let (disk, (_, meta), (sender, copy)) = (site.disk().clone(), site.backup(), mpsc::sync_channel(1));
     site.faults.before_nth(DiskOperation::Write, 2 + log_writes, move || _ = sender.send(disk.copy()));
     write(&world.cluster(0), &["t", "u"], "new").await.expect("committed");
     (copy.try_recv().expect("the disk was copied"), meta)

@@ -70,7 +70,7 @@ fn a_restored_site_removes_no_obsolete_checkpoint_while_its_tree_opens() {
         consumer.settle(lease.epoch, item, &Outcome::Ack, Batch::new(), false).await.expect("settled");
 
         // One of the copies has the deletion of the stream, but not yet the removal of its checkpoint.
-        let (site, (sender, copies)) = (&world.sites[0], mpsc::channel());
+        let (site, (sender, copies)) = (&world.sites[0], mpsc::sync_channel(8));
         for nth in 1..=8 {
             let (disk, sender) = (site.disk().clone(), sender.clone());
             site.faults.before_nth(DiskOperation::Write, nth, move || _ = sender.send(disk.copy()));
