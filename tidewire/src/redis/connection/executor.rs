@@ -90,6 +90,10 @@ impl Executor {
             Err(error) => Err(multi::refuse(&mut self.session, found, error)),
         };
         self.finish(found, result);
+        if found.is_some_and(|command| command.has(flags::SLOW)) {
+            // A pipeline of scans with small replies never waits, and would keep this thread from other connections.
+            tokio::task::yield_now().await;
+        }
         None
     }
 
