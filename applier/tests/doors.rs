@@ -123,10 +123,16 @@ async fn a_new_link_replaces_the_one_before_it() {
 #[tokio::test(start_paused = true)]
 async fn f53_two_copies_are_both_refused_until_the_peer_is_added_again() {
     let here = Here::open(Settings::default()).await;
-    let x = origin("x");
+    let mut x = origin("x");
+    x.commit(&[&["a"]]);
     let mut original = here.hello(&x, 1).await.unwrap();
     let mut copy = here.hello(&x, 2).await.unwrap();
     original.ended().await;
+    copy.page(&x, 0, 1).await;
+    settle().await;
+    // One Hello may have been delayed until after its sender's death.
+    assert!(here.hello(&x, 1).await.unwrap_err().retry);
+    assert_eq!(here.metric("tidewire_two_copies_refused_total", "x"), 0);
     let refusal = here.hello(&x, 1).await.unwrap_err();
     assert_eq!((refusal.kind.as_str(), refusal.retry), ("two_copies", false));
     assert_eq!(copy.ended().await.1.kind(), "two_copies");
@@ -246,8 +252,9 @@ async fn f13_a_link_that_loops_stays_shut_for_longer_each_time_and_is_well_when_
 #[tokio::test(start_paused = true)]
 async fn an_order_to_begin_anew_clears_a_tripped_link_and_two_copies() {
     let here = Here::open(Settings::default()).await;
-    let (mut own, x) = (origin("here"), origin("x"));
+    let (mut own, mut x) = (origin("here"), origin("x"));
     own.commit(&[&["a"]]);
+    x.commit(&[&["b"]]);
     let mut caller = here.call(&x).await;
     caller.page(&own, 0, 1).await;
     caller.ended().await;
@@ -255,7 +262,10 @@ async fn an_order_to_begin_anew_clears_a_tripped_link_and_two_copies() {
     here.server.restart(&name("x"));
     assert_eq!(here.state("x"), ReceiveState::Connecting);
     here.hello(&x, 1).await.unwrap();
-    here.hello(&x, 2).await.unwrap();
+    let mut copy = here.hello(&x, 2).await.unwrap();
+    copy.page(&x, 0, 1).await;
+    settle().await;
+    here.hello(&x, 1).await.unwrap_err();
     let refusal = here.hello(&x, 1).await.unwrap_err();
     assert!(
         refusal.kind == "two_copies" && refusal.detail.contains("tidewire peers restart x"),

@@ -375,8 +375,10 @@ impl ServerInner {
                 "the peer's settings changed during the handshake; try again",
             ));
         }
-        slot.enter(caller.boot, port).inspect_err(|_| {
-            if let Some(applier) = state.trees.get(&caller.tree) {
+        slot.enter(caller.boot, port).inspect_err(|refusal| {
+            if refusal.kind == RefusalKind::TwoCopies
+                && let Some(applier) = state.trees.get(&caller.tree)
+            {
                 applier.metrics(&caller.peer).two_copies.inc();
             }
         })?;

@@ -93,10 +93,14 @@ impl Slot {
     /// Registers a new session and ends the previous one.
     ///
     /// # Errors
-    /// Fails if two processes use the peer's ID. The existing session then ends too.
+    /// Fails if two processes use the peer's ID. The existing session then ends too. Also fails if the Hello may be stale.
     pub(crate) fn enter(&self, boot: BootId, port: &Arc<Port>) -> Result<(), Refusal> {
         let mut state = self.state.lock();
         let arrival = state.boots.arrive(boot);
+        if arrival == Arrival::Late {
+            let detail = format!("another process has connected as {} in the meantime; try again", self.peer);
+            return Err(Refusal::new(RefusalKind::Unavailable, detail));
+        }
         if arrival == Arrival::TwoCopies {
             let detail = format!(
                 "two processes are running as {0}; stop the copy, then run `tidewire peers restart {0}` on \
@@ -260,7 +264,9 @@ impl Slot {
 
     /// Something came from the peer.
     pub(crate) fn heard(&self) {
-        self.state.lock().heard = Instant::now();
+        let mut state = self.state.lock();
+        state.heard = Instant::now();
+        state.boots.hear();
     }
 
     /// Records that the peer has an origin's records up to `ends`, as shown by a page or heartbeat. Clears the last

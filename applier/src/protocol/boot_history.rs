@@ -1,8 +1,11 @@
 //! [`BootHistory`]: detects two processes that use the same site ID, from the boot IDs in their Hellos. Does no I/O.
 //!
 //! A new boot ID means that the peer has restarted, and it replaces the old one. If a replaced boot ID connects again,
-//! two processes are running with the same identity. Both are then refused until the peer is restarted with
+//! two processes may be running with the same identity. Both are then refused until the peer is restarted with
 //! `tidewire peers restart`, or removed and added again.
+//!
+//! A Hello can arrive after its sender has died, so both processes must first show that they are alive: the replaced
+//! one by trying again, and the current one by sending a frame after its Hello.
 
 use std::collections::VecDeque;
 
@@ -19,6 +22,8 @@ pub(crate) enum Arrival {
     Known,
     /// A new run in place of another.
     Restarted,
+    /// The first Hello of a run since it was replaced. It may only have been delayed.
+    Late,
     /// Two runs are alive.
     TwoCopies,
 }
@@ -27,27 +32,45 @@ pub(crate) enum Arrival {
 #[derive(Debug, Default)]
 pub(crate) struct BootHistory {
     current: Option<BootId>,
-    former: VecDeque<BootId>,
+    /// Whether the current run has sent more than Hellos.
+    has_spoken: bool,
+    /// The replaced runs, and whether each has sent a Hello since.
+    former: VecDeque<(BootId, bool)>,
     split: bool,
 }
 
 impl BootHistory {
     /// Takes note of a Hello.
     pub(crate) fn arrive(&mut self, boot: BootId) -> Arrival {
-        self.split |= self.former.contains(&boot);
         if self.split {
             return Arrival::TwoCopies;
+        }
+        if let Some(at) = self.former.iter().position(|(former, _)| *former == boot) {
+            if !std::mem::replace(&mut self.former[at].1, true) {
+                return Arrival::Late;
+            }
+            if self.has_spoken {
+                self.split = true;
+                return Arrival::TwoCopies;
+            }
+            self.former.remove(at);
         }
         match self.current.replace(boot) {
             Some(before) if before != boot => {
                 if self.former.len() == REMEMBERED {
                     self.former.pop_front();
                 }
-                self.former.push_back(before);
+                self.former.push_back((before, false));
+                self.has_spoken = false;
                 Arrival::Restarted
             }
             _ => Arrival::Known,
         }
+    }
+
+    /// Notes that the current run has sent a frame in its session.
+    pub(crate) fn hear(&mut self) {
+        self.has_spoken = true;
     }
 }
 
@@ -72,9 +95,23 @@ mod tests {
         let mut boots = BootHistory::default();
         boots.arrive(OLD);
         boots.arrive(NEW);
+        boots.hear();
+        assert_eq!(boots.arrive(OLD), Arrival::Late);
+        assert_eq!(boots.arrive(NEW), Arrival::Known);
         assert_eq!(boots.arrive(OLD), Arrival::TwoCopies);
         assert_eq!(boots.arrive(NEW), Arrival::TwoCopies);
         assert_eq!(boots.arrive(BootId::new(3)), Arrival::TwoCopies);
+    }
+
+    #[test]
+    fn a_run_that_was_replaced_by_a_delayed_hello_takes_over_again() {
+        let mut boots = BootHistory::default();
+        boots.arrive(NEW);
+        boots.hear();
+        assert_eq!(boots.arrive(OLD), Arrival::Restarted);
+        assert_eq!(boots.arrive(NEW), Arrival::Late);
+        assert_eq!(boots.arrive(NEW), Arrival::Restarted);
+        assert_eq!(boots.arrive(NEW), Arrival::Known);
     }
 
     #[test]
