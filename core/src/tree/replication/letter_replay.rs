@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use super::dead_letters::check_letter;
 use crate::causal::VersionVector;
-use crate::contract::stream_keys::is_stream_key;
+use crate::contract::stream_keys::is_stream_data;
 use crate::dead_letters::{Fate, Letter, TreeLetters};
 use crate::error::{Error, ErrorKind};
 use crate::id::{Dot, GroupSequence, Lsn, Offset, Version};
@@ -41,8 +41,7 @@ impl State {
             letters.iter().flat_map(|letter| letter.parsed().map(|record| (record, letter.origin))).collect();
         records.retain(|(record, origin)| {
             // The records of streams are replayed whatever their age.
-            let is_of_stream = is_stream_key(record.key) && !is_merged_key(record.key);
-            is_of_stream || !self.may_undo_delete(record, *origin)
+            is_stream_data(record.key) || !self.may_undo_delete(record, *origin)
         });
         for (record, origin) in records {
             let version = Version { hlc: record.hlc, origin };

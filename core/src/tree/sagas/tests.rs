@@ -17,8 +17,10 @@ use crate::error::{Error, ErrorDetail, ErrorKind};
 use crate::id::{ClusterId, Version};
 use crate::limits::{Limits, MAX_OPEN_SAGAS, MAX_SAGA_STEPS, MemoryBound, SAGA_OUTCOME_MILLIS};
 use crate::record::{Interest, Mutation};
-use crate::tree::tests::Site;
-use crate::tree::{Batch, Condition, Event, ListEnd, MergeOperation, Operation, Start, Tree};
+use crate::tree::tests::{Site, letter_of, ready_groups};
+use crate::tree::{
+    ApplyTarget, Batch, Condition, Event, ListEnd, Members, MergeOperation, Operation, ReapTerms, Start, Tree,
+};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -341,4 +343,33 @@ async fn stored_values_keep_their_format_and_damage_is_detected() {
         assert_eq!(kind(saga.commit().await), Err(ErrorKind::Conflict));
     }
     assert_eq!((kind(saga.abort().await), text(&tree, "k")), (Ok(SagaState::Aborted), Some("v".into())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_does_not_bring_back_the_replayed_marker_of_a_saga_that_has_ended() {
+    let (mut origin_site, mut site, disk) = (Site::new("a", 1), Site::new("b", 2), MemDisk::new());
+    let (origin, begin) = open(&mut origin_site).await;
+    let tree = site.open(Arc::new(disk.clone())).await.expect("opens");
+    tree.declare_members(Members::default());
+    tree.enroll(&origin.identity().cluster, origin.identity().incarnation).await.expect("enrolled");
+    let saga = begin("order", MINUTE);
+    saga.prepare("one", step(|batch| batch.put("order", "paid"))).await.expect("prepared");
+    saga.commit().await.expect("committed");
+
+    let (closed, marker) = (origin.local_closed().await, saga.keys().marker());
+    let groups = ready_groups(&origin).await;
+    let letter = letter_of(&groups, &marker);
+    tree.park(vec![letter.clone()]).await.expect("parked");
+    tree.apply(groups).await.expect("applied");
+    tree.replay_letter(letter.dot()).await.expect("it loses against the tombstone");
+    tree.advance(origin.identity().origin(), closed);
+    tree.0.clock.observe(closed);
+    tree.reap(&ReapTerms::default()).await.expect("reaped");
+    assert!(tree.0.applied.read().find(&marker).is_none(), "the tombstone is still there");
+    tree.put("other", "v").await.expect("written");
+    tree.snapshot().await.expect("written");
+
+    tree.kill().await;
+    let tree = site.open(Arc::new(disk.crash(3))).await.expect("opens again");
+    assert_eq!(tree.open_saga_count(), 0);
 }
