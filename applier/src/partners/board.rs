@@ -138,7 +138,7 @@ impl PartnerTrees {
         }
     }
 
-    /// Takes back the offers of a tree that nobody has accepted, and collects the outcomes of the others.
+    /// Takes back a tree's offers that no partner has accepted, and collects the outcomes of the others.
     pub(super) fn withdraw(&self, own: &Member) -> Withdrawn {
         let (mut entries, mut withdrawn) = (self.0.entries.lock(), Withdrawn::default());
         let Some(entry) = entry_of(&mut entries, own) else { return withdrawn };

@@ -22,7 +22,7 @@ pub(crate) enum Arrival {
     Known,
     /// A new run in place of another.
     Restarted,
-    /// The first Hello of a run since it was replaced. It may only have been delayed.
+    /// The first Hello from a process since it was replaced. The Hello may just have been delayed.
     Late,
     /// Two runs are alive.
     TwoCopies,

@@ -198,7 +198,7 @@ impl<'a> Cycle<'a> {
         Some(())
     }
 
-    /// Reports that a step has failed, so that nobody waits for the cycle, and pauses before the next attempt.
+    /// Reports that a step has failed, so that no caller waits for the cycle, and pauses before the next attempt.
     async fn wait_to_retry(&mut self, cause: Error) {
         if self.retry_pause.is_none() {
             let trees: Vec<&str> = self.members.iter().map(|member| member.intent.tree.as_str()).collect();

@@ -111,7 +111,7 @@ impl Worker {
 }
 
 impl Drop for Worker {
-    /// Makes sure that nobody waits for a task that has ended, even by a panic.
+    /// Makes sure that no caller waits for a task that has ended, even by a panic.
     fn drop(&mut self) {
         let mut queue = self.shared.queue.lock();
         queue.is_stopped = true;

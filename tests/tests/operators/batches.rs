@@ -12,7 +12,7 @@ use crate::transfers::checks::{held_parts, is_seeded_up_to};
 #[derive(Debug)]
 pub(super) struct Pair {
     pub(super) key: String,
-    /// False while it belongs to a saga that nobody has tried to commit.
+    /// False while it belongs to a saga that no client has tried to commit.
     pub(super) may_be_visible: bool,
     /// The number of steps of its saga, or zero if that saga is left to expire.
     pub(super) saga_steps: usize,

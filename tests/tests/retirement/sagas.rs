@@ -11,7 +11,7 @@ use super::{SECOND, cluster, cut, mesh, retire_completely, stage, until};
 use crate::sagas::{assert_conflict, prepare, sale, sold, state};
 
 const HOUR: Duration = Duration::from_secs(3_600);
-/// The timeout of the saga that nobody ends.
+/// The timeout of the saga that is left to expire.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]

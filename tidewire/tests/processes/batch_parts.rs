@@ -1,4 +1,4 @@
-//! Batches across trees in the sinks and change streams of real servers, and after an older copy was put back.
+//! Batches across trees in the sinks and change streams of real servers, and after an older copy was restored.
 #![expect(clippy::disallowed_methods, reason = "reads the file of a real sink and replaces a real directory")]
 
 use serde_json::{Value, json};

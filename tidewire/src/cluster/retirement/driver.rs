@@ -317,7 +317,7 @@ impl Cluster {
     }
 
     /// Tells each tree whether it has all writes of the lost site that it can get. A survivor may show one part of a
-    /// batch across trees whose other part reached nobody, and levelling cannot finish while that part is held.
+    /// batch across trees whose other part reached no site, and levelling cannot finish while that part is held.
     fn release_parts(&self, inbox: &Inbox, record: &NoticeRecord, progress: &Progress) {
         let is_sealed = record.stage >= RetirementStage::Sealed;
         let has_waited = is_sealed && self.0.retirements.quiet(&progress.lost) >= PATIENCE;
