@@ -35,12 +35,26 @@ const CRATES: &[(&str, &[&str])] = &[
     ("tests/tidy", &[]),
     ("shipper", &["tidewire-core"]),
     ("applier", &["tidewire-core"]),
-    ("connectors", &["tidewire-core"]),
-    ("tidewire", &["tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"]),
+    ("site", &["tidewire-core"]),
+    ("connectors", &["tidewire-core", "tidewire-site"]),
+    (
+        "tidewire",
+        &["tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-site", "tidewire-connectors"],
+    ),
     // A program needs one dependency, whatever it does. The others here are for released programs.
     ("examples", &["tidewire", "tidewire-core", "tidewire-connectors", "tidewire-released"]),
     ("examples/plugin", &["tidewire"]),
-    ("tests", &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"]),
+    (
+        "tests",
+        &[
+            "tidewire",
+            "tidewire-core",
+            "tidewire-shipper",
+            "tidewire-applier",
+            "tidewire-site",
+            "tidewire-connectors",
+        ],
+    ),
     (
         "tests/released",
         &["tidewire", "tidewire-core", "tidewire-shipper", "tidewire-applier", "tidewire-connectors"],

@@ -1,0 +1,100 @@
+//! The [`Store`] trait, and the guarantees that its implementations give.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+
+use super::error::StoreError;
+
+/// Identifies one version of an object, like an HTTP entity tag. Only the store that issued it can interpret it.
+///
+/// A store may derive the tag from the object's bytes, so writing the same bytes again can give the same tag.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tag(pub String);
+
+/// The result of [`Store::swap`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Swapped {
+    /// The object was written, and now has this tag.
+    Written(Tag),
+    /// The condition did not hold, so this request wrote nothing.
+    Refused,
+}
+
+/// Durable storage for named objects, shared by several machines: a bucket or a database table.
+///
+/// A name is a relative path whose parts are separated by `/` and consist of ASCII letters, digits, `-`, `_` and `.`.
+/// A write is atomic, and durable when it returns. A write that fails or is dropped may still take effect, even much
+/// later. Implementations do not retry, because only the caller knows whether that is safe.
+#[async_trait]
+pub trait Store: Send + Sync + 'static {
+    /// Creates or replaces an object.
+    ///
+    /// # Errors
+    /// After an error, the object may or may not have been written.
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError>;
+
+    /// Writes an object only if its tag is `seen`, or, if `seen` is `None`, only if it does not exist.
+    ///
+    /// Of several concurrent calls with the same condition, at most one writes.
+    ///
+    /// # Errors
+    /// After an error, the object may or may not have been written.
+    async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError>;
+
+    /// Reads an object, or returns `None` if it does not exist. Sees every write that returned before the call.
+    ///
+    /// # Errors
+    /// After an error, it is unknown whether the object exists.
+    async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError>;
+
+    /// Deletes an object if it exists.
+    ///
+    /// # Errors
+    /// After an error, the object may or may not have been deleted.
+    async fn delete(&self, name: &str) -> Result<(), StoreError>;
+
+    /// Returns the sorted names that start with `prefix` and are greater than `after`. The prefix is empty or ends
+    /// with `/`.
+    ///
+    /// The result may lag behind recent writes and deletes.
+    ///
+    /// # Errors
+    /// Fails if the store cannot be reached.
+    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError>;
+
+    /// Returns the place where the objects are kept, such as `s3://bucket/prefix`.
+    ///
+    /// It contains no secrets, and does not depend on the address through which a machine reaches the store.
+    fn location(&self) -> String;
+
+    /// Returns how the store performs, which determines the defaults of its users.
+    fn latency(&self) -> Latency {
+        Latency::Bucket
+    }
+}
+
+/// The class of a store's latency and cost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Latency {
+    /// Requests take tens of milliseconds and cost money, and an object may be replaced only once a second.
+    Bucket,
+    /// Requests take about a millisecond and are not charged for.
+    Database,
+}
+
+/// A store with its name in the configuration.
+#[derive(Clone)]
+pub struct NamedStore {
+    /// The `NAME` in `[stores.NAME]`.
+    pub name: String,
+    /// The store.
+    pub store: Arc<dyn Store>,
+}
+
+impl std::fmt::Debug for NamedStore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} ({})", self.name, self.store.location())
+    }
+}
