@@ -75,8 +75,18 @@ fn headings(text: &str) -> BTreeSet<String> {
 
 /// A path in backquotes is there. It begins at the root, so a source file is never named without its folder.
 fn places(files: &Files, path: &str, text: &str) -> Vec<String> {
-    const FOLDERS: &[&str] =
-        &["core", "shipper", "applier", "connectors", "tidewire", "examples", "tests", "docs", "scripts"];
+    const FOLDERS: &[&str] = &[
+        "core",
+        "shipper",
+        "applier",
+        "site",
+        "connectors",
+        "tidewire",
+        "examples",
+        "tests",
+        "docs",
+        "scripts",
+    ];
     let prose = prose(text);
     let named = prose.split('`').skip(1).step_by(2).filter(|name| !name.contains([' ', '<', '{']));
     let missing = named.filter(|name| {

@@ -112,9 +112,18 @@ fn the_house_is_tidy() {
 #[test]
 fn the_walk_sees_every_crate() {
     let files = project();
-    for package in
-        ["core", "core/log", "core/feed", "shipper", "applier", "connectors", "tidewire", "examples", "tests"]
-    {
+    for package in [
+        "core",
+        "core/log",
+        "core/feed",
+        "shipper",
+        "applier",
+        "site",
+        "connectors",
+        "tidewire",
+        "examples",
+        "tests",
+    ] {
         let lib = format!("{package}/src/lib.rs");
         assert!(files.iter().any(|(path, _)| *path == lib), "{lib} is not seen");
     }
