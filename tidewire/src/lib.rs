@@ -81,6 +81,7 @@ pub mod retirement;
 mod serve;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod server;
+pub mod site;
 pub mod status;
 pub mod trace;
 

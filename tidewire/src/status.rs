@@ -5,6 +5,7 @@
 
 mod batches;
 mod consumers;
+mod node;
 mod sink_owners;
 mod site_link;
 mod stable;
@@ -20,6 +21,7 @@ use crate::retirement::RetirementStatus;
 
 pub use batches::{HeldPartStatus, SagaStatus};
 pub use consumers::UnattendedConsumerStatus;
+pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
 pub use sink_owners::{OwnedSink, SinkTakeover};
 pub use site_link::SiteLink;
 pub use stable::StableStatus;
@@ -67,6 +69,9 @@ pub struct Status {
     pub listen: ListenStatus,
     /// The site's health, with the reasons for any problems.
     pub health: Health,
+    /// The node that reports this status, if the site is kept in a store.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<NodeStatus>,
     /// The open trees, sorted by name.
     pub trees: Vec<TreeStatus>,
     /// The replication links, with one entry per peer, tree and direction.

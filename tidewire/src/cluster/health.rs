@@ -34,6 +34,7 @@ impl Cluster {
                 refused: self.0.links.refused_callers(),
             },
             health: self.health(&peers, &sinks),
+            node: self.node().map(|node| node.status()),
             trees: self.tree_statuses(&links_by_tree(&peers)),
             peers,
             members: self.peers(),

@@ -20,6 +20,7 @@ mod reload;
 mod retirement;
 mod sagas;
 mod sinks;
+pub(crate) mod site;
 mod stall_timers;
 mod stalls;
 mod trees;

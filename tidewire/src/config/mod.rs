@@ -54,6 +54,7 @@ pub use sections::peer_rights::TreeRight;
 pub use sections::redis::RedisSettings;
 pub(crate) use sections::sink::TRANSACTION_WINDOW_BYTES;
 pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkStart};
+pub use sections::site::SiteSettings;
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
 #[cfg(feature = "grpc")]

@@ -12,8 +12,8 @@ use tidewire_core::limits::Limits;
 
 use crate::config::declaration::settings;
 use crate::config::{
-    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, StreamRuleConfig,
-    StreamSettings, TlsSettings, TokenConfig, TreeConfig,
+    LimitSettings, Listen, LogSettings, Peer, ProviderSettings, RedisSettings, SinkConfig, SiteSettings,
+    StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig,
 };
 use crate::memory::process_bound;
 
@@ -63,6 +63,9 @@ pub struct ClusterConfig {
     /// Where online backups are written.
     #[serde(default)]
     pub backup: BackupSettings,
+    /// The store that keeps the data, if the site runs on several nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<SiteSettings>,
     /// The rules that trim old items from streams.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stream_rules: Vec<StreamRuleConfig>,
@@ -93,6 +96,7 @@ impl ClusterConfig {
             streams: StreamSettings::default(),
             redis: RedisSettings::default(),
             backup: BackupSettings::default(),
+            site: None,
             stream_rules: Vec::new(),
             trees: Vec::new(),
             transports: BTreeMap::new(),
