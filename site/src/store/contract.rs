@@ -13,6 +13,13 @@ use super::error::StoreError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tag(pub String);
 
+impl Tag {
+    /// Derives a tag from an object's bytes, for stores that have no versions of their own.
+    pub fn checksum(bytes: &[u8]) -> Self {
+        Self(format!("{:032x}", xxhash_rust::xxh3::xxh3_128(bytes)))
+    }
+}
+
 /// The result of [`Store::swap`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Swapped {
@@ -25,6 +32,7 @@ pub enum Swapped {
 /// Durable storage for named objects, shared by several machines: a bucket or a database table.
 ///
 /// A name is a relative path whose parts are separated by `/` and consist of ASCII letters, digits, `-`, `_` and `.`.
+/// No name may be the folder of another name.
 /// A write is atomic, and durable when it returns. A write that fails or is dropped may still take effect, even much
 /// later. Implementations do not retry, because only the caller knows whether that is safe.
 #[async_trait]
@@ -37,7 +45,8 @@ pub trait Store: Send + Sync + 'static {
 
     /// Writes an object only if its tag is `seen`, or, if `seen` is `None`, only if it does not exist.
     ///
-    /// Of several concurrent calls with the same condition, at most one writes.
+    /// Of several concurrent calls with the same condition, at most one writes. Some S3 servers ignore `seen` if
+    /// the object has been deleted, so never delete an object that is replaced in this way.
     ///
     /// # Errors
     /// After an error, the object may or may not have been written.

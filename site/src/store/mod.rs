@@ -1,7 +1,27 @@
-//! The [`Store`] trait, for storage that several machines share.
+//! The [`Store`] trait, for storage that several machines share, and the stores that need no network.
+//!
+//! The stores on S3, Azure Blob Storage, Google Cloud Storage and PostgreSQL are in `tidewire-connectors`.
 
 mod contract;
 mod error;
+#[cfg(any(test, feature = "test-util"))]
+mod faults;
+#[cfg(any(test, feature = "test-util"))]
+mod faulty;
+#[cfg(any(test, feature = "test-util"))]
+mod mem;
+mod metered;
+mod prefixed;
+mod request;
 
 pub use contract::{Latency, NamedStore, Store, Swapped, Tag};
 pub use error::{StoreError, StoreErrorKind};
+pub use metered::{MeteredStore, StoreMetrics};
+pub use prefixed::PrefixedStore;
+pub use request::{RequestKind, validate_name, validate_prefix};
+#[cfg(any(test, feature = "test-util"))]
+pub use {
+    faults::{Fault, FaultRates, Listing, RequestCounts, StoreFaults},
+    faulty::FaultyStore,
+    mem::MemStore,
+};

@@ -1,0 +1,138 @@
+//! [`MeteredStore`], which records the number, size and duration of a store's requests.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::histogram::Histogram;
+use tidewire_core::metrics::{Labels, Metrics};
+use tokio::time::Instant;
+
+use super::contract::{Latency, NamedStore, Store, Swapped, Tag};
+use super::error::StoreError;
+use super::request::RequestKind;
+
+/// The metric families of all stores. Create it once for each registry.
+#[derive(Clone, Debug)]
+pub struct StoreMetrics {
+    requests: Family<Labels, Counter>,
+    failures: Family<Labels, Counter>,
+    bytes: Family<Labels, Counter>,
+    seconds: Family<Labels, Histogram, fn() -> Histogram>,
+}
+
+impl StoreMetrics {
+    /// Registers the families.
+    pub fn new(metrics: &Metrics) -> Self {
+        Self {
+            requests: metrics.counters("tidewire_store_requests", "Requests sent to a store"),
+            failures: metrics.counters("tidewire_store_failures", "Requests to a store that failed"),
+            bytes: metrics.counters("tidewire_store_bytes", "Bytes written to or read from a store"),
+            seconds: metrics.seconds("tidewire_store_request_seconds", "Duration of a request to a store"),
+        }
+    }
+
+    /// Returns the same store, with its requests recorded under its name.
+    pub fn wrap(&self, named: &NamedStore) -> NamedStore {
+        let store = Arc::new(self.meter(named.store.clone(), &named.name));
+        NamedStore { name: named.name.clone(), store }
+    }
+
+    fn meter(&self, inner: Arc<dyn Store>, name: &str) -> MeteredStore {
+        let labels = |label, value: &str| vec![("store", name.to_owned()), (label, value.to_owned())];
+        let series = RequestKind::ALL.map(|kind| {
+            let labels = labels("kind", kind.as_str());
+            let requests = self.requests.get_or_create(&labels).clone();
+            let failures = self.failures.get_or_create(&labels).clone();
+            let seconds = self.seconds.get_or_create(&labels).clone();
+            RequestSeries { requests, failures, seconds }
+        });
+        let [written, read] = ["written", "read"]
+            .map(|direction| self.bytes.get_or_create(&labels("direction", direction)).clone());
+        MeteredStore { inner, series, written, read }
+    }
+}
+
+struct RequestSeries {
+    requests: Counter,
+    failures: Counter,
+    seconds: Histogram,
+}
+
+/// Records the duration when it is dropped, so that a request whose caller gave up still shows as slow.
+struct RequestTimer<'a>(&'a Histogram, Instant);
+
+impl Drop for RequestTimer<'_> {
+    fn drop(&mut self) {
+        self.0.observe(self.1.elapsed().as_secs_f64());
+    }
+}
+
+/// Wraps a store and records its requests as metrics.
+pub struct MeteredStore {
+    inner: Arc<dyn Store>,
+    series: [RequestSeries; 5],
+    written: Counter,
+    read: Counter,
+}
+
+impl std::fmt::Debug for MeteredStore {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("MeteredStore").field(&self.inner.location()).finish()
+    }
+}
+
+impl MeteredStore {
+    /// Wraps the only store of a registry. For several stores, use [`StoreMetrics::wrap`].
+    pub fn new(inner: Arc<dyn Store>, name: &str, metrics: &Metrics) -> Self {
+        StoreMetrics::new(metrics).meter(inner, name)
+    }
+
+    async fn record<T>(
+        &self,
+        kind: RequestKind,
+        request: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        let series = &self.series[kind as usize];
+        series.requests.inc();
+        let _timer = RequestTimer(&series.seconds, Instant::now());
+        request.await.inspect_err(|_| _ = series.failures.inc())
+    }
+}
+
+#[async_trait]
+impl Store for MeteredStore {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        self.written.inc_by(bytes.len() as u64);
+        self.record(RequestKind::Put, self.inner.put(name, bytes)).await
+    }
+
+    async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
+        self.written.inc_by(bytes.len() as u64);
+        self.record(RequestKind::Swap, self.inner.swap(name, seen, bytes)).await
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError> {
+        let object = self.record(RequestKind::Get, self.inner.get(name)).await?;
+        self.read.inc_by(object.as_ref().map_or(0, |(bytes, _)| bytes.len() as u64));
+        Ok(object)
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        self.record(RequestKind::Delete, self.inner.delete(name)).await
+    }
+
+    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
+        self.record(RequestKind::List, self.inner.list(prefix, after)).await
+    }
+
+    fn location(&self) -> String {
+        self.inner.location()
+    }
+
+    fn latency(&self) -> Latency {
+        self.inner.latency()
+    }
+}
