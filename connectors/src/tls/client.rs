@@ -71,7 +71,7 @@ impl TlsClient {
     }
 }
 
-fn server_name(host: &str) -> io::Result<ServerName<'static>> {
+pub(super) fn server_name(host: &str) -> io::Result<ServerName<'static>> {
     ServerName::try_from(host.trim_matches(['[', ']']).to_owned())
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))
 }

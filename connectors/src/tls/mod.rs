@@ -14,6 +14,7 @@ mod details;
 mod explanation;
 mod inventory;
 mod key_pair;
+mod node_client;
 mod pem;
 mod renewal;
 mod report;
@@ -33,6 +34,7 @@ pub use {
     client::{BlockingTlsStream, TlsClient},
     client_files::ClientFiles,
     explanation::explain_failure,
+    node_client::NodeTlsClient,
     renewal::renew_now,
     report::{CertificateReport, ChainRole, Defect, DefectKind, Expiry},
 };

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rustls::ServerConfig;
+use rustls::pki_types::CertificateDer;
 use rustls::sign::SingleCertAndKey;
 use tidewire_core::error::LinkError;
 use tidewire_core::transport::PeerIdentity;
@@ -23,6 +24,7 @@ use super::{key_pair, pem};
 
 struct Loaded {
     texts: [Vec<u8>; 2],
+    leaf: CertificateDer<'static>,
     identity: PeerIdentity,
     inventory: Inventory,
     server: Arc<ServerConfig>,
@@ -62,6 +64,11 @@ impl ServerCertificate {
         let server = self.loaded.lock().server.clone();
         TlsAcceptor::from(server).accept(stream).await
     }
+
+    /// Returns the certificate itself, without intermediates.
+    pub(super) fn leaf(&self) -> CertificateDer<'static> {
+        self.loaded.lock().leaf.clone()
+    }
 }
 
 impl Renewable for ServerCertificate {
@@ -92,7 +99,8 @@ impl Renewable for ServerCertificate {
 impl Loaded {
     fn of(certificate: &Path, key: &Path, texts: [Vec<u8>; 2]) -> Result<Self, LinkError> {
         let pair = key_pair::load((certificate, &texts[0]), (key, &texts[1]))?;
-        let identity = identity_of(&pair.cert[0]).map_err(|error| pem::unfit(certificate, &error))?;
+        let leaf = pair.cert[0].clone();
+        let identity = identity_of(&leaf).map_err(|error| pem::unfit(certificate, &error))?;
         let inventory = Inventory::new(Some((certificate, &pair.cert)), None);
         let mut server = ServerConfig::builder_with_provider(Arc::new(cryptography()))
             .with_safe_default_protocol_versions()
@@ -100,7 +108,7 @@ impl Loaded {
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(pair)));
         server.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Self { texts, identity, inventory, server: Arc::new(server) })
+        Ok(Self { texts, leaf, identity, inventory, server: Arc::new(server) })
     }
 
     fn report(&self) -> CertificateReport {

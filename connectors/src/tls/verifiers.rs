@@ -11,6 +11,7 @@ use rustls::server::{ParsedCertificate, VerifierBuilderError, WebPkiClientVerifi
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
 use super::authorities::Authorities;
+use super::certificate::identity_of;
 use super::cryptography;
 use super::details::Purpose;
 
@@ -20,12 +21,26 @@ pub(super) struct ServerVerifier {
     authorities: Arc<Authorities>,
     algorithms: WebPkiSupportedAlgorithms,
     checks_name: bool,
+    /// A certificate that is accepted without further checks.
+    pinned: Option<CertificateDer<'static>>,
+    /// A URI that a certificate may contain instead of the host.
+    uri: Option<String>,
 }
 
 impl ServerVerifier {
     /// Creates a verifier that requires the certificate to contain the host that was dialled.
     pub(super) fn for_hosts(authorities: Arc<Authorities>) -> Self {
-        Self { authorities, algorithms: cryptography().signature_verification_algorithms, checks_name: true }
+        let algorithms = cryptography().signature_verification_algorithms;
+        Self { authorities, algorithms, checks_name: true, pinned: None, uri: None }
+    }
+
+    /// Like [`for_hosts`](Self::for_hosts), but also accepts this node's own certificate, and `uri` instead of the host.
+    pub(super) fn for_nodes(
+        authorities: Arc<Authorities>,
+        own: Option<CertificateDer<'static>>,
+        uri: String,
+    ) -> Self {
+        Self { pinned: own, uri: Some(uri), ..Self::for_hosts(authorities) }
     }
 
     /// Creates a verifier that ignores the host. The dialling session checks the name, because it knows which site it
@@ -44,8 +59,14 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        // The signature of the handshake still has to prove that the server holds the key.
+        if self.pinned.as_ref().is_some_and(|pinned| pinned.as_ref() == certificate.as_ref()) {
+            return Ok(ServerCertVerified::assertion());
+        }
         self.authorities.verify_server(certificate, intermediates, now)?;
-        if self.checks_name {
+        let has_uri =
+            |uri: &String| identity_of(certificate).is_ok_and(|identity| identity.uris.contains(uri));
+        if self.checks_name && !self.uri.as_ref().is_some_and(has_uri) {
             verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         }
         Ok(ServerCertVerified::assertion())

@@ -47,6 +47,9 @@ pub(crate) struct AddPeerArgs {
     id: String,
     /// The peer's replication address, as https://HOST:PORT; if omitted, this site only receives from the peer
     peer_url: Option<String>,
+    /// The address of another node of the peer, which is tried if the first does not answer; may be repeated
+    #[arg(long = "other-url", value_name = "URL", requires = "peer_url")]
+    other_urls: Vec<String>,
     /// Only send to the peer. It never sends its own writes here, and this site does not wait for them
     #[arg(long, requires = "peer_url")]
     send_only: bool,
@@ -170,7 +173,9 @@ fn members_table(members: &[Member], retirements: &[RetirementStatus]) -> Table 
         table.row([
             member.id.clone(),
             source.to_owned(),
-            text(peer.and_then(|peer| peer.url.clone())),
+            text(
+                peer.and_then(|peer| Some([&[peer.url.clone()?][..], &peer.other_urls].concat().join(", "))),
+            ),
             text(peer.map(|peer| peer.send.to_string())),
             text(peer.map(|peer| peer.forward.to_string())),
             if ordered.is_empty() { "-".to_owned() } else { ordered.join(", ") },
@@ -204,6 +209,9 @@ fn add(args: &AddPeerArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
         "forward": forward, "receive": !args.send_only,
     });
     // Older servers do not know these keys.
+    if !args.other_urls.is_empty() {
+        peer["other_urls"] = json!(args.other_urls);
+    }
     if let Some(name) = &args.transport {
         peer["transport"] = json!(name);
     }

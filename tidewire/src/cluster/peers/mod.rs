@@ -9,6 +9,7 @@ mod joined_listener;
 mod link_status;
 pub(super) mod links;
 mod named_transport;
+mod other_urls;
 mod registry;
 mod reports;
 mod rights;

@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use super::joined_listener::JoinedListener;
 use super::links::Links;
 use super::named_transport::NamedTransport;
+use super::other_urls::PeerUrls;
 use crate::config::{ClusterConfig, Peer, Types};
 
 /// The capacity of the queue of new listeners, which is drained immediately.
@@ -26,6 +27,8 @@ pub(in crate::cluster) struct Transports {
     own: Option<Arc<dyn Transport>>,
     /// Those that the configuration names, by name.
     named: Mutex<BTreeMap<String, Arc<dyn Transport>>>,
+    /// The dialers of the peers that have `other_urls`, by ID.
+    peer_urls: Mutex<BTreeMap<String, PeerUrls>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
     joining: Mutex<Option<mpsc::Sender<Box<dyn Listener>>>>,
@@ -47,7 +50,13 @@ impl Transports {
             Ok((name, Arc::new(transport) as Arc<dyn Transport>))
         });
         let named = Mutex::new(named.collect::<Result<_, Error>>()?);
-        Ok(Self { own, named, can_join: types.has_transports(), joining: Mutex::default() })
+        Ok(Self {
+            own,
+            named,
+            peer_urls: Mutex::default(),
+            can_join: types.has_transports(),
+            joining: Mutex::default(),
+        })
     }
 
     /// Starts to accept links, over all of them.
@@ -84,10 +93,19 @@ impl Transports {
 
     /// The transport over which a peer is dialled. None: there is none, or it does not run.
     pub(in crate::cluster) fn of(&self, peer: &Peer) -> Option<Arc<dyn Transport>> {
-        match &peer.transport {
+        let transport = match &peer.transport {
             Some(name) => self.named.lock().get(name).cloned(),
             None => self.own.clone(),
+        }?;
+        if peer.other_urls.is_empty() {
+            return Some(transport);
         }
+        let urls: Vec<String> = peer.url.iter().chain(&peer.other_urls).cloned().collect();
+        let mut dialers = self.peer_urls.lock();
+        let known = dialers.remove(&peer.id).filter(|dialer| dialer.is_for(&transport, &urls));
+        let dialer = known.unwrap_or_else(|| PeerUrls::new(transport, urls));
+        dialers.insert(peer.id.clone(), dialer.clone());
+        Some(Arc::new(dialer))
     }
 
     /// Why a peer cannot be dialled, if it names a transport that does not run.

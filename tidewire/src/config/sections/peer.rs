@@ -29,6 +29,9 @@ settings! {
         /// false.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub url: Option<String> = None,
+        /// The addresses of the peer's other nodes, which are tried in turn if url does not answer.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        pub other_urls: Vec<String> = Vec::new(),
         /// A transport in a custom server to use for this peer. The peer may then connect over it without a
         /// certificate.
         ///

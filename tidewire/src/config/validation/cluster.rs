@@ -239,7 +239,10 @@ impl ClusterConfig {
             problems
                 .extend(peer.conflicts().into_iter().map(|(key, message)| Problem::new(at(key), message)));
             self.check_peer_trees(peer, &at, problems);
-            self.check_peer_url(peer, &at("url"), problems);
+            let others = peer.own_other_urls().map(|url| ("other_urls", url));
+            for (key, url) in peer.own_url().map(|url| ("url", url)).into_iter().chain(others) {
+                self.check_peer_url(peer, url, &at(key), problems);
+            }
         }
         for pair in mistakable(self.peers.iter()) {
             let at = self.peers.iter().position(|peer| peer.id == pair.other.as_str()).unwrap_or_default();
@@ -256,16 +259,15 @@ impl ClusterConfig {
         }
     }
 
-    fn check_peer_url(&self, peer: &Peer, key: &str, problems: &mut Problems<'_>) {
-        match peer.own_url().map(url_host) {
-            None => {}
-            Some(Err(message)) => problems.push(Problem::new(key, message)),
-            Some(Ok(_)) if peer.uses_tls() && !self.tls.is_set() => {
+    fn check_peer_url(&self, peer: &Peer, url: &str, key: &str, problems: &mut Problems<'_>) {
+        match url_host(url) {
+            Err(message) => problems.push(Problem::new(key, message)),
+            Ok(_) if peer.uses_tls() && !self.tls.is_set() => {
                 let message = "requires TLS, but this site has no certificate; set the files in [tls]";
                 problems.push_relying_on(&["tls"], Problem::new(key, message));
             }
-            Some(Ok(host)) if peer.uses_tls() || is_loopback(host) => {}
-            Some(Ok(host)) => self.need_plaintext(key, &host, problems),
+            Ok(host) if peer.uses_tls() || is_loopback(host) => {}
+            Ok(host) => self.need_plaintext(key, &host, problems),
         }
     }
 

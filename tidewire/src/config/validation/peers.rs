@@ -32,6 +32,16 @@ impl Peer {
             problems.push(("certificate", message.to_owned()));
         }
         let is_plain = self.url.as_deref().is_some_and(|url| url.starts_with("http://"));
+        if !self.other_urls.is_empty() && self.url.is_none() {
+            problems.push(("other_urls", "needs url; move the first address there".to_owned()));
+        }
+        // Otherwise a link that is meant to be encrypted could fall back to plaintext.
+        if self.own_other_urls().any(|other| other.starts_with("https://") != self.uses_tls()) {
+            problems.push((
+                "other_urls",
+                "must use the same scheme as url, either https:// or http://".to_owned(),
+            ));
+        }
         if self.certificate.is_some() && self.transport.is_none() && is_plain {
             let message = "is checked only with TLS; use https:// in url, or remove this setting";
             problems.push(("certificate", message.to_owned()));
@@ -62,6 +72,11 @@ impl Peer {
         self.url.as_deref().filter(|_| self.transport.is_none())
     }
 
+    /// Returns the peer's further URLs if it has a URL and uses the built-in transport.
+    pub(super) fn own_other_urls(&self) -> impl Iterator<Item = &str> {
+        self.other_urls.iter().map(String::as_str).filter(|_| self.own_url().is_some())
+    }
+
     /// Returns one line for each rule that the peer breaks. The URL is checked only if `dials_urls` is set.
     pub(crate) fn problems(&self, cluster: &ClusterId, dials_urls: bool) -> Vec<String> {
         let mut problems: Vec<String> =
@@ -74,9 +89,8 @@ impl Peer {
         if self.id == cluster.as_str() {
             problems.push(format!("{:?} is this site's own id; use the id of the other site", self.id));
         }
-        if let Some(Err(message)) = self.own_url().filter(|_| dials_urls).map(url_host) {
-            problems.push(message);
-        }
+        let urls = self.own_url().into_iter().chain(self.own_other_urls()).filter(|_| dials_urls);
+        problems.extend(urls.filter_map(|url| url_host(url).err()));
         problems
     }
 }
