@@ -5,12 +5,13 @@
 //! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
 //! | connect sites | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
 //! | store the logs of trees | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`] |
+//! | keep backups, or the data of several nodes | [`Store`] | [`ClusterBuilder::named_store`] |
 //! | store files | [`Disk`], [`DiskFile`] | [`ClusterBuilder::disk`] |
 //! | store positions and leases | [`MetaStore`] | [`ClusterBuilder::meta`] |
 //! | provide the wall clock | [`WallClock`] | [`ClusterBuilder::wall`] |
 //!
-//! You can also build a custom server with `Server`, and select your sinks, transports and log providers by name in
-//! its configuration file. There, a custom transport runs in addition to the built-in one and serves the peers that
+//! You can also build a custom server with `Server`, and select your sinks, transports, log providers and stores by name
+//! in its configuration file. There, a custom transport runs in addition to the built-in one and serves the peers that
 //! name it. `docs/plugins.md` leads from a template to a running server.
 //!
 //! Each trait documents when its methods are called, which calls may repeat, and what happens after an error.
@@ -19,6 +20,7 @@
 //!
 //! [`ClusterBuilder::transport`]: crate::ClusterBuilder::transport
 //! [`ClusterBuilder::log_provider`]: crate::ClusterBuilder::log_provider
+//! [`ClusterBuilder::named_store`]: crate::ClusterBuilder::named_store
 //! [`ClusterBuilder::disk`]: crate::ClusterBuilder::disk
 //! [`ClusterBuilder::meta`]: crate::ClusterBuilder::meta
 //! [`ClusterBuilder::wall`]: crate::ClusterBuilder::wall
@@ -125,6 +127,7 @@ pub use tidewire_core::wal::{
     Bounds, Completion, CopiedFile, Filter, FoundLog, GroupReader, LogIdentity, LogSource, LogStart,
     PartitionExtent, PartitionKey, Selected, Selection, StorageOutcome, Visitor, WalStorage,
 };
+pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
 
 #[cfg(all(feature = "server", feature = "grpc"))]
 pub use crate::server::{Make, Server};
@@ -146,5 +149,9 @@ pub mod testing {
     pub use tidewire_core::wal::{
         FaultySource, FaultyStorage, LogSourceSubject, MemSource, MemStorage, WalCall, WalFault, WalFaults,
         WalSubject, conformance as wal_conformance, log_source_conformance,
+    };
+    pub use tidewire_site::store::{
+        Fault, FaultRates, FaultyStore, Listing, MemStore, RequestCounts, RequestKind, StoreFaults,
+        store_conformance,
     };
 }

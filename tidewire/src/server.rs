@@ -8,6 +8,7 @@ use tidewire_connectors::InvalidSettings;
 use tidewire_core::sink::Sink;
 use tidewire_core::transport::Transport;
 use tidewire_core::wal::LogSource;
+use tidewire_site::store::Store;
 
 use crate::config::Types;
 
@@ -37,7 +38,7 @@ where
     }
 }
 
-/// The `tidewire` server and all its commands, extended with your own sinks, transports and log providers.
+/// The `tidewire` server and all its commands, extended with your own sinks, transports, log providers and stores.
 ///
 /// # Examples
 ///
@@ -136,6 +137,20 @@ impl Server {
     ) -> Self {
         let make = move |settings: C| Ok(Arc::new(make.make(settings)?) as Arc<dyn Transport>);
         self.types.add_transport(name, make);
+        self
+    }
+
+    /// Registers a type of store, replacing any built-in type with the same name.
+    ///
+    /// A `[stores.NAME]` section selects it with the key `type`, and contains the fields of `C`.
+    #[must_use]
+    pub fn store<C: DeserializeOwned + 'static>(
+        mut self,
+        name: &'static str,
+        make: impl Make<C, Made: Store>,
+    ) -> Self {
+        let make = move |settings: C| Ok(Arc::new(make.make(settings)?) as Arc<dyn Store>);
+        self.types.add_store_type(name, make);
         self
     }
 

@@ -31,6 +31,7 @@ use super::readers::ReadersCommand;
 use super::sagas::SagasCommand;
 use super::scan::ScanArgs;
 use super::sinks::SinksCommand;
+use super::stores::StoresCommand;
 use super::streams::StreamsCommand;
 use super::trees::TreesCommand;
 use super::verify::VerifyArgs;
@@ -126,6 +127,9 @@ enum Command {
     Backup(BackupArgs),
     /// Create a data directory from a backup
     Restore(RestoreArgs),
+    /// Test and manage stores, which are the buckets and databases that hold backups or a site's data
+    #[command(subcommand)]
+    Stores(StoresCommand),
     /// Show trees, peers, lag, log size and health
     Status(Connection),
     /// List, create, change and delete trees on a running server
@@ -198,6 +202,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Config(command) => config::run(&command, types, out)?,
         Command::Certificates(command) => certificates::run(&command, out)?,
         Command::Wal(command) => return wal::run(&command, out),
+        Command::Stores(command) => return super::stores::run(&command, types, out),
         Command::Verify(args) => return verify::verify(&args, out),
         Command::Trace(args) => return super::trace::trace(&args, out),
         Command::Put(args) => data::put(args, out)?,

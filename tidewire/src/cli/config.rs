@@ -30,7 +30,10 @@ pub(crate) fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -
         ConfigCommand::Example => out.write_all(config::example_with(types).as_bytes())?,
         ConfigCommand::Check { file } => {
             let config = config::load_with(file, types)?;
-            let findings = check_files(&config);
+            let mut findings = check_files(&config);
+            // Opening a store reads its credentials, which may exist only on the server. It sends no request.
+            let unopened = config.stores.keys().filter_map(|name| types.open_store(&config, name).err());
+            findings.warnings.extend(unopened.map(|error| error.to_string()));
             ConfigError::unless_empty(findings.errors)
                 .map_err(|error| error.in_file(file.display().to_string()))?;
             for warning in config.warnings().into_iter().chain(findings.warnings) {

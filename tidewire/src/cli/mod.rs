@@ -41,6 +41,7 @@ mod scan;
 mod sink_settings;
 mod sinks;
 mod status;
+mod stores;
 mod stream_items;
 mod streams;
 mod symlinks;

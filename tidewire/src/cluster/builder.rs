@@ -19,6 +19,7 @@ use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::Transport;
 use tidewire_core::tree::TreeMetrics;
 use tidewire_core::wal::{CommitRunner, LogSource, WalMetrics};
+use tidewire_site::store::Store;
 use tokio::time::Instant;
 
 #[cfg(feature = "server")]
@@ -191,6 +192,13 @@ impl ClusterBuilder {
     #[must_use]
     pub fn log_provider(mut self, log: Arc<dyn LogSource>) -> Self {
         self.log = Some(log);
+        self
+    }
+
+    /// Provides the store that settings such as `backup.store` call `name`, in place of a `[stores.NAME]` section.
+    #[must_use]
+    pub fn named_store(mut self, name: impl Into<String>, store: Arc<dyn Store>) -> Self {
+        self.types.add_store(name, store);
         self
     }
 

@@ -241,6 +241,13 @@ impl ConfigReader<'_> {
                     }
                     self.sources.insert(at, ValueSource::Line(line));
                 }
+                None if section.name == "stores" && plain[name].is_table() => {
+                    self.sources.insert(at, ValueSource::Line(line));
+                }
+                None if section.name == "stores" => {
+                    self.report(line, at, format!("belongs to no store; move it under {}", section.head()));
+                    self.unreadable.add(path, Some(section));
+                }
                 None if takes_any => {}
                 None => {
                     self.report(line, at, unknown_key(name, section, &keys));

@@ -23,6 +23,7 @@ mod sections;
 mod serde_names;
 #[cfg(feature = "grpc")]
 mod sink_files;
+mod stores;
 #[cfg(all(test, feature = "server"))]
 mod tests;
 #[cfg(feature = "server")]

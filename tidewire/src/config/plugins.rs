@@ -1,4 +1,4 @@
-//! [`Types`]: the registry of the sinks, log providers and transports that a custom server adds.
+//! [`Types`]: the registry of the sinks, log providers, transports and stores that a custom server adds.
 //!
 //! The registry is passed as an argument, so clusters in one process can have different plugins.
 
@@ -17,20 +17,21 @@ use tidewire_core::wal::file::FileSource;
 #[cfg(feature = "server")]
 use super::schema::did_you_mean;
 use super::serde_names::field_names;
+use super::stores::CustomStores;
 use super::{LogSettings, ProviderSettings, SinkConfig, built_in_sinks};
 
-type BuildResult<T> = Result<T, InvalidSettings>;
+pub(super) type BuildResult<T> = Result<T, InvalidSettings>;
 
 /// The settings that every sink has had since version 0.3. Older plugins may use these names for their own settings.
 #[cfg(feature = "server")]
 const NEWER_SINK_KEYS: [&str; 2] = ["owner", "min_replicas"];
 
 /// A registered plugin, which creates a `T` from a table of settings.
-struct PluginType<T> {
-    name: &'static str,
+pub(super) struct PluginType<T> {
+    pub(super) name: &'static str,
     /// The names of the plugin's settings, or `None` if it accepts any keys.
-    keys: Option<&'static [&'static str]>,
-    make: Arc<dyn Fn(toml::Table) -> BuildResult<T> + Send + Sync>,
+    pub(super) keys: Option<&'static [&'static str]>,
+    pub(super) make: Arc<dyn Fn(toml::Table) -> BuildResult<T> + Send + Sync>,
 }
 
 impl<T> Clone for PluginType<T> {
@@ -40,7 +41,7 @@ impl<T> Clone for PluginType<T> {
 }
 
 impl<T> PluginType<T> {
-    fn new<C: DeserializeOwned>(
+    pub(super) fn new<C: DeserializeOwned>(
         name: &'static str,
         make: impl Fn(C) -> BuildResult<T> + Send + Sync + 'static,
     ) -> Self {
@@ -56,6 +57,7 @@ pub(crate) struct Types {
     transports: Vec<PluginType<Arc<dyn Transport>>>,
     /// A log provider that the program passed in directly. It is used unless the configuration names another one.
     log: Option<Arc<dyn LogSource>>,
+    pub(super) stores: CustomStores,
 }
 
 impl Types {
@@ -250,7 +252,7 @@ impl Types {
 }
 
 /// Returns a suggestion such as `; did you mean "x"?`. It is empty without the `server` feature.
-fn hint<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn hint<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> String {
     #[cfg(feature = "server")]
     return did_you_mean(given, names);
     #[cfg(not(feature = "server"))]
@@ -260,7 +262,7 @@ fn hint<'a>(given: &str, names: impl Iterator<Item = &'a str>) -> String {
     }
 }
 
-fn quoted<'a>(names: impl Iterator<Item = &'a str>) -> String {
+pub(super) fn quoted<'a>(names: impl Iterator<Item = &'a str>) -> String {
     names.map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
 }
 
@@ -270,7 +272,7 @@ pub(super) fn problem(key: &str, message: &str) -> InvalidSettings {
 }
 
 /// Deserializes a plugin's settings into its struct. A key that the struct does not have is an error.
-fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
+pub(super) fn settings<C: DeserializeOwned>(table: toml::Table) -> BuildResult<C> {
     if let Some(known) = field_names::<C>() {
         let strange = table.keys().filter(|key| !known.contains(&key.as_str()));
         let message = |key: &String| {

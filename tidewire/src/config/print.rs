@@ -5,6 +5,7 @@ use std::path::Path;
 
 use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
+use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema};
 use super::{ClusterConfig, ConfigError, Peer, StreamRuleConfig, TokenConfig, TreeConfig, Types};
 
@@ -37,6 +38,10 @@ pub(crate) fn example_with(types: &Types) -> String {
     for section in SECTIONS.iter() {
         if section.name == "transports" {
             plugin_transports(&mut text, section, types);
+            continue;
+        }
+        if section.name == "stores" {
+            example_store(&mut text, section, types);
             continue;
         }
         let table = match values.get(section.name) {
@@ -78,6 +83,15 @@ fn sink_types(text: &mut String) {
             line(text, format_args!("# {:<40} # {}", key.name, key.description()));
         }
     }
+}
+
+/// Appends the keys of a store, as comments.
+fn example_store(text: &mut String, section: &SectionSchema, types: &Types) {
+    line(text, format_args!("\n# {}\n# {}", section.description, section.head()));
+    for (key, description) in STORE_KEYS {
+        line(text, format_args!("# {key:<40} # {description}"));
+    }
+    plugin_keys(text, "Keys for type = ", types.plugin_stores());
 }
 
 /// Appends the section of each plugin transport, as comments.
@@ -136,6 +150,7 @@ pub(super) fn render(loaded: &file::LoadedConfig, types: &Types) -> String {
                     );
                 }
             }
+            Some(_) if section.name == "stores" => show_stores(&mut text, loaded),
             Some(toml::Value::Table(table)) => {
                 show_section(&mut text, section, section.name, table, (loaded, types))
             }
@@ -158,14 +173,28 @@ fn show_section(
     line(text, format_args!("{}", section.head()));
     let keys = section.keys_of(table, types).unwrap_or_else(|| section.keys.clone());
     for key in keys.into_iter().filter(|key| table.contains_key(key.name)) {
-        let origin = match loaded.sources.get(&format!("{path}.{}", key.name)) {
-            Some(ValueSource::Line(line)) => format!("line {line}"),
-            Some(ValueSource::Environment) => "environment".to_owned(),
-            None => "default".to_owned(),
-        };
-        let assignment = format!("{} = {}", key.name, table[key.name]);
-        line(text, format_args!("{assignment:<42} # {origin}"));
+        show_setting(text, path, key.name, &table[key.name], loaded);
     }
+}
+
+/// Appends the section of each store. Secrets are kept in files, so the settings contain none.
+fn show_stores(text: &mut String, loaded: &file::LoadedConfig) {
+    for (name, settings) in &loaded.config.stores {
+        line(text, format_args!("\n[stores.{name}]"));
+        for (key, value) in &settings.0 {
+            show_setting(text, &format!("stores.{name}"), key, value, loaded);
+        }
+    }
+}
+
+fn show_setting(text: &mut String, path: &str, key: &str, value: &toml::Value, loaded: &file::LoadedConfig) {
+    let origin = match loaded.sources.get(&format!("{path}.{key}")) {
+        Some(ValueSource::Line(line)) => format!("line {line}"),
+        Some(ValueSource::Environment) => "environment".to_owned(),
+        None => "default".to_owned(),
+    };
+    let assignment = format!("{key} = {value}");
+    line(text, format_args!("{assignment:<42} # {origin}"));
 }
 
 fn to_table(config: &ClusterConfig) -> toml::Table {

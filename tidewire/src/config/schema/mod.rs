@@ -6,6 +6,7 @@
 pub(crate) mod connectors;
 mod setting;
 mod setting_type;
+pub(crate) mod stores;
 mod value_kind;
 
 use std::sync::LazyLock;
@@ -69,6 +70,13 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
             "A rule that trims old stream items. Only the longest matching prefix applies. Repeat for each rule.",
         ),
         single::<RedisSettings>("redis", "The Redis port, which listen.redis turns on."),
+        SectionSchema {
+            name: "stores",
+            repeated: false,
+            open: false,
+            description: "A bucket or a database for backups or for the data of a site. Repeat with another NAME.",
+            keys: Vec::new(),
+        },
         single::<BackupSettings>("backup", "Backups of the running node."),
         repeated::<TreeConfig>(
             "trees",
@@ -114,6 +122,10 @@ impl SectionSchema {
     /// Returns the keys that one table of this section may have, including those of its `type` in an open section.
     /// Returns `None` if any key is accepted.
     pub(crate) fn keys_of(&self, table: &toml::Table, types: &Types) -> Option<Vec<SettingSchema>> {
+        if self.name == "stores" {
+            // The keys are the names of stores. Validation checks the settings of each.
+            return None;
+        }
         let mut keys = self.common_keys(table, types);
         let plugin_setting = SettingSchema::of_plugin;
         if let Some(kind) = table.get("type").and_then(toml::Value::as_str).filter(|_| self.open) {
@@ -136,6 +148,10 @@ impl SectionSchema {
 
     /// Returns the section header as it is written in the file.
     pub(crate) fn head(&self) -> String {
-        if self.repeated { format!("[[{}]]", self.name) } else { format!("[{}]", self.name) }
+        match self.name {
+            "stores" => "[stores.NAME]".to_owned(),
+            name if self.repeated => format!("[[{name}]]"),
+            name => format!("[{name}]"),
+        }
     }
 }

@@ -60,6 +60,9 @@ pub struct ClusterConfig {
     /// The databases of the Redis port.
     #[serde(default)]
     pub redis: RedisSettings,
+    /// The settings of stores, by name. A store is a bucket or a database that holds backups or the site's data.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub stores: BTreeMap<String, ProviderSettings>,
     /// Where online backups are written.
     #[serde(default)]
     pub backup: BackupSettings,
@@ -95,6 +98,7 @@ impl ClusterConfig {
             log: LogSettings::default(),
             streams: StreamSettings::default(),
             redis: RedisSettings::default(),
+            stores: BTreeMap::new(),
             backup: BackupSettings::default(),
             site: None,
             stream_rules: Vec::new(),
@@ -141,6 +145,9 @@ settings! {
         /// The directory under which `tidewire backup` writes backups. Default: none.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub dir: Option<PathBuf> = None,
+        /// The store that `tidewire backup` writes to instead of a directory: a NAME of [stores.NAME]. Default: none.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub store: Option<String> = None,
     }
 }
 

@@ -62,7 +62,7 @@ pub(super) fn retention_bounds() -> Bounds<HumanDuration> {
     })
 }
 
-/// A `[log.NAME]` or `[transports.NAME]` section. The log provider or transport of that name parses it.
+/// A `[log.NAME]`, `[transports.NAME]` or `[stores.NAME]` section. The component that it configures parses it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(transparent)]
 pub struct ProviderSettings(pub toml::Table);

@@ -3,4 +3,5 @@
 mod declarations;
 mod every_setting;
 mod plugin_keys;
+mod stores;
 mod wrong_files;

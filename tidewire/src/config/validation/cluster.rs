@@ -65,6 +65,7 @@ impl ClusterConfig {
         self.cluster.check_bounds("cluster", &mut problems);
         self.listen.check_bounds("listen", &mut problems);
         self.backup.check_bounds("backup", &mut problems);
+        self.check_stores(types, &mut problems);
         self.check_limits(&mut problems);
         self.check_trees(&mut problems);
         self.check_streams(&mut problems);

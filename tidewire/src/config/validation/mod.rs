@@ -7,4 +7,5 @@ mod limits;
 pub(super) mod peers;
 mod problems;
 mod sink_files;
+mod stores;
 mod transports;

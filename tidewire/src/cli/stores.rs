@@ -1,0 +1,62 @@
+//! `stores`: commands for the buckets and databases that hold backups or a site's data.
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tidewire_core::error::Error;
+use tidewire_core::random::Random;
+use tidewire_site::store::{CheckDepth, check};
+
+use super::CommandFailure;
+use crate::config::{self, Types};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum StoresCommand {
+    /// Test that a store is safe to use, and measure its latency; needs no running server
+    Check(CheckArgs),
+}
+
+/// The arguments of `stores check`.
+#[derive(Debug, Args)]
+pub(crate) struct CheckArgs {
+    /// The name of the store in the configuration file
+    name: String,
+    /// The configuration file
+    #[arg(short, long, value_name = "FILE", default_value = "tidewire.toml")]
+    config: PathBuf,
+    /// Print JSON instead of text
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) fn run(
+    command: &StoresCommand,
+    types: &Types,
+    out: &mut dyn Write,
+) -> Result<ExitCode, CommandFailure> {
+    match command {
+        StoresCommand::Check(args) => check_store(args, types, out),
+    }
+}
+
+/// Exits with 0 if the store passes, 1 if it breaks a rule, 2 for wrong settings, and 3 if it cannot be reached.
+fn check_store(args: &CheckArgs, types: &Types, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
+    let config = config::load_with(&args.config, types)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let (location, report) = runtime.block_on(async {
+        let store = types.open_store(&config, &args.name)?.store;
+        let report = check(store.as_ref(), CheckDepth::Full, &Random::from_os()).await?;
+        Ok::<_, Error>((store.location(), report))
+    })?;
+    if args.json {
+        let shown =
+            json!({"store": args.name, "location": location, "passed": report.passed(), "report": report});
+        writeln!(out, "{shown}")?;
+    } else {
+        writeln!(out, "{report}")?;
+    }
+    Ok(if report.passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
