@@ -4,4 +4,5 @@
 //! rest of Tidewire it looks like a restart after a crash.
 
 pub mod node;
+pub mod protocol;
 pub mod store;

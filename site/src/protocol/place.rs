@@ -1,0 +1,270 @@
+//! [`Place`]: the names of a cluster's objects in one store, and the requests for its descriptor.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::random::Random;
+use tokio::time::{Instant, sleep};
+
+use super::config::swap_gap;
+use super::descriptor::{Descriptor, StoreRef};
+use super::retry::Retry;
+use crate::store::{Latency, NamedStore, Store, Swapped, Tag};
+
+/// The time for which a node that is not the owner repeats a read of the descriptor.
+const READ_LIMIT: Duration = Duration::from_secs(5);
+/// The time for which it repeats a swap.
+const SWAP_LIMIT: Duration = Duration::from_secs(15);
+
+/// A kind of object other than the descriptor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Folder {
+    /// The slots of all epochs.
+    Journal,
+    /// The file lists of checkpoints.
+    Checkpoints,
+    /// The contents of files.
+    Pieces,
+    /// The notes in which standbys report their state.
+    Nodes,
+}
+
+/// A descriptor with the tag that a swap needs to replace it.
+#[derive(Clone, Debug)]
+pub struct StoredDescriptor {
+    /// The descriptor.
+    pub descriptor: Descriptor,
+    /// The tag of this version.
+    pub tag: Tag,
+}
+
+/// The result of an attempt to replace the descriptor.
+pub(super) enum SwapOutcome {
+    Written(Tag),
+    /// Another writer has changed the descriptor to this one.
+    Lost(Box<Descriptor>),
+}
+
+/// The part of a store that belongs to one cluster. Cheap to clone.
+///
+/// The names that its methods return include the cluster's prefix, so they can be passed to the store unchanged.
+#[derive(Clone, Debug)]
+pub struct Place {
+    store: NamedStore,
+    cluster: ClusterId,
+}
+
+impl Place {
+    /// Creates the place of `cluster` in `store`. Sends no request.
+    pub fn new(store: NamedStore, cluster: ClusterId) -> Self {
+        Self { store, cluster }
+    }
+
+    /// Returns the store.
+    pub fn store(&self) -> &Arc<dyn Store> {
+        &self.store.store
+    }
+
+    /// Returns the store's name in the configuration.
+    pub fn name(&self) -> &str {
+        &self.store.name
+    }
+
+    /// Returns the cluster.
+    pub fn cluster(&self) -> &ClusterId {
+        &self.cluster
+    }
+
+    /// Returns the store's location followed by the cluster's prefix, such as `s3://bucket/prefix/eu`.
+    pub fn location(&self) -> String {
+        format!("{}/{}", self.store().location().trim_end_matches('/'), self.cluster)
+    }
+
+    /// Returns the reference by which a descriptor names this store.
+    pub fn store_ref(&self) -> StoreRef {
+        StoreRef { name: self.store.name.clone(), location: self.store().location() }
+    }
+
+    /// Returns the cluster's place in the store `wanted`, which must be this store or one of `stores`.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if none of them has that location.
+    pub fn resolve(&self, wanted: &StoreRef, stores: &[NamedStore]) -> Result<Self, Error> {
+        let mut known = std::iter::once(&self.store).chain(stores);
+        let store = known.find(|named| named.store.location() == wanted.location).ok_or_else(|| {
+            let message = format!(
+                "cluster {} keeps data in {}, but this node has no settings for that store; add \
+                 [stores.{}] to its configuration",
+                self.cluster, wanted.location, wanted.name
+            );
+            Error::new(ErrorKind::Invalid, message)
+        })?;
+        Ok(Self::new(store.clone(), self.cluster.clone()))
+    }
+
+    /// Returns the prefix that lists a folder. It ends with `/`.
+    pub fn prefix(&self, folder: Folder) -> String {
+        let folder = match folder {
+            Folder::Journal => "journal",
+            Folder::Checkpoints => "checkpoints",
+            Folder::Pieces => "pieces",
+            Folder::Nodes => "nodes",
+        };
+        format!("{}/{folder}/", self.cluster)
+    }
+
+    /// Returns the name of the descriptor.
+    pub fn descriptor_name(&self) -> String {
+        format!("{}/descriptor", self.cluster)
+    }
+
+    /// Returns the name of a slot. Names sort by epoch and then by slot.
+    pub fn slot_name(&self, epoch: u64, slot: u64) -> String {
+        format!("{}/journal/{epoch:010}/{slot:016}", self.cluster)
+    }
+
+    /// Returns the name of a node's note.
+    pub fn node_name(&self, node: &str) -> String {
+        format!("{}{node}", self.prefix(Folder::Nodes))
+    }
+
+    /// Returns a new name for a checkpoint or a piece. Names are never reused, because a delayed delete could otherwise
+    /// remove the newer object.
+    pub fn fresh_name(&self, folder: Folder, epoch: u64, random: &Random) -> String {
+        format!("{}{epoch:010}-{:016x}", self.prefix(folder), random.next_u64())
+    }
+
+    /// Returns the epoch in the name of a slot, a checkpoint or a piece, or `None` for any other name.
+    pub fn epoch_of(&self, name: &str) -> Option<u64> {
+        let folders = [(Folder::Journal, '/'), (Folder::Checkpoints, '-'), (Folder::Pieces, '-')];
+        folders.into_iter().find_map(|(folder, separator)| {
+            let (epoch, rest) = name.strip_prefix(&self.prefix(folder))?.split_once(separator)?;
+            let is_ours = rest.len() == 16 && rest.bytes().all(|byte| byte.is_ascii_hexdigit());
+            epoch.parse().ok().filter(|_| is_ours)
+        })
+    }
+
+    /// Reads the descriptor in this store, even if the cluster has moved away. Returns `None` if there is none.
+    ///
+    /// # Errors
+    /// Fails if the store does not respond within a few seconds, and like [`Descriptor::decode`].
+    pub async fn read(&self) -> Result<Option<StoredDescriptor>, Error> {
+        self.read_with(Retry::within(self.latency(), READ_LIMIT)).await
+    }
+
+    /// Stores the first descriptor of a cluster.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if there already is a descriptor. After a failure of the store, it may have been created.
+    pub async fn create(&self, descriptor: &Descriptor) -> Result<(), Error> {
+        match self.swap(None, descriptor, self.brief_retry()).await? {
+            SwapOutcome::Written(_) => Ok(()),
+            SwapOutcome::Lost(_) => {
+                let message = format!(
+                    "{} already holds a site; to create another, use a different prefix or cluster id",
+                    self.location()
+                );
+                Err(Error::new(ErrorKind::Conflict, message))
+            }
+        }
+    }
+
+    /// Replaces the descriptor `seen` with `descriptor`, which gets this place, the next epoch and no owner. This adopts
+    /// a bucket that was copied or restored. It does not wait for a lease.
+    ///
+    /// # Errors
+    /// Returns `Conflict` if the descriptor has changed. After a failure of the store, it may have been replaced.
+    pub async fn replace(
+        &self,
+        seen: &StoredDescriptor,
+        descriptor: Descriptor,
+        random: &Random,
+    ) -> Result<(), Error> {
+        let next = Descriptor {
+            place: self.location(),
+            epoch: seen.descriptor.epoch.max(descriptor.epoch).saturating_add(1),
+            revision: seen.descriptor.revision.max(descriptor.revision).saturating_add(1),
+            change: random.id(),
+            owner: None,
+            reserved: None,
+            ..descriptor
+        };
+        match self.swap(Some(seen), &next, self.brief_retry()).await? {
+            SwapOutcome::Written(_) => Ok(()),
+            SwapOutcome::Lost(_) => {
+                let message =
+                    format!("a node is using {}; stop all of its nodes and try again", self.location());
+                Err(Error::new(ErrorKind::Conflict, message))
+            }
+        }
+    }
+
+    pub(super) fn latency(&self) -> Latency {
+        self.store().latency()
+    }
+
+    /// Returns the retry policy for a swap by a node that is not the owner.
+    pub(super) fn brief_retry(&self) -> Retry<'static> {
+        Retry::within(self.latency(), SWAP_LIMIT)
+    }
+
+    pub(super) async fn read_with(&self, retry: Retry<'_>) -> Result<Option<StoredDescriptor>, Error> {
+        let name = self.descriptor_name();
+        let found =
+            retry.run(|| self.store().get(&name)).await.map_err(|error| self.failed("read", &error))?;
+        let Some((bytes, tag)) = found else { return Ok(None) };
+        let descriptor = Descriptor::decode(&bytes).map_err(|error| self.failed("read", &error))?;
+        Ok(Some(StoredDescriptor { descriptor, tag }))
+    }
+
+    /// Replaces `seen` with `next`, repeating the same request until its outcome is known.
+    pub(super) async fn swap(
+        &self,
+        seen: Option<&StoredDescriptor>,
+        next: &Descriptor,
+        retry: Retry<'_>,
+    ) -> Result<SwapOutcome, Error> {
+        let (name, bytes) = (self.descriptor_name(), next.encode());
+        let mut tag = seen.map(|seen| seen.tag.clone());
+        let paced = Retry { pause: retry.pause.max(swap_gap(self.latency())), ..retry };
+        loop {
+            let swapped = paced.run(|| self.store().swap(&name, tag.clone(), bytes.clone())).await;
+            if let Swapped::Written(tag) = swapped.map_err(|error| self.failed("write", &error))? {
+                return Ok(SwapOutcome::Written(tag));
+            }
+            // An earlier copy of this request may have succeeded without its response arriving.
+            match (self.read_with(retry).await?, seen) {
+                (Some(found), _) if found.descriptor.is_same_version(next) => {
+                    return Ok(SwapOutcome::Written(found.tag));
+                }
+                // A store may refuse a swap merely because another request for the object is in progress.
+                (Some(found), Some(seen)) if found.descriptor.is_same_version(&seen.descriptor) => {
+                    tag = Some(found.tag);
+                }
+                (None, None) => {}
+                (Some(found), _) => return Ok(SwapOutcome::Lost(Box::new(found.descriptor))),
+                (None, Some(_)) => return Err(self.descriptor_deleted()),
+            }
+            if retry.until.is_some_and(|until| Instant::now() >= until) {
+                let cause = "the store refuses a swap whose condition holds; run `tidewire stores check`";
+                return Err(self.failed("write", &Error::new(ErrorKind::Unavailable, cause)));
+            }
+            sleep(paced.pause).await;
+        }
+    }
+
+    pub(super) fn descriptor_deleted(&self) -> Error {
+        let message = format!(
+            "the descriptor in {} has been deleted; exclude this prefix from lifecycle rules, and restore the \
+             site from a backup",
+            self.location()
+        );
+        Error::new(ErrorKind::Corrupt, message)
+    }
+
+    fn failed(&self, verb: &str, cause: &Error) -> Error {
+        cause.reworded(format!("cannot {verb} {}/descriptor: {cause}", self.location()))
+    }
+}

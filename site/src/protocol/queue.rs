@@ -1,0 +1,264 @@
+//! [`SlotQueue`], which decides when entries are sent and when slots are confirmed. Does no I/O.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
+
+use super::config::{SLOT_BYTES, SLOTS_IN_FLIGHT};
+use super::owner::OwnerStats;
+
+/// The number of withdrawn entries that are remembered. An older one counts as sent, which is the safe assumption.
+const REMEMBERED_WITHDRAWALS: usize = 4096;
+/// The number of slots whose sizes are tracked separately. Beyond it, the journal's size is briefly overestimated.
+const TRACKED_SIZES: usize = 16 * 1024;
+
+/// Identifies an entry within one ownership. Ids are consecutive, in the order of submission.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct EntryId(pub u64);
+
+/// Memory that is reserved for one entry. Dropping it frees the memory.
+#[derive(Debug)]
+pub struct Room {
+    pub(super) _permit: OwnedSemaphorePermit,
+}
+
+/// The size of a range of slots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct JournalSize {
+    /// The number of slots.
+    pub slots: u64,
+    /// Their approximate size in bytes.
+    pub bytes: u64,
+}
+
+/// A slot that every later owner will replay. Dropping it frees the room of its entries.
+#[derive(Debug)]
+pub struct ConfirmedSlot {
+    /// The slot's number. Numbers are consecutive from zero, and continue after a move.
+    pub number: u64,
+    /// The entries in the slot, in the order of submission.
+    pub entries: Vec<EntryId>,
+    _rooms: Vec<Room>,
+}
+
+/// A slot that has to be written to the store.
+pub(super) struct OutgoingSlot {
+    pub(super) number: u64,
+    pub(super) entries: Vec<Vec<Bytes>>,
+}
+
+struct WaitingEntry {
+    id: EntryId,
+    parts: Vec<Bytes>,
+    bytes: usize,
+    room: Room,
+}
+
+struct SentSlot {
+    slot: ConfirmedSlot,
+    bytes: u64,
+    sent_at: Instant,
+    is_stored: bool,
+}
+
+/// The entries of a journal on their way from submission to confirmation.
+#[derive(Default)]
+pub(super) struct SlotQueue {
+    waiting: VecDeque<WaitingEntry>,
+    waiting_bytes: usize,
+    next_id: u64,
+    /// Entries below this id have been sent or withdrawn.
+    sent_end: u64,
+    withdrawn: BTreeSet<EntryId>,
+    in_flight: VecDeque<SentSlot>,
+    next_slot: u64,
+    last_sent: Option<Instant>,
+    /// Confirmed slots that the consumer has not taken yet.
+    confirmed: VecDeque<ConfirmedSlot>,
+    holds: usize,
+    is_closed: bool,
+
+    /// The sealed journals, until a checkpoint replaces them.
+    inherited: JournalSize,
+    /// The first slot after the checkpoint, and the total size of the slots before it.
+    checkpoint: (u64, u64),
+    /// The number of each slot after the checkpoint, and the total size of the slots up to and including it.
+    totals: VecDeque<(u64, u64)>,
+    bytes_confirmed: u64,
+    commit_time: Duration,
+    last_commit: Duration,
+}
+
+impl SlotQueue {
+    /// Adds an entry of `bytes` bytes, or returns `None` if the queue is closed.
+    pub(super) fn submit(&mut self, room: Room, parts: Vec<Bytes>, bytes: usize) -> Option<EntryId> {
+        if self.is_closed {
+            return None;
+        }
+        let id = EntryId(self.next_id);
+        self.next_id += 1;
+        self.waiting_bytes += bytes;
+        self.waiting.push_back(WaitingEntry { id, parts, bytes, room });
+        Some(id)
+    }
+
+    pub(super) fn was_sent(&self, id: EntryId) -> bool {
+        id.0 < self.sent_end && !self.withdrawn.contains(&id)
+    }
+
+    /// Removes all of the entries if none of them was sent. Otherwise closes the queue and returns `false`.
+    pub(super) fn withdraw(&mut self, ids: &[EntryId]) -> bool {
+        if ids.iter().any(|id| self.was_sent(*id)) {
+            self.close();
+            return false;
+        }
+        for id in ids {
+            if let Ok(index) = self.waiting.binary_search_by_key(id, |entry| entry.id)
+                && let Some(entry) = self.waiting.remove(index)
+            {
+                self.waiting_bytes -= entry.bytes;
+                self.withdrawn.insert(entry.id);
+            }
+        }
+        while self.withdrawn.len() > REMEMBERED_WITHDRAWALS {
+            self.withdrawn.pop_first();
+        }
+        true
+    }
+
+    /// Returns the time at which the next slot may be sent, or `None` if something else has to happen first.
+    pub(super) fn next_send(&self, now: Instant, linger: Duration) -> Option<Instant> {
+        if self.waiting.is_empty() || self.holds > 0 || self.in_flight.len() >= SLOTS_IN_FLIGHT {
+            return None;
+        }
+        let is_full = self.waiting_bytes >= SLOT_BYTES;
+        Some(self.last_sent.filter(|_| !is_full).map_or(now, |sent| now.max(sent + linger)))
+    }
+
+    /// Forms the next slot if it is due. Its entries count as sent from here on.
+    pub(super) fn take_slot(&mut self, now: Instant, linger: Duration) -> Option<OutgoingSlot> {
+        if self.next_send(now, linger)? > now {
+            return None;
+        }
+        let number = self.next_slot;
+        let (mut entries, mut ids, mut rooms, mut bytes) = (Vec::new(), Vec::new(), Vec::new(), 0);
+        while self.waiting.front().is_some_and(|entry| ids.is_empty() || bytes + entry.bytes <= SLOT_BYTES)
+            && let Some(entry) = self.waiting.pop_front()
+        {
+            bytes += entry.bytes;
+            self.sent_end = entry.id.0 + 1;
+            entries.push(entry.parts);
+            ids.push(entry.id);
+            rooms.push(entry.room);
+        }
+        self.waiting_bytes -= bytes;
+        self.next_slot += 1;
+        self.last_sent = Some(now);
+        let slot = ConfirmedSlot { number, entries: ids, _rooms: rooms };
+        self.in_flight.push_back(SentSlot { slot, bytes: bytes as u64, sent_at: now, is_stored: false });
+        Some(OutgoingSlot { number, entries })
+    }
+
+    /// Records that the store has acknowledged a slot.
+    pub(super) fn mark_stored(&mut self, number: u64) {
+        if let Some(sent) = self.in_flight.iter_mut().find(|sent| sent.slot.number == number) {
+            sent.is_stored = true;
+        }
+    }
+
+    /// Returns the first slot that is not stored. A takeover stops there, so later slots do not count yet.
+    pub(super) fn stored_end(&self) -> u64 {
+        let first_gap = self.in_flight.iter().find(|sent| !sent.is_stored);
+        first_gap.map_or(self.next_slot, |sent| sent.slot.number)
+    }
+
+    /// Returns the first slot that is not confirmed.
+    pub(super) fn confirmed_end(&self) -> u64 {
+        self.next_slot - self.in_flight.len() as u64
+    }
+
+    /// Returns the time at which the oldest unconfirmed slot was sent.
+    pub(super) fn oldest_sent(&self) -> Option<Instant> {
+        self.in_flight.front().map(|sent| sent.sent_at)
+    }
+
+    /// Confirms the slots below `end`.
+    pub(super) fn confirm(&mut self, end: u64, now: Instant) {
+        while self.confirmed_end() < end
+            && let Some(sent) = self.in_flight.pop_front()
+        {
+            self.last_commit = now - sent.sent_at;
+            self.commit_time += self.last_commit;
+            self.bytes_confirmed += sent.bytes;
+            if self.totals.len() == TRACKED_SIZES {
+                self.totals.pop_back();
+            }
+            self.totals.push_back((sent.slot.number, self.bytes_confirmed));
+            self.confirmed.push_back(sent.slot);
+        }
+    }
+
+    pub(super) fn take_confirmed(&mut self) -> Option<ConfirmedSlot> {
+        self.confirmed.pop_front()
+    }
+
+    /// Stops forming slots until [`resume`](Self::resume), and returns the number of the next one.
+    pub(super) fn hold(&mut self) -> u64 {
+        self.holds += 1;
+        self.next_slot
+    }
+
+    pub(super) fn resume(&mut self) {
+        self.holds -= 1;
+    }
+
+    /// Drops the entries that were not sent, and accepts no more.
+    pub(super) fn close(&mut self) {
+        self.is_closed = true;
+        self.waiting.clear();
+        self.waiting_bytes = 0;
+    }
+
+    pub(super) fn inherit(&mut self, sealed: JournalSize) {
+        self.inherited = sealed;
+    }
+
+    /// Records that a checkpoint has replaced the sealed journals and the slots below `first_slot`.
+    pub(super) fn checkpointed(&mut self, first_slot: u64) {
+        self.inherited = JournalSize::default();
+        self.checkpoint.0 = first_slot;
+        while let Some(&(number, total)) = self.totals.front()
+            && number < first_slot
+        {
+            self.checkpoint.1 = total;
+            self.totals.pop_front();
+        }
+    }
+
+    /// Returns the size of the confirmed slots that follow the checkpoint.
+    pub(super) fn size(&self) -> JournalSize {
+        let (first_slot, bytes_before) = self.checkpoint;
+        JournalSize {
+            slots: self.inherited.slots + self.confirmed_end().saturating_sub(first_slot),
+            bytes: self.inherited.bytes + self.bytes_confirmed - bytes_before,
+        }
+    }
+
+    /// Returns the journal's part of the owner's figures.
+    pub(super) fn stats(&self) -> OwnerStats {
+        OwnerStats {
+            journal: self.size(),
+            pending_bytes: self.waiting_bytes as u64
+                + self.in_flight.iter().map(|sent| sent.bytes).sum::<u64>(),
+            slots_in_flight: self.in_flight.len() as u64,
+            slots_confirmed: self.confirmed_end(),
+            bytes_confirmed: self.bytes_confirmed,
+            commit_time: self.commit_time,
+            last_commit: self.last_commit,
+            ..OwnerStats::default()
+        }
+    }
+}

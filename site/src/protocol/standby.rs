@@ -1,0 +1,166 @@
+//! [`Standby`], which watches the descriptor and claims the cluster when its owner is gone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tokio::time::{Instant, sleep_until};
+
+use super::claim::Claim;
+use super::config::{ProtocolConfig, min_lease};
+use super::descriptor::Descriptor;
+use super::place::{Place, StoredDescriptor, SwapOutcome};
+use super::term::Term;
+
+/// The result of one poll.
+#[derive(Clone, Debug)]
+pub struct Observation {
+    /// The place where the cluster is now.
+    pub place: Place,
+    /// Its descriptor.
+    pub descriptor: Arc<Descriptor>,
+    /// The time for which this node has seen the same version of the descriptor.
+    pub unchanged_for: Duration,
+    /// Whether this node may [claim](Standby::claim) the cluster.
+    pub claimable: bool,
+}
+
+/// One version of the descriptor, and the steady time at which a read first returned it.
+#[derive(Debug)]
+struct Sighting {
+    stored: StoredDescriptor,
+    since: u64,
+    claimable: bool,
+}
+
+/// A node that does not own the cluster. It can be used again after each ownership.
+#[derive(Debug)]
+pub struct Standby {
+    place: Place,
+    config: ProtocolConfig,
+    sighting: Option<Sighting>,
+    /// The highest revision that this node knows to have existed.
+    revision: u64,
+    /// Whether a read has ever succeeded, which shows that the store's settings are right.
+    has_connected: bool,
+    next_poll: Instant,
+}
+
+impl Standby {
+    /// Creates a standby for the cluster that is in `place` or has moved from there. Sends no request.
+    pub fn new(place: Place, config: ProtocolConfig) -> Self {
+        Self { place, config, sighting: None, revision: 0, has_connected: false, next_poll: Instant::now() }
+    }
+
+    /// Makes [`poll`](Self::poll) refuse descriptors below `revision`, which this node has seen earlier.
+    pub fn require_revision(&mut self, revision: u64) {
+        self.revision = self.revision.max(revision);
+    }
+
+    /// Waits until the next poll is due, and reads the descriptor. Cancel-safe.
+    ///
+    /// # Errors
+    /// After `Unavailable`, poll again. Other errors need an operator: those of [`Place::read_live`], and `Refused` if
+    /// the store has been restored from an older copy.
+    pub async fn poll(&mut self) -> Result<Observation, Error> {
+        if self.next_poll > Instant::now() {
+            sleep_until(self.next_poll).await;
+        }
+        self.next_poll = Instant::now() + self.config.poll_interval();
+        let found = match self.place.read().await {
+            // A standby that has worked keeps running, for example while expired credentials are replaced.
+            Err(error) if self.has_connected => {
+                return Err(Error::new(ErrorKind::Unavailable, error.to_string()));
+            }
+            found => found?,
+        };
+        self.has_connected = true;
+        let (place, stored) = self.place.follow_moves(found, &self.config.stores).await?;
+        self.place = place;
+        self.check_revision(&stored.descriptor)?;
+
+        // The owner counts its lease from before it sent this version, and we count from after we received it.
+        let now = self.config.wall.steady_millis();
+        let earlier =
+            self.sighting.take().filter(|seen| seen.stored.descriptor.is_same_version(&stored.descriptor));
+        let since = earlier.map_or(now, |seen| seen.since);
+        let unchanged_for = Duration::from_millis(now.saturating_sub(since));
+        let remaining =
+            required_wait(&stored.descriptor, &self.config.node.node).saturating_sub(unchanged_for);
+        let claimable = remaining.is_zero();
+        if !claimable && remaining < self.config.poll_interval() {
+            self.next_poll = self.next_poll.min(Instant::now() + remaining);
+        }
+        let descriptor = Arc::new(stored.descriptor.clone());
+        self.sighting = Some(Sighting { stored, since, claimable });
+        Ok(Observation { place: self.place.clone(), descriptor, unchanged_for, claimable })
+    }
+
+    /// Claims the cluster, if the last poll found it claimable and the descriptor has not changed since.
+    ///
+    /// Returns `None` otherwise. If the future is dropped or fails, the claim may still be stored. It then expires after
+    /// one lease.
+    ///
+    /// # Errors
+    /// Fails if the store fails, or with `Invalid` if the lease is below [`min_lease`].
+    pub async fn claim(&mut self) -> Result<Option<Claim>, Error> {
+        check_lease(&self.config, &self.place)?;
+        let Some(Sighting { stored: previous, .. }) = self.sighting.take_if(|seen| seen.claimable) else {
+            return Ok(None);
+        };
+        let descriptor = Descriptor {
+            epoch: previous.descriptor.epoch.saturating_add(1),
+            owner: Some(self.config.node.clone()),
+            reserved: None,
+            ..previous.descriptor.successor(&self.config.random)
+        };
+        let sent_at = self.config.wall.steady_millis();
+        let outcome = self.place.swap(Some(&previous), &descriptor, self.place.brief_retry()).await?;
+        let SwapOutcome::Written(tag) = outcome else { return Ok(None) };
+        self.revision = descriptor.revision;
+        let stored = StoredDescriptor { descriptor, tag };
+        let guard = Term::start(self.config.clone(), self.place.clone(), stored, sent_at);
+        Ok(Some(Claim::new(guard, previous.descriptor)))
+    }
+
+    fn check_revision(&mut self, descriptor: &Descriptor) -> Result<(), Error> {
+        if descriptor.revision < self.revision {
+            let message = format!(
+                "{} has gone back from revision {} to {}, so it was restored from an older copy and may lack \
+                 acknowledged writes; to continue from that copy, stop all nodes and run \
+                 `tidewire site init --from-copy`",
+                self.place.location(),
+                self.revision,
+                descriptor.revision
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        self.revision = descriptor.revision;
+        Ok(())
+    }
+}
+
+/// Returns how long `descriptor` must stay unchanged before `node` may claim the cluster.
+///
+/// An owner with the same name gets its whole lease too, because it may be another process that is still running.
+fn required_wait(descriptor: &Descriptor, node: &str) -> Duration {
+    Duration::from_millis(match (&descriptor.owner, &descriptor.reserved) {
+        (Some(owner), _) => owner.lease_ms,
+        (None, Some(reservation)) if reservation.node != node => reservation.lease_ms,
+        (None, _) => 0,
+    })
+}
+
+/// Checks that the node's lease is long enough for the store of `place`.
+pub(super) fn check_lease(config: &ProtocolConfig, place: &Place) -> Result<(), Error> {
+    let minimum = min_lease(place.latency());
+    if config.lease() >= minimum {
+        return Ok(());
+    }
+    let message = format!(
+        "a lease of {:?} cannot be renewed in time on the store {}; set site.lease to at least {minimum:?}",
+        config.lease(),
+        place.name()
+    );
+    Err(Error::new(ErrorKind::Invalid, message))
+}
