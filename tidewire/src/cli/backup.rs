@@ -2,17 +2,26 @@
 
 use std::io::Write;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::json;
 use tidewire_core::disk::RealDisk;
+use tidewire_core::error::Error;
+use tidewire_core::id::TreeName;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::{Tasks, Threads};
+use tokio_util::sync::CancellationToken;
 
 use super::CommandFailure;
 use super::client::{Client, Connection};
 use super::symlinks::link_target;
 use super::table::{bytes_for_people, counted};
-use crate::cluster::{BackupList, check, restore as restore_backup};
+use crate::cluster::{
+    BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore as restore_backup,
+};
+use crate::config::{self, Types};
 
 /// The arguments of `backup`.
 #[derive(Debug, Args)]
@@ -20,7 +29,7 @@ use crate::cluster::{BackupList, check, restore as restore_backup};
 pub(crate) struct BackupArgs {
     #[command(subcommand)]
     command: Option<BackupCommand>,
-    /// The name of the backup, which the server writes under its backup.dir
+    /// The name of the backup, which the server writes under its backup.dir or to its backup.store
     #[arg(default_value = "backup")]
     name: String,
     #[command(flatten)]
@@ -31,19 +40,48 @@ pub(crate) struct BackupArgs {
 enum BackupCommand {
     /// Read a backup and verify all its checksums
     Check {
-        /// The directory of the backup
-        path: PathBuf,
+        #[command(flatten)]
+        source: SourceArgs,
         /// Print JSON instead of text
         #[arg(long)]
         json: bool,
     },
 }
 
+/// The arguments that say where a backup is.
+#[derive(Debug, Args)]
+struct SourceArgs {
+    /// The directory of the backup, or its name if --store is given
+    path: PathBuf,
+    /// Read the backup from this store of the configuration file
+    #[arg(long, value_name = "NAME")]
+    store: Option<String>,
+    /// With --store: the configuration file of the site that was backed up (default: tidewire.toml)
+    #[arg(short, long, value_name = "FILE", requires = "store")]
+    config: Option<PathBuf>,
+}
+
+impl SourceArgs {
+    /// Must be called within a runtime.
+    fn open(&self, types: &Types) -> Result<Box<dyn BackupSource>, CommandFailure> {
+        let Some(store) = &self.store else {
+            let tasks = Tasks::new(Threads::Inline);
+            return Ok(Box::new(DirectoryBackup::new(Arc::new(RealDisk), tasks, self.path.clone())));
+        };
+        let name = TreeName::new(&self.path.to_string_lossy()).map_err(|error: Error| {
+            CommandFailure::from(error).with("with --store, give the name of the backup instead of a path")
+        })?;
+        let config = config::load_with(self.config.as_deref().unwrap_or("tidewire.toml".as_ref()), types)?;
+        let (store, never) = (types.open_store(&config, store)?.store, CancellationToken::new());
+        Ok(Box::new(StoreBackup::new(store, &config.cluster.id, name.as_str(), Random::from_os(), never)))
+    }
+}
+
 /// The arguments of `restore`.
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// The directory of the backup
-    path: PathBuf,
+    #[command(flatten)]
+    source: SourceArgs,
     /// The new data directory, which must be empty or not exist; it may be a mount point or a symbolic link
     #[arg(long, value_name = "DIR")]
     data_dir: PathBuf,
@@ -69,11 +107,13 @@ struct Answer {
     copied_bytes: u64,
 }
 
-pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
-    if let Some(BackupCommand::Check { path, json }) = &args.command {
-        let list = BackupList::read(&RealDisk, path)?;
-        check(&RealDisk, path, &list)?;
-        return told(out, &list, path.display().to_string(), *json, "is intact");
+pub(crate) fn backup(args: &BackupArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
+    if let Some(BackupCommand::Check { source, json }) = &args.command {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        return runtime.block_on(async {
+            let source = source.open(types)?;
+            told(out, &check(source.as_ref()).await?, source.location(), *json, "is intact")
+        });
     }
     let client = Client::new(&args.connection)?;
     // Whether the awaited backup was requested by this command, and therefore has all writes made before it.
@@ -97,11 +137,14 @@ pub(crate) fn backup(args: &BackupArgs, out: &mut dyn Write) -> Result<(), Comma
     }
 }
 
-pub(crate) fn restore(args: &RestoreArgs, out: &mut dyn Write) -> Result<(), CommandFailure> {
+pub(crate) fn restore(args: &RestoreArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let data_dir = link_target(&args.data_dir)
         .map_err(|error| CommandFailure::usage(format!("--data-dir {}: {error}", args.data_dir.display())))?;
-    let restored = runtime.block_on(restore_backup(&RealDisk, &args.path, &data_dir, args.alone));
+    let restored = runtime.block_on(async {
+        let source = args.source.open(types)?;
+        Ok::<_, CommandFailure>(restore_backup(&RealDisk, source.as_ref(), &data_dir, args.alone).await?)
+    });
     let said = if args.alone {
         "was restored; never run it at the same time as the original"
     } else {

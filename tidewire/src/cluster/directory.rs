@@ -15,7 +15,7 @@ use super::peers::first_catch_up::CATCHING_UP;
 /// The layout of a new directory, which every release can open.
 const VERSION: &str = "1";
 /// The layout once a tree has gained a feature. It differs only in that older releases refuse it.
-const VERSION_WITH_FEATURES: &str = "2";
+pub(super) const VERSION_WITH_FEATURES: &str = "2";
 /// The file that marks a directory into which a backup has not been restored completely.
 pub(super) const RESTORING: &str = "RESTORING";
 

@@ -26,7 +26,7 @@ mod stalls;
 mod trees;
 
 #[cfg(feature = "server")]
-pub(crate) use backup::{BackupList, check, restore};
+pub(crate) use backup::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore};
 pub use builder::ClusterBuilder;
 #[cfg(all(feature = "grpc", feature = "server"))]
 pub(crate) use certificates::expiry_warning;

@@ -27,7 +27,7 @@ GET             /v1/trees/{tree}/digest       a checksum that is equal on sites 
 POST            /v1/trees/{tree}/verify       ?peer= lists the keys that differ from that peer
 GET             /v1/trees/{tree}/export       streams and consumers as JSON lines; POST .../import loads them
 POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
-POST            /v1/admin/backup?name=        write a backup under backup.dir
+POST            /v1/admin/backup?name=        write a backup to backup.dir or backup.store
 POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result
 GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
 GET             /v1/status                    trees, peers, sinks, health; /v1/status/history: the last hour

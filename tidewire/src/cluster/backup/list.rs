@@ -1,8 +1,8 @@
 //! [`BackupList`], the manifest that is written last and lists every file of a backup with its length and checksum.
 //! Does no I/O.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -10,29 +10,20 @@ use xxhash_rust::xxh3::xxh3_128;
 pub(crate) const LIST: &str = "BACKUP";
 const FIRST_LINE: &str = "tidewire backup 1";
 
+/// Identifies a file within a backup.
+pub(crate) type FileNumber = u128;
+
 /// A file of a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BackupFile {
     /// The file's path in the data directory, separated by slashes.
     pub(crate) place: String,
     /// Its number in the backup.
-    pub(crate) number: u64,
+    pub(crate) number: FileNumber,
     /// Its length.
     pub(crate) bytes: u64,
     /// The xxh3-128 of its bytes.
     pub(crate) sum: u128,
-}
-
-impl BackupFile {
-    /// Returns the file's path in `backup`.
-    pub(crate) fn path(&self, backup: &Path) -> PathBuf {
-        path_of(backup, self.number)
-    }
-}
-
-/// Returns the path of file `number` in `backup`.
-pub(super) fn path_of(backup: &Path, number: u64) -> PathBuf {
-    backup.join("files").join(format!("{number:08}"))
 }
 
 /// All files of a backup.
@@ -47,6 +38,11 @@ pub(crate) struct BackupList {
 }
 
 impl BackupList {
+    /// Returns the numbers of the files.
+    pub(super) fn numbers(&self) -> BTreeSet<FileNumber> {
+        self.files.iter().map(|file| file.number).collect()
+    }
+
     pub(crate) fn encode(&self) -> String {
         let mut text = format!("{FIRST_LINE}\ncluster {}\nwritten_ms {}\n", self.cluster, self.written_ms);
         for BackupFile { place, number, bytes, sum } in &self.files {

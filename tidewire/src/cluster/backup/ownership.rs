@@ -4,15 +4,13 @@
 //! empty under its old one. Each data directory therefore gets a random mark, which its backups and their restored
 //! copies share.
 
-use std::path::Path;
-
 use bytes::Bytes;
-use tidewire_core::disk::{Disk, read_whole};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::meta::MetaChange;
 
-use super::list::{BackupList, LIST};
-use super::restore::read_meta;
+use super::list::BackupList;
+use super::reader::read_meta;
+use super::storage::BackupSource;
 use crate::cluster::handle::Cluster;
 
 /// The key of the mark in the metadata.
@@ -31,16 +29,18 @@ impl Cluster {
     }
 }
 
-/// Checks that the backup at `path`, if there is one, was made by the site `id` from the data directory with `mark`.
-pub(super) fn check_owner(disk: &dyn Disk, path: &Path, id: &str, mark: &[u8]) -> Result<(), Error> {
-    // The writer reports a list that exists but cannot be read.
-    let Ok(text) = read_whole(disk, &path.join(LIST)) else { return Ok(()) };
-    let text = String::from_utf8_lossy(&text);
+/// Checks that the backup whose list is `text` was made by the site `id` from the data directory with `mark`.
+pub(super) async fn check_owner(
+    backup: &dyn BackupSource,
+    text: &str,
+    id: &str,
+    mark: &[u8],
+) -> Result<(), Error> {
     let refuse = |whose: &str| {
         let message = format!(
-            "{} holds a backup of {whose}, which this backup would replace; use another name or backup.dir, or \
+            "{} holds a backup of {whose}, which this backup would replace; use another name or location, or \
              move that backup away",
-            path.display()
+            backup.location()
         );
         Err(Error::new(ErrorKind::Conflict, message))
     };
@@ -51,8 +51,12 @@ pub(super) fn check_owner(disk: &dyn Disk, path: &Path, id: &str, mark: &[u8]) -
         return refuse(&format!("site {other}"));
     }
     // A backup has no mark if it is damaged or was made by an earlier release.
-    let entries = BackupList::decode(&text).ok().and_then(|list| read_meta(disk, path, &list).ok());
-    if entries.unwrap_or_default().iter().any(|(key, value)| key == MARK && value != mark) {
+    let Ok(list) = BackupList::decode(text) else { return Ok(()) };
+    let entries = match read_meta(backup, &list).await {
+        Err(error) if error.kind() == ErrorKind::Corrupt => Vec::new(),
+        entries => entries?,
+    };
+    if entries.iter().any(|(key, value)| key == MARK && value != mark) {
         return refuse(&format!("another data directory of a site named {id}"));
     }
     Ok(())

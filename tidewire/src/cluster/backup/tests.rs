@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::IoSlice;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,47 +13,59 @@ use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
 use tidewire_core::record::Kind;
 use tidewire_core::sink::TransactionalDestination;
+use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::MemNetwork;
 use tidewire_core::tree::{Event, Start, Tree};
 use tidewire_core::wal::file::CopiedFile;
 use tokio::time::{Instant, sleep};
 
 use super::list::BackupList;
-use super::restore::{check, decode_meta, restore};
+use super::reader::read_meta;
+use super::storage::BackupDestination;
 use super::writer::BackupWriter;
+use super::{DirectoryBackup, check, restore};
 use crate::cluster::handle::Cluster;
 use crate::config::{ClusterConfig, TreeConfig};
 
-#[test]
-fn a_file_of_the_backup_before_is_taken_over_only_if_it_is_the_same_and_whole() {
+fn directory(disk: Arc<dyn Disk>, path: &Path) -> DirectoryBackup {
+    DirectoryBackup::new(disk, Tasks::new(Threads::Inline), path.to_owned())
+}
+
+fn daily(folder: &Path) -> DirectoryBackup {
+    directory(Arc::new(RealDisk), &folder.join("backups/daily"))
+}
+
+#[tokio::test]
+async fn a_file_of_the_backup_before_is_taken_over_only_if_it_is_the_same_and_whole() {
     let disk: Arc<dyn Disk> = Arc::new(MemDisk::new());
     let path = Path::new("/backup");
     disk.create_dir_all(&path.join("files")).expect("created");
-    let backup = |content: &str| {
+    let backup = async |content: &str| {
         let from = Path::new("/from");
         let _ = disk.remove(from);
         let file = disk.open(from, OpenMode::CreateNew).expect("opened");
         file.write_all_at(&mut [IoSlice::new(content.as_bytes())], 0).expect("written");
         let bytes = content.len() as u64;
         let file = CopiedFile { place: "1.seg".to_owned(), file, bytes, is_fixed: true };
-        let mut writing = BackupWriter::begin(disk.clone(), path).expect("begun");
-        writing.copy("trees/t/1.seg".to_owned(), &file).expect("copied");
-        let list = BackupList { files: writing.files.clone(), ..BackupList::default() };
-        writing.finish(&list).expect("whole");
+        let mut destination = Box::new(directory(disk.clone(), path));
+        let previous = destination.begin().await.expect("begun");
+        let mut writing = BackupWriter::new(destination, previous.as_deref(), Tasks::new(Threads::Inline));
+        writing.copy("trees/t/1.seg".to_owned(), &file).await.expect("copied");
+        writing.finish("a".to_owned(), 1).await.expect("whole");
         // This happens if the sync after the rename of the list fails.
-        writing.give_up();
-        check(disk.as_ref(), path, &list).expect("it reads back");
-        let stored = list.files[0].path(path);
+        writing.give_up().await;
+        let list = check(&directory(disk.clone(), path)).await.expect("it reads back");
+        let stored = path.join(format!("files/{:08}", list.files[0].number));
         assert_eq!(read_whole(disk.as_ref(), &stored).expect("read"), content.as_bytes());
         stored
     };
-    let first = backup("one history");
-    assert_eq!(backup("one history"), first, "nothing is new");
-    let other = backup("the other 1");
+    let first = backup("one history").await;
+    assert_eq!(backup("one history").await, first, "nothing is new");
+    let other = backup("the other 1").await;
     assert_ne!(other, first);
     let damaged = disk.open(&other, OpenMode::Write).expect("opened");
     damaged.write_all_at(&mut [IoSlice::new(b"x")], 3).expect("written");
-    assert_ne!(backup("the other 1"), other);
+    assert_ne!(backup("the other 1").await, other);
 }
 
 #[tokio::test(start_paused = true)]
@@ -83,10 +95,9 @@ async fn trees_that_come_and_go_are_in_a_backup_whole_or_not_at_all() {
         };
         let (made, ()) = tokio::join!(cluster.backup("daily"), comes_and_goes);
         made.expect("a backup");
-        let path = Path::new("/backups/daily");
-        let list = BackupList::read(&disk, path).expect("a list");
-        let meta = list.files.iter().find(|file| file.place == "META").expect("metadata");
-        let meta = decode_meta(&read_whole(&disk, &meta.path(path)).expect("read")).expect("whole");
+        let backup = directory(Arc::new(disk.clone()), Path::new("/backups/daily"));
+        let list = BackupList::read(&backup).await.expect("a list");
+        let meta = read_meta(&backup, &list).await.expect("whole");
         let named: Vec<&str> = meta.iter().filter_map(|(key, _)| key.strip_prefix("tree/")).collect();
         assert!(named.len() >= 3, "{named:?}");
         let mut files: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -174,8 +185,7 @@ async fn no_sink_and_no_reader_misses_changes_when_a_restored_log_has_passed_its
     drop(tree);
     cluster.shutdown().await.expect("a clean stop");
 
-    let (backup, restored): (PathBuf, _) =
-        (folder.path().join("backups/daily"), folder.path().join("second"));
+    let (backup, restored) = (daily(folder.path()), folder.path().join("second"));
     restore(&RealDisk, &backup, &restored, true).await.expect("restored");
     let cluster = open(folder.path(), "second").await;
     let tree = cluster.tree("t").await.expect("it is there");
@@ -210,7 +220,7 @@ async fn a_reader_of_one_restored_copy_misses_nothing_of_the_next() {
     cluster.backup("daily").await.expect("a backup");
     cluster.shutdown().await.expect("a clean stop");
 
-    let backup = folder.path().join("backups/daily");
+    let backup = daily(folder.path());
     let mut reader: Option<(String, Vec<String>)> = None;
     for (name, written) in [("second", 10..20), ("third", 30..60), ("fourth", 60..99)] {
         restore(&RealDisk, &backup, &folder.path().join(name), true).await.expect("restored");
@@ -233,11 +243,11 @@ async fn a_backup_after_an_abandoned_one_has_the_writes_in_between() {
     let folder = tempfile::tempdir().expect("a folder");
     let cluster = open(folder.path(), "first").await;
     let tree = cluster.tree("t").await.expect("created");
-    let backup = folder.path().join("backups/daily");
+    let backup = daily(folder.path());
     // The caller leaves after its first poll, and the backup finishes without it.
     let _abandoned = futures::FutureExt::now_or_never(cluster.backup("daily"));
     let begun = Instant::now();
-    while BackupList::read(&RealDisk, &backup).is_err() {
+    while BackupList::read(&backup).await.is_err() {
         assert!(begun.elapsed() < Duration::from_secs(60), "the backup never finished");
         sleep(Duration::from_millis(10)).await;
     }
@@ -254,7 +264,7 @@ async fn a_backup_after_an_abandoned_one_has_the_writes_in_between() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_same_site_or_its_restored_copy_replaces_a_backup() {
     let folder = tempfile::tempdir().expect("a folder");
-    let backup = folder.path().join("backups/daily");
+    let backup = daily(folder.path());
     let try_backup = async |id: &str, data_dir: &str| {
         let mut config = ClusterConfig::new(id, folder.path().join(data_dir));
         config.backup.dir = Some(folder.path().join("backups"));
@@ -265,11 +275,11 @@ async fn only_the_same_site_or_its_restored_copy_replaces_a_backup() {
         result.map(drop).map_err(|error| error.kind())
     };
     assert_eq!(try_backup("a", "first").await, Ok(()));
-    let list = BackupList::read(&RealDisk, &backup).expect("a list");
+    let list = BackupList::read(&backup).await.expect("a list");
     assert_eq!(try_backup("b", "other site").await, Err(ErrorKind::Conflict));
     assert_eq!(try_backup("a", "empty disk").await, Err(ErrorKind::Conflict));
-    assert_eq!(BackupList::read(&RealDisk, &backup).expect("a list"), list);
-    check(&RealDisk, &backup, &list).expect("it is intact");
+    assert_eq!(BackupList::read(&backup).await.expect("a list"), list);
+    check(&backup).await.expect("it is intact");
     restore(&RealDisk, &backup, &folder.path().join("restored"), true).await.expect("restored");
     assert_eq!(try_backup("a", "restored").await, Ok(()));
 }

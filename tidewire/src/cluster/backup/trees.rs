@@ -160,15 +160,7 @@ impl Cluster {
         writing: &mut BackupWriter,
     ) -> Result<(), Error> {
         for file in files {
-            let (mut writer, file) = (std::mem::take(writing), file.clone());
-            let place = format!("trees/{tree}/{}", file.place);
-            let copying = self.0.tasks.blocking(move || {
-                let copied = writer.copy(place, &file);
-                (writer, copied)
-            });
-            let (writer, copied) = copying.await?;
-            *writing = writer;
-            copied?;
+            writing.copy(format!("trees/{tree}/{}", file.place), file).await?;
         }
         Ok(())
     }

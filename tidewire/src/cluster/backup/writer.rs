@@ -1,25 +1,28 @@
 //! Creates a backup while the site is running.
 
 use std::collections::BTreeMap;
-use std::io::{self, IoSlice};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::io;
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde_json::{Value, json};
-use tidewire_core::disk::{Disk, OpenMode, read_whole, write_atomically};
+use tidewire_core::disk::read_whole;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::TreeName;
+use tidewire_core::tasks::Tasks;
 use tidewire_core::wal::file::CopiedFile;
 use tokio::time::Instant;
+use xxhash_rust::xxh3::Xxh3;
 
-use super::RESTORED;
-use super::chunks::in_pieces;
+use super::directory_backup::{io_error, read_up_to};
 use super::jobs::Assignment;
-use super::list::{BackupFile, BackupList, LIST, path_of};
+use super::list::{BackupFile, BackupList};
 use super::ownership::check_owner;
-use super::restore::check_file;
+use super::reader::{check_file, unless_replaced};
+use super::storage::{BackupDestination, Piece, pieces};
 use super::trees::is_tree_record;
+use super::{DirectoryBackup, RESTORED, StoreBackup};
+use crate::cluster::directory::VERSION_WITH_FEATURES;
 use crate::cluster::handle::Cluster;
 
 /// How long a call waits for the result. The backup continues, and the next call waits for the same one.
@@ -28,38 +31,32 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// metadata is read afterwards.
 const POSITIONS: [&str; 4] = ["cursor/", "seeded/", "destination/", "reader/"];
 
-fn io_error(what: &str, path: &Path, error: io::Error) -> Error {
-    Error::new(ErrorKind::Unavailable, format!("{}: {what}", path.display())).with_source(error)
-}
-
 impl Cluster {
-    /// Creates a backup called `name` under `backup.dir`. It contains every write that was acknowledged before the
-    /// call. If a backup of that name is in progress, this one starts after it.
+    /// Creates a backup called `name` under `backup.dir` or in `backup.store`. It contains every write that was
+    /// acknowledged before the call. If a backup of that name is in progress, this one starts after it.
     ///
     /// A later backup with the same name copies only new files, and replaces the earlier one once it is complete. If
     /// the backup takes longer than 20 seconds, the result contains `"done": false`; call again to keep waiting.
     /// The result of such a repeated call contains `"resumed": true`.
     ///
     /// # Errors
-    /// Returns `Invalid` if `backup.dir` is not set or the name is invalid, `Conflict` if the name is taken by a backup
+    /// Returns `Invalid` if neither is set or the name is invalid, `Conflict` if the name is taken by a backup
     /// of another site, and `Unavailable` if the backup cannot be written, for example because the disk is full. The
     /// previous backup stays intact.
     #[doc(hidden)]
     pub async fn backup(&self, name: &str) -> Result<Value, Error> {
-        let Some(root) = self.0.config().backup.dir.clone() else {
-            let said = "backup.dir is not set; set it to a directory for backups in the configuration";
-            return Err(Error::new(ErrorKind::Invalid, said));
-        };
         // Apply the rules for tree names, so that the name cannot be a path.
         let name = TreeName::new(name)?.to_string();
+        let destination = self.backup_destination(&name)?;
         let (job, assignment) = self.0.backups.assign(&name);
         let resumed = matches!(assignment, Assignment::Resume);
         if let Assignment::Run(earlier) = assignment {
-            let (cluster, job, path) = (self.clone(), job.clone(), root.join(&name));
+            let (cluster, job, name) = (self.clone(), job.clone(), name.clone());
             self.0.tasks.spawn(format!("backup {name}"), async move {
+                let path = destination.location();
                 let backup = async {
-                    cluster.write_backup(&path).await.inspect_err(|error| {
-                        tracing::error!(path = %path.display(), %error, "backup failed; the previous backup is intact");
+                    cluster.write_backup(&name, destination).await.inspect_err(|error| {
+                        tracing::error!(%path, %error, "backup failed; the previous backup is intact");
                     })
                 };
                 job.run(earlier, backup).await;
@@ -76,47 +73,52 @@ impl Cluster {
         Ok(answer)
     }
 
-    async fn write_backup(&self, path: &Path) -> Result<Value, Error> {
-        let (disk, began) = (self.0.disk.clone(), Instant::now());
+    /// Returns the place for the backup `name`. A store is opened anew each time, so it uses the current credentials.
+    fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
+        let config = self.0.config();
+        if let Some(store) = &config.backup.store {
+            let store = self.0.types.open_store(&config, store)?.store;
+            let (random, stop) = (self.0.random.fork(), self.0.tasks.stop_token());
+            return Ok(Box::new(StoreBackup::new(store, self.id().as_str(), name, random, stop)));
+        }
+        let Some(root) = &config.backup.dir else {
+            let message =
+                "backup.dir is not set; set it, or backup.store, in the configuration and restart the node";
+            return Err(Error::new(ErrorKind::Invalid, message));
+        };
+        Ok(Box::new(DirectoryBackup::new(self.0.disk.clone(), self.0.tasks.clone(), root.join(name))))
+    }
+
+    async fn write_backup(
+        &self,
+        name: &str,
+        mut destination: Box<dyn BackupDestination>,
+    ) -> Result<Value, Error> {
+        let (path, began) = (destination.location(), Instant::now());
         if self.0.meta.store().get(RESTORED).await?.is_some() {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        disk.create_dir_all(&path.join("files")).map_err(|error| {
-            io_error(
-                "cannot be created; check the permissions, and that no link leads to a missing disk",
-                path,
-                error,
-            )
-        })?;
-        let _one = disk.lock(&path.join("LOCK")).map_err(|error| match error.kind() {
-            io::ErrorKind::WouldBlock => io_error("another process is writing a backup there", path, error),
-            _ => io_error("cannot be locked; check that the node may write there", path, error),
-        })?;
-        check_owner(disk.as_ref(), path, self.id().as_str(), &self.backup_mark().await?)?;
-        // What is in it is as secret as the data directory.
-        let _kept = disk.keep_strangers_out(path);
-        let mut writing = BackupWriter::begin(disk, path)?;
-        let copied = self.copy_all(&mut writing).await;
-        let list = BackupList {
-            cluster: self.id().to_string(),
-            written_ms: self.0.clock.wall_millis(),
-            files: std::mem::take(&mut writing.files),
+        let previous = destination.begin().await?;
+        let mark = self.backup_mark().await?;
+        if let Some(text) = &previous {
+            check_owner(destination.as_ref(), text, self.id().as_str(), &mark).await?;
+        }
+        let mut writing = BackupWriter::new(destination, previous.as_deref(), self.0.tasks.clone());
+        let finished = match self.copy_all(&mut writing).await {
+            Ok(()) => writing.finish(self.id().to_string(), self.0.clock.wall_millis()).await,
+            Err(error) => Err(error),
         };
-        let finished = self.0.tasks.blocking(move || match copied.and_then(|()| writing.finish(&list)) {
-            Ok(()) => Ok((list, writing.copied)),
-            Err(error) => {
-                writing.give_up();
-                Err(error)
-            }
-        });
-        let (list, copied) = finished.await??;
+        if finished.is_err() {
+            writing.give_up().await;
+        }
+        let (list, copied) = (finished?, writing.copied);
         let bytes: u64 = list.files.iter().map(|file| file.bytes).sum();
-        tracing::info!(path = %path.display(), files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
+        tracing::info!(%path, files = list.files.len(), bytes, copied, took = ?began.elapsed(), "backup written");
         Ok(json!({
-            "name": path.file_name().unwrap_or_default().to_string_lossy(),
+            "name": name,
             "done": true,
-            "path": path.display().to_string(),
+            "path": path,
             "files": list.files.len(),
             "bytes": bytes,
             "copied_bytes": copied,
@@ -133,16 +135,23 @@ impl Cluster {
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
         entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
-        writing.write("META".to_owned(), &encode_meta(&entries))?;
-        let version = self.0.directory.root.join("VERSION");
-        let written = read_whole(self.0.disk.as_ref(), &version);
-        let written = written.map_err(|error| io_error("cannot be read", &version, error))?;
-        writing.write("VERSION".to_owned(), &written)
+        writing.write("META", encode_meta(&entries).into()).await?;
+        writing.write("VERSION", self.restored_version()?.into()).await
+    }
+
+    /// Returns the `VERSION` file of a restored directory. Even a backup of a node with `[site]` restores to an
+    /// ordinary one.
+    fn restored_version(&self) -> Result<Vec<u8>, Error> {
+        if self.0.config().site.is_some() {
+            return Ok(format!("{VERSION_WITH_FEATURES}\n").into_bytes());
+        }
+        let path = self.0.directory.root.join("VERSION");
+        read_whole(self.0.disk.as_ref(), &path).map_err(|error| io_error("cannot be read", &path, error))
     }
 }
 
 /// Encodes each key and value with a four-byte little-endian length prefix.
-fn encode_meta(entries: &[(String, bytes::Bytes)]) -> Vec<u8> {
+fn encode_meta(entries: &[(String, Bytes)]) -> Vec<u8> {
     let mut encoded = Vec::new();
     for part in entries.iter().flat_map(|(key, value)| [key.as_bytes(), value]) {
         let length = u32::try_from(part.len()).expect("entries of the metadata are small");
@@ -152,56 +161,42 @@ fn encode_meta(entries: &[(String, bytes::Bytes)]) -> Vec<u8> {
     encoded
 }
 
-/// Returns the xxh3-128 checksum of the part of a file that is backed up.
-fn sum_of(from: &CopiedFile) -> io::Result<u128> {
-    in_pieces(from.bytes, |buffer, at| from.file.read_at(buffer, at), |_, _| Ok(()))
+/// The contents of a file that goes into a backup.
+enum Contents<'a> {
+    File(&'a CopiedFile),
+    Memory(Bytes),
 }
 
-/// A backup in the making.
-#[derive(Default)]
+/// A backup that is being written.
 pub(super) struct BackupWriter {
-    disk: Option<Arc<dyn Disk>>,
-    path: PathBuf,
-    /// The files of the previous backup.
-    before: BTreeMap<String, BackupFile>,
-    next: u64,
+    destination: Box<dyn BackupDestination>,
+    tasks: Tasks,
+    /// The list that this backup replaces, unless it is missing or damaged.
+    previous: Option<BackupList>,
+    /// The files of that list, by their place.
+    reusable: BTreeMap<String, BackupFile>,
     pub(super) files: Vec<BackupFile>,
-    /// The numbers that were written now.
-    new: Vec<u64>,
     copied: u64,
 }
 
 impl BackupWriter {
-    pub(super) fn begin(disk: Arc<dyn Disk>, path: &Path) -> Result<Self, Error> {
-        let list = path.join(LIST);
-        let failed = |error| io_error("cannot be read", path, error);
-        let before = if disk.exists(&list).map_err(failed)? {
-            let text = read_whole(disk.as_ref(), &list).map_err(failed)?;
-            BackupList::decode(&String::from_utf8_lossy(&text)).unwrap_or_default()
-        } else {
-            BackupList::default()
-        };
-        let numbers = disk.list(&path.join("files")).map_err(failed)?;
-        let last = numbers.iter().filter_map(|name| name.parse::<u64>().ok()).max();
-        Ok(Self {
-            disk: Some(disk),
-            path: path.to_owned(),
-            before: before.files.into_iter().map(|file| (file.place.clone(), file)).collect(),
-            next: last.map_or(1, |last| last + 1),
-            ..Self::default()
-        })
-    }
-
-    fn disk(&self) -> Result<&Arc<dyn Disk>, Error> {
-        self.disk.as_ref().ok_or_else(Error::shutting_down)
+    /// `previous` is the text that [`BackupDestination::begin`] returned.
+    pub(super) fn new(destination: Box<dyn BackupDestination>, previous: Option<&str>, tasks: Tasks) -> Self {
+        let previous = previous.and_then(|text| BackupList::decode(text).ok());
+        let files = previous.iter().flat_map(|list| &list.files);
+        let reusable = files.map(|file| (file.place.clone(), file.clone())).collect();
+        Self { destination, tasks, previous, reusable, files: Vec::new(), copied: 0 }
     }
 
     /// Adds a file, reusing the previous backup's copy if it is identical and intact. Path and length are not enough to
     /// tell, because the tree may have been restored or created again.
-    pub(super) fn copy(&mut self, place: String, from: &CopiedFile) -> Result<(), Error> {
-        let same = self.before.get(&place).filter(|before| from.is_fixed && before.bytes == from.bytes);
-        if let Some(same) = same.filter(|same| sum_of(from).is_ok_and(|sum| sum == same.sum)).cloned() {
-            match check_file(self.disk()?.as_ref(), &self.path, &same) {
+    pub(super) async fn copy(&mut self, place: String, from: &CopiedFile) -> Result<(), Error> {
+        let same =
+            self.reusable.get(&place).filter(|before| from.is_fixed && before.bytes == from.bytes).cloned();
+        if let Some(same) = same
+            && self.checksum(from).await.is_ok_and(|sum| sum == same.sum)
+        {
+            match check_file(self.destination.as_ref(), &same).await {
                 Ok(()) => {
                     self.files.push(same);
                     return Ok(());
@@ -211,70 +206,67 @@ impl BackupWriter {
                 }
             }
         }
-        self.add(place, from.bytes, |buffer, at| from.file.read_at(buffer, at))
+        self.add(place, from.bytes, &Contents::File(from)).await
     }
 
-    fn write(&mut self, place: String, bytes: &[u8]) -> Result<(), Error> {
-        self.add(place, bytes.len() as u64, |buffer, at| {
-            let rest = usize::try_from(at).ok().and_then(|at| bytes.get(at..)).unwrap_or_default();
-            let length = rest.len().min(buffer.len());
-            buffer[..length].copy_from_slice(&rest[..length]);
-            Ok(length)
-        })
+    async fn write(&mut self, place: &str, bytes: Bytes) -> Result<(), Error> {
+        self.add(place.to_owned(), bytes.len() as u64, &Contents::Memory(bytes)).await
     }
 
-    fn add(
-        &mut self,
-        place: String,
-        bytes: u64,
-        read: impl Fn(&mut [u8], u64) -> io::Result<usize>,
-    ) -> Result<(), Error> {
-        let number = self.next;
-        self.next += 1;
-        self.new.push(number);
-        let path = path_of(&self.path, number);
-        let disk = self.disk()?.clone();
-        let copy = || -> io::Result<u128> {
-            let file = disk.open(&path, OpenMode::CreateNew)?;
-            let sum = in_pieces(bytes, read, |piece, at| file.write_all_at(&mut [IoSlice::new(piece)], at))?;
-            file.sync_data()?;
-            Ok(sum)
-        };
-        let sum = copy().map_err(|error| io_error(&format!("{place} cannot be copied"), &path, error))?;
+    async fn add(&mut self, place: String, bytes: u64, contents: &Contents<'_>) -> Result<(), Error> {
+        let failed =
+            |error: Error| Error::new(error.kind(), format!("{place} cannot be copied")).with_source(error);
+        let (number, mut hasher) = (self.destination.new_number(), Box::new(Xxh3::new()));
+        for piece in pieces(bytes) {
+            let data = self.read(contents, piece).await.map_err(failed)?;
+            hasher.update(&data);
+            self.destination.write_piece(number, piece, data).await.map_err(failed)?;
+        }
         self.copied += bytes;
-        self.files.push(BackupFile { place, number, bytes, sum });
+        self.files.push(BackupFile { place, number, bytes, sum: hasher.digest128() });
         Ok(())
+    }
+
+    /// Returns the xxh3-128 checksum of the part of a file that is backed up.
+    async fn checksum(&self, from: &CopiedFile) -> Result<u128, Error> {
+        let mut hasher = Box::new(Xxh3::new());
+        for piece in pieces(from.bytes) {
+            hasher.update(&self.read(&Contents::File(from), piece).await?);
+        }
+        Ok(hasher.digest128())
+    }
+
+    async fn read(&self, contents: &Contents<'_>, piece: Piece) -> Result<Bytes, Error> {
+        let file = match contents {
+            Contents::File(from) => from.file.clone(),
+            Contents::Memory(bytes) => {
+                let start = usize::try_from(piece.offset).expect("the offset is within bytes in memory");
+                return Ok(bytes.slice(start..start + piece.length));
+            }
+        };
+        let read = self.tasks.blocking(move || match read_up_to(file.as_ref(), piece.offset, piece.length) {
+            Ok(bytes) if bytes.len() < piece.length => Err(io::Error::from(io::ErrorKind::UnexpectedEof)),
+            read => read,
+        });
+        read.await?.map_err(|error| Error::new(ErrorKind::Unavailable, "cannot read it").with_source(error))
     }
 
     /// Verifies the newly written files, then writes the list, which commits the backup.
-    pub(super) fn finish(&self, list: &BackupList) -> Result<(), Error> {
-        let disk = self.disk()?;
-        let failed = |error| io_error("cannot be written", &self.path, error);
-        disk.sync_dir(&self.path.join("files")).map_err(failed)?;
-        let is_new = |file: &&BackupFile| self.new.contains(&file.number);
-        list.files.iter().filter(is_new).try_for_each(|file| check_file(disk.as_ref(), &self.path, file))?;
-        write_atomically(disk.as_ref(), &self.path.join(LIST), list.encode().as_bytes()).map_err(failed)?;
-        let wanted = |number| list.files.iter().any(|file| file.number == number);
-        let numbers = disk.list(&self.path.join("files")).unwrap_or_default();
-        self.remove(numbers.iter().filter_map(|name| name.parse().ok()).filter(|number| !wanted(*number)));
-        Ok(())
+    pub(super) async fn finish(&mut self, cluster: String, written_ms: u64) -> Result<BackupList, Error> {
+        let list = BackupList { cluster, written_ms, files: std::mem::take(&mut self.files) };
+        for file in &list.files {
+            if self.reusable.get(&file.place) != Some(file)
+                && let Err(error) = check_file(self.destination.as_ref(), file).await
+            {
+                return Err(unless_replaced(self.destination.as_ref(), self.previous.as_ref(), error).await);
+            }
+        }
+        self.destination.commit(&list).await?;
+        Ok(list)
     }
 
     /// Removes the new files, leaving the previous backup intact.
-    pub(super) fn give_up(&self) {
-        // If only the last sync failed, the new list is already in place and needs its files.
-        let list = self.disk.as_ref().and_then(|disk| BackupList::read(disk.as_ref(), &self.path).ok());
-        let listed = list.unwrap_or_default().files;
-        self.remove(self.new.iter().copied().filter(|new| !listed.iter().any(|file| file.number == *new)));
-    }
-
-    /// Removes files. Any that cannot be removed are retried after the next backup.
-    fn remove(&self, numbers: impl Iterator<Item = u64>) {
-        for number in numbers {
-            let path = path_of(&self.path, number);
-            if let Some(Err(error)) = self.disk.as_ref().map(|disk| disk.remove(&path)) {
-                tracing::debug!(path = %path.display(), %error, "cannot remove an obsolete backup file");
-            }
-        }
+    pub(super) async fn give_up(&mut self) {
+        self.destination.discard().await;
     }
 }
