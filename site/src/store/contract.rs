@@ -46,7 +46,8 @@ pub trait Store: Send + Sync + 'static {
     /// Writes an object only if its tag is `seen`, or, if `seen` is `None`, only if it does not exist.
     ///
     /// Of several concurrent calls with the same condition, at most one writes. Some S3 servers ignore `seen` if
-    /// the object has been deleted, so never delete an object that is replaced in this way.
+    /// the object has been deleted, so never delete an object that is replaced in this way, and
+    /// never `put` it at the same time.
     ///
     /// # Errors
     /// After an error, the object may or may not have been written.

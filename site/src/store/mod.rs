@@ -2,7 +2,11 @@
 //!
 //! The stores on S3, Azure Blob Storage, Google Cloud Storage and PostgreSQL are in `tidewire-connectors`.
 
+mod check;
+#[cfg(any(test, feature = "test-util"))]
+mod conformance;
 mod contract;
+mod dir;
 mod error;
 #[cfg(any(test, feature = "test-util"))]
 mod faults;
@@ -12,15 +16,22 @@ mod faulty;
 mod mem;
 mod metered;
 mod prefixed;
+mod report;
 mod request;
+#[cfg(test)]
+mod tests;
 
+pub use check::{CheckDepth, check};
 pub use contract::{Latency, NamedStore, Store, Swapped, Tag};
+pub use dir::DirStore;
 pub use error::{StoreError, StoreErrorKind};
 pub use metered::{MeteredStore, StoreMetrics};
 pub use prefixed::PrefixedStore;
+pub use report::{CheckReport, CheckStep, RequestLatency};
 pub use request::{RequestKind, validate_name, validate_prefix};
 #[cfg(any(test, feature = "test-util"))]
 pub use {
+    conformance::store_conformance,
     faults::{Fault, FaultRates, Listing, RequestCounts, StoreFaults},
     faulty::FaultyStore,
     mem::MemStore,

@@ -1,0 +1,120 @@
+//! The conformance suite and the check notice stores that break one rule each.
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::FutureExt;
+use parking_lot::Mutex;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::panic_text;
+
+use crate::store::*;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Defect {
+    IgnoresAbsence,
+    IgnoresTags,
+    /// Checks the condition and writes in two steps.
+    RacySwap,
+    CachesReads,
+    KeepsDeleted,
+    TruncatesLarge,
+    ListsUnsorted,
+    ListsFromStart,
+}
+
+struct BrokenStore {
+    defect: Defect,
+    inner: MemStore,
+    cache: Mutex<BTreeMap<String, (Bytes, Tag)>>,
+}
+
+impl BrokenStore {
+    fn new(defect: Defect) -> Self {
+        Self { defect, inner: MemStore::new(), cache: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl Store for BrokenStore {
+    async fn put(&self, name: &str, mut bytes: Bytes) -> Result<(), StoreError> {
+        if self.defect == Defect::TruncatesLarge {
+            bytes.truncate(1 << 20);
+        }
+        self.inner.put(name, bytes).await
+    }
+
+    async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
+        let current = || self.inner.peek(name).map(|bytes| Tag::checksum(&bytes));
+        let seen = match (self.defect, &seen) {
+            (Defect::IgnoresAbsence, None) | (Defect::IgnoresTags, Some(_)) => current(),
+            (Defect::RacySwap, _) if current() == seen => {
+                tokio::task::yield_now().await;
+                current()
+            }
+            _ => seen,
+        };
+        self.inner.swap(name, seen, bytes).await
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError> {
+        let object = self.inner.get(name).await?;
+        if self.defect != Defect::CachesReads {
+            return Ok(object);
+        }
+        Ok(object.map(|object| self.cache.lock().entry(name.to_owned()).or_insert(object).clone()))
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        if self.defect == Defect::KeepsDeleted { Ok(()) } else { self.inner.delete(name).await }
+    }
+
+    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
+        let mut names =
+            self.inner.list(prefix, if self.defect == Defect::ListsFromStart { "" } else { after }).await?;
+        if self.defect == Defect::ListsUnsorted {
+            names.reverse();
+        }
+        Ok(names)
+    }
+
+    fn location(&self) -> String {
+        self.inner.location()
+    }
+}
+
+#[tokio::test]
+async fn the_conformance_suite_names_each_broken_rule() {
+    for (defect, rule) in [
+        (Defect::IgnoresAbsence, "must not replace one"),
+        (Defect::IgnoresTags, "must refuse an outdated tag"),
+        (Defect::RacySwap, "8 of 8 concurrent conditional writes"),
+        (Defect::CachesReads, "must return the latest put"),
+        (Defect::KeepsDeleted, "a deleted object must read as None"),
+        (Defect::TruncatesLarge, "a large object was read back with different bytes"),
+        (Defect::ListsUnsorted, "in byte order"),
+        (Defect::ListsFromStart, "must start after"),
+    ] {
+        let panic = AssertUnwindSafe(store_conformance(&BrokenStore::new(defect))).catch_unwind().await;
+        let message = panic_text(panic.expect_err("the store is broken").as_ref());
+        assert!(message.contains(rule), "{defect:?}: {message}");
+    }
+}
+
+#[tokio::test]
+async fn the_short_check_refuses_each_store_that_could_lose_writes() {
+    for (defect, step) in [
+        (Defect::IgnoresAbsence, "only one writer creates an object"),
+        (Defect::IgnoresTags, "only one writer replaces a version"),
+        (Defect::RacySwap, "only one writer creates an object"),
+        (Defect::CachesReads, "a read sees the latest write"),
+        (Defect::KeepsDeleted, "a deleted object is gone"),
+    ] {
+        let report =
+            check(&BrokenStore::new(defect), CheckDepth::Short, &Random::from_seed(1)).await.unwrap();
+        assert!(report.to_string().contains(&format!("FAILED  {step}")), "{defect:?}: {report}");
+        assert!(report.to_result().unwrap_err().to_string().contains("not safe for a site"));
+    }
+}
