@@ -1,4 +1,4 @@
-//! Connectors for Tidewire: transports between sites, and sinks that deliver changes to other systems.
+//! Connectors for Tidewire: transports between sites, sinks that deliver changes to other systems, and stores.
 //!
 //! Each connector has a Cargo feature, and none is enabled by default. Every connector implements a trait from
 //! `tidewire-core` and passes the conformance suite for that trait.
@@ -16,10 +16,11 @@ pub mod jsonl;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 mod key_prefixes;
-// Like `accept`, these two are public only for the `tidewire` crate.
+// Like `accept`, `proxy` and `text_file` are public only for the `tidewire` crate.
 #[cfg(feature = "tls")]
 #[doc(hidden)]
 pub mod proxy;
+pub mod stores;
 #[doc(hidden)]
 pub mod text_file;
 #[cfg(feature = "tls")]

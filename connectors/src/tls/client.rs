@@ -43,6 +43,12 @@ impl TlsClient {
         Ok(Self(Arc::new(config)))
     }
 
+    /// Returns the settings, for a library that performs the handshake itself.
+    #[cfg(feature = "postgres")]
+    pub(crate) fn config(&self) -> &ClientConfig {
+        &self.0
+    }
+
     /// Performs the handshake with `host`.
     ///
     /// # Errors

@@ -1,0 +1,79 @@
+//! Stores for sites and backups: S3, Azure Blob Storage, Google Cloud Storage, PostgreSQL and a local directory.
+//!
+//! ```
+//! use tidewire_connectors::stores::{StoreConfig, StoreType, open};
+//!
+//! let mut config = StoreConfig::new(StoreType::Dir, "");
+//! config.path = Some("/var/backups/tidewire".into());
+//! assert_eq!(open(&config)?.location(), "file:///var/backups/tidewire");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+#[cfg(feature = "buckets")]
+mod bucket;
+mod config;
+#[cfg(feature = "postgres")]
+mod postgres;
+#[cfg(all(test, feature = "buckets", feature = "postgres"))]
+mod tests;
+mod validation;
+
+use std::sync::Arc;
+
+pub use config::{CredentialSource, StoreConfig, StoreType};
+use tidewire_core::disk::RealDisk;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_site::store::{DirStore, Store};
+
+/// Creates the client for a store. This reads credentials and certificates, but sends no request.
+///
+/// # Errors
+/// Returns `Invalid` if a setting is invalid, the credentials are missing, or this build lacks the type of store.
+pub fn open(config: &StoreConfig) -> Result<Arc<dyn Store>, Error> {
+    config.validate()?;
+    let invalid = |message: String| Error::new(ErrorKind::Invalid, message);
+    match config.kind {
+        StoreType::Dir => {
+            let root = std::path::absolute(config.path.clone().unwrap_or_default())
+                .map_err(|error| invalid(format!("cannot resolve path: {error}")))?;
+            // The components leave out a trailing slash, which would change the store's location.
+            let root: std::path::PathBuf = root.components().collect();
+            Ok(Arc::new(DirStore::new(Arc::new(RealDisk), Tasks::new(Threads::Spawn), root)))
+        }
+        #[cfg(feature = "buckets")]
+        StoreType::S3 | StoreType::Azure | StoreType::Gcs => {
+            Ok(Arc::new(bucket::BucketStore::new(config).map_err(invalid)?))
+        }
+        #[cfg(feature = "postgres")]
+        StoreType::Postgres => Ok(Arc::new(postgres::PostgresStore::new(config).map_err(invalid)?)),
+        #[cfg(not(all(feature = "buckets", feature = "postgres")))]
+        kind => {
+            let feature = if kind == StoreType::Postgres { "postgres" } else { "buckets" };
+            Err(invalid(format!(
+                "this build has no stores of type {kind}; build it with the feature {feature}"
+            )))
+        }
+    }
+}
+
+/// Returns the time limit of a request that transfers `bytes`. It allows for a rate as low as 256 KiB per second.
+#[cfg(any(feature = "buckets", feature = "postgres"))]
+fn time_limit(timeout: std::time::Duration, bytes: usize) -> std::time::Duration {
+    timeout + std::time::Duration::from_secs(bytes as u64 / (256 << 10))
+}
+
+/// Returns an error and its sources, outermost first.
+#[cfg(any(feature = "buckets", feature = "postgres"))]
+fn causes<'a>(
+    error: &'a (dyn std::error::Error + 'static),
+) -> impl Iterator<Item = &'a (dyn std::error::Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
+}
+
+/// Describes the innermost cause of a connection's failure.
+#[cfg(any(feature = "buckets", feature = "postgres"))]
+fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+    let tls = causes(error).find_map(|cause| crate::tls::explain_failure(cause.downcast_ref()?, "ca_file"));
+    tls.unwrap_or_else(|| causes(error).last().unwrap_or(error).to_string())
+}

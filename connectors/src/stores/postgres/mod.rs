@@ -1,0 +1,102 @@
+//! [`PostgresStore`]: a store in one PostgreSQL table. Each request is one prepared statement.
+
+mod connection;
+mod pool;
+mod url;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use tidewire_site::store::{Latency, Store, StoreError, Swapped, Tag, validate_name, validate_prefix};
+use tokio_postgres::Row;
+use tokio_postgres::types::ToSql;
+
+use self::connection::{Connector, Query};
+use self::pool::Pool;
+pub(super) use self::url::parse_url;
+use super::config::StoreConfig;
+
+/// The first attempt to read an object returns only its size if it is larger than this. The second attempt then gets a
+/// time limit that suits the size.
+const SMALL_OBJECT_BYTES: i32 = 4 << 20;
+
+pub(super) struct PostgresStore {
+    pool: Pool,
+    location: String,
+}
+
+impl PostgresStore {
+    pub(super) fn new(config: &StoreConfig) -> Result<Self, String> {
+        let connector = Connector::new(config)?;
+        Ok(Self { location: connector.location(), pool: Pool::new(connector, config.timeout.get()) })
+    }
+
+    async fn run(
+        &self,
+        query: Query,
+        name: &str,
+        parameters: &[&(dyn ToSql + Sync)],
+        bytes: usize,
+    ) -> Result<Vec<Row>, StoreError> {
+        self.pool.run(query, parameters, bytes).await.map_err(|error| {
+            StoreError::new(
+                error.kind(),
+                format!("cannot {} {}/{name}: {error}", query.action(), self.location),
+            )
+        })
+    }
+}
+
+#[async_trait]
+impl Store for PostgresStore {
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<(), StoreError> {
+        validate_name(name)?;
+        self.run(Query::Put, name, &[&name, &Tag::checksum(&bytes).0, &&bytes[..]], bytes.len())
+            .await
+            .map(drop)
+    }
+
+    async fn swap(&self, name: &str, seen: Option<Tag>, bytes: Bytes) -> Result<Swapped, StoreError> {
+        validate_name(name)?;
+        let (tag, bytes) = (Tag::checksum(&bytes), &bytes[..]);
+        let written = match seen {
+            None => self.run(Query::Create, name, &[&name, &tag.0, &bytes], bytes.len()).await?,
+            Some(seen) => {
+                self.run(Query::Replace, name, &[&name, &tag.0, &bytes, &seen.0], bytes.len()).await?
+            }
+        };
+        Ok(if written.is_empty() { Swapped::Refused } else { Swapped::Written(tag) })
+    }
+
+    async fn get(&self, name: &str) -> Result<Option<(Bytes, Tag)>, StoreError> {
+        validate_name(name)?;
+        let (mut max_bytes, mut expected_bytes) = (SMALL_OBJECT_BYTES, 0);
+        loop {
+            let rows = self.run(Query::Get, name, &[&name, &max_bytes], expected_bytes).await?;
+            let Some(row) = rows.first() else { return Ok(None) };
+            if let Some(bytes) = row.get::<_, Option<Vec<u8>>>(0) {
+                return Ok(Some((bytes.into(), Tag(row.get(1)))));
+            }
+            (max_bytes, expected_bytes) = (i32::MAX, row.get::<_, i32>(2).unsigned_abs() as usize);
+        }
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), StoreError> {
+        validate_name(name)?;
+        self.run(Query::Delete, name, &[&name], 0).await.map(drop)
+    }
+
+    async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
+        validate_prefix(prefix)?;
+        // '~' sorts after every character that a name can contain.
+        let rows = self.run(Query::List, prefix, &[&after.max(prefix), &format!("{prefix}~")], 0).await?;
+        Ok(rows.iter().map(|row| row.get(0)).collect())
+    }
+
+    fn location(&self) -> String {
+        self.location.clone()
+    }
+
+    fn latency(&self) -> Latency {
+        Latency::Database
+    }
+}
