@@ -180,18 +180,26 @@ impl Coordinator {
         }
         parts.sort_unstable_by(|one, other| one.tree.identity().tree.cmp(&other.tree.identity().tree));
         let bytes = parts.iter().map(|part| part.bytes).sum();
+        // All trees of a site share one lease.
+        let any_tree = parts[0].tree.clone();
         let (mut work, mut tries) = (Work::Local(parts), CLOCK_TRIES);
         loop {
             self.0.clock.ready_to_write().await?;
             let (returned, outcome) = self.submit(work, bytes).await?;
             work = returned;
             match outcome {
-                Outcome::Done(hlc, outcomes) => return Ok(committed(&work, hlc, outcomes)),
+                Outcome::Done(hlc, outcomes) => {
+                    if !outcomes.iter().any(|outcome| outcome.has_records) {
+                        any_tree.check_lease().await?;
+                    }
+                    return Ok(committed(&work, hlc, outcomes));
+                }
                 Outcome::NeedsMerge(tree) => {
                     Box::pin(tree.enable_merge()).await.map_err(|error| in_tree(&tree, error))?;
                 }
                 Outcome::NoClock(_) if tries > 0 => tries -= 1,
-                Outcome::NoClock(error) | Outcome::Failed(error) => return Err(error),
+                Outcome::NoClock(error) => return Err(error),
+                Outcome::Failed(error) => return any_tree.checked_read(Err(error)).await,
             }
         }
     }

@@ -20,6 +20,7 @@ use crate::id::TreeName;
 use crate::limits::Limits;
 use crate::metrics::Metrics;
 use crate::tasks::Tasks;
+use crate::wal::Mirror;
 
 /// The memory that a waiting batch occupies in addition to its keys and values.
 const OVERHEAD_BYTES: usize = 512;
@@ -121,8 +122,20 @@ impl Coordinator {
     /// # Errors
     /// Returns `Unavailable` if the intents cannot be read, and `Corrupt` if they cannot be decoded.
     pub async fn open(config: CoordinatorConfig) -> Result<Self, Error> {
+        Self::open_mirrored(config, None).await
+    }
+
+    /// Like [`open`](Self::open), but stores the intents through `mirror` if the site has several nodes. It must belong
+    /// to the same store as the logs of the trees.
+    ///
+    /// # Errors
+    /// Fails like [`open`](Self::open).
+    pub async fn open_mirrored(
+        config: CoordinatorConfig,
+        mirror: Option<Arc<dyn Mirror>>,
+    ) -> Result<Self, Error> {
         let CoordinatorConfig { dir, disk, clock, limits, tasks, metrics } = config;
-        let file = Arc::new(IntentFile::new(disk, &dir));
+        let file = Arc::new(IntentFile::new(disk, &dir, mirror));
         let loading = file.clone();
         let intents = tasks.blocking(move || loading.load()).await??;
         let room_bytes =

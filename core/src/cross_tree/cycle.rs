@@ -134,6 +134,11 @@ impl<'a> Cycle<'a> {
     async fn store_intents(&mut self) -> Result<(), Error> {
         let shared = self.shared;
         let bytes = intent::encode(self.members.iter().map(|member| &member.intent));
+        if shared.file.is_mirrored() {
+            // The store keeps the order, so the parts need not wait for the intents, and the batch takes one commit.
+            let trees = self.members.iter().map(|member| member.intent.tree.clone()).collect();
+            return shared.file.write_ahead(bytes, trees).map_err(not_happened);
+        }
         let log = &self.members[0].closed.log;
         let written = self.may_block.then(|| log.run_on_this_thread(|| shared.file.write(&bytes))).flatten();
         let written = match written {
@@ -149,7 +154,7 @@ impl<'a> Cycle<'a> {
         while let Err(error) = shared.file.clear(&shared.tasks).await {
             self.wait_to_retry(error).await;
         }
-        Err(Error::new(ErrorKind::Unavailable, "the batch did not happen").with_source(cause))
+        Err(not_happened(cause))
     }
 
     /// Makes all parts durable, however often a log fails. Returns `None` if a log stops.
@@ -236,6 +241,10 @@ impl<'a> Cycle<'a> {
             }
         }
     }
+}
+
+fn not_happened(cause: Error) -> Error {
+    Error::new(ErrorKind::Unavailable, "the batch did not happen").with_source(cause)
 }
 
 /// Describes the failure of a log without the log's own verdict, which is that the write did not happen.

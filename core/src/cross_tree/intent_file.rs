@@ -13,7 +13,9 @@ use parking_lot::Mutex;
 use super::intent::{self, Intent};
 use crate::disk::{Disk, DiskFile, OpenMode, read_whole, write_atomically};
 use crate::error::{Error, ErrorKind};
+use crate::id::TreeName;
 use crate::tasks::Tasks;
+use crate::wal::Mirror;
 
 /// The name of the file in the data directory that holds the latest batches across trees. A clean stop removes it.
 pub const INTENTS_FILE: &str = "INTENTS";
@@ -34,12 +36,25 @@ pub(super) struct IntentFile {
     state: Mutex<FileState>,
     /// The number of writes that have begun.
     writes: AtomicU64,
+    /// Set if the site has several nodes. The local file is then only read, at the start.
+    mirror: Option<Arc<dyn Mirror>>,
 }
 
 impl IntentFile {
-    pub(super) fn new(disk: Arc<dyn Disk>, dir: &Path) -> Self {
+    pub(super) fn new(disk: Arc<dyn Disk>, dir: &Path, mirror: Option<Arc<dyn Mirror>>) -> Self {
         let (state, writes) = (Mutex::new(FileState::Unknown), AtomicU64::new(0));
-        Self { disk, dir: dir.to_owned(), path: dir.join(INTENTS_FILE), state, writes }
+        Self { disk, dir: dir.to_owned(), path: dir.join(INTENTS_FILE), state, writes, mirror }
+    }
+
+    pub(super) fn is_mirrored(&self) -> bool {
+        self.mirror.is_some()
+    }
+
+    /// Hands the intents to the mirror, which stores them no later than the next groups of `trees`. After an error, no
+    /// restart finds them.
+    pub(super) fn write_ahead(&self, bytes: Vec<u8>, trees: Vec<TreeName>) -> Result<(), Error> {
+        *self.state.lock() = FileState::Unknown;
+        self.mirror.as_ref().map_or(Ok(()), |mirror| mirror.write_intents(bytes.into(), trees))
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -93,6 +108,15 @@ impl IntentFile {
 
     /// Removes the file durably, which works on a full disk too.
     pub(super) async fn clear(self: &Arc<Self>, tasks: &Tasks) -> Result<(), Error> {
+        if let Some(mirror) = &self.mirror {
+            // No cycle runs while the file is cleared, so no write can overtake the removal.
+            let is_absent = matches!(*self.state.lock(), FileState::Absent);
+            if !is_absent {
+                mirror.remove_intents().await?;
+                *self.state.lock() = FileState::Absent;
+            }
+            return Ok(());
+        }
         let (file, writes) = (self.clone(), self.writes.load(Ordering::SeqCst));
         tasks.blocking(move || file.remove(writes)).await?
     }

@@ -34,7 +34,7 @@ use crate::metrics::BufferMetrics;
 use crate::record::Interest;
 use crate::reports::ReportBoard;
 use crate::tasks::Tasks;
-use crate::wal::{Bounds, LogState, WalStorage, Writer};
+use crate::wal::{Bounds, LogState, Mirror, WalStorage, Writer};
 
 /// The number of entries added to a digest each time the state is locked.
 const DIGESTED_AT_ONCE: usize = 4_096;
@@ -76,6 +76,8 @@ pub(super) struct TreeInner {
     pub(super) clock: Arc<HybridClock>,
     pub(super) writer: Writer,
     pub(super) storage: Arc<dyn WalStorage>,
+    /// Set if the site has several nodes.
+    pub(super) mirror: Option<Arc<dyn Mirror>>,
     pub(super) known: Arc<KnownOrigins>,
     pub(super) applied: Arc<AppliedState>,
     pub(super) applier: Arc<StateApplier>,

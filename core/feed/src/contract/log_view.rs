@@ -82,6 +82,19 @@ pub trait LogView: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether this node holds its site's lease. A site with one node always does.
+    fn has_lease(&self) -> bool {
+        true
+    }
+
+    /// Waits until this node holds its site's lease, without which it must not write to a destination.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if another node may have taken over.
+    async fn check_lease(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Returns the end of this site's own applied records in each partition.
     fn tails(&self) -> OriginMarks;
 

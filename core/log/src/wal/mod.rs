@@ -10,6 +10,7 @@
 mod commit;
 pub mod file;
 mod metrics;
+mod mirror;
 mod provider;
 mod read;
 mod source;
@@ -28,6 +29,7 @@ pub use commit::{
     ClosedLog, Decider, EventLoop, Job, JobProgress, LogPart, OpenRound, RestingGroup, SubmittedJob,
 };
 pub use metrics::WalMetrics;
+pub use mirror::{Mirror, TreeFile};
 pub use provider::{Bounds, Completion, CopiedFile, LogIdentity, StorageOutcome, WalStorage};
 #[cfg(any(test, feature = "test-util"))]
 pub use provider::{

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
+use super::mirror::Mirror;
 use super::provider::{LogIdentity, WalStorage};
 use crate::error::StorageError;
 use crate::id::{GroupSequence, Lsn, TreeName};
@@ -124,4 +125,10 @@ pub trait LogSource: Send + Sync + 'static {
     /// # Errors
     /// Fails if any part of the log remains. The removal is then retried at the next start.
     async fn remove(&self, tree: &TreeName) -> Result<(), StorageError>;
+
+    /// Returns the mirror through which a tree must store its other files, if the site has several nodes. A source that
+    /// wraps another one must forward this call.
+    fn mirror(&self) -> Option<Arc<dyn Mirror>> {
+        None
+    }
 }

@@ -91,7 +91,8 @@ impl Consumer {
     /// has the detail [`OutcomeUnknown`](ErrorDetail::OutcomeUnknown). Otherwise fails like [`Tree::put`](crate::tree::Tree::put).
     pub async fn claim(&self, holder: &str) -> Result<Claimed, Error> {
         check_worker(holder)?;
-        self.claim_as(holder).await
+        let claimed = self.claim_as(holder).await;
+        self.tree.checked_update(claimed).await
     }
 
     /// Like [`claim`](Self::claim), but also accepts the name of a handler in this process.

@@ -247,7 +247,8 @@ impl Consumer {
         if self.current().stored_record()?.is_none() {
             self.tree.wait_before_creating().await?;
         }
-        self.current().create_checked(options).await
+        let created = self.current().create_checked(options).await;
+        self.tree.checked_update(created).await
     }
 
     async fn create_checked(&self, options: ConsumerOptions) -> Result<bool, Error> {

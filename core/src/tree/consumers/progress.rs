@@ -83,7 +83,8 @@ impl Consumer {
     /// # Errors
     /// Fails like [`info`](Self::info). Returns `NotFound` if the consumer does not exist.
     pub async fn streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
-        self.current().list_streams(limit, true).await
+        let streams = self.current().list_streams(limit, true).await;
+        self.tree.checked_read(streams).await
     }
 
     /// Like [`streams`](Self::streams), but leaves out the streams of the pattern that never had an item for the
@@ -92,7 +93,8 @@ impl Consumer {
     /// # Errors
     /// Fails like [`streams`](Self::streams).
     pub async fn active_streams(&self, limit: usize) -> Result<Vec<ConsumerStream>, Error> {
-        self.current().list_streams(limit, false).await
+        let streams = self.current().list_streams(limit, false).await;
+        self.tree.checked_read(streams).await
     }
 
     /// Returns the consumer's progress in one stream.

@@ -64,7 +64,8 @@ impl Consumer {
     ) -> Result<Option<Delivery>, Error> {
         let this = self.current();
         let Some(home) = this.remote_home() else {
-            return this.settle_here(epoch, (path, position), outcome, effects, goes_on).await;
+            let settled = this.settle_here(epoch, (path, position), outcome, effects, goes_on).await;
+            return self.tree.checked_update(settled).await;
         };
         let call = Call::to_settle(outcome, effects).about(path, Some(position));
         Box::pin(home.settle(call.under_lease(epoch, goes_on))).await
@@ -189,7 +190,10 @@ impl Consumer {
         let this = self.current();
         match this.remote_home() {
             Some(home) => Box::pin(home.acknowledge(epoch, done, is_done)).await,
-            None => this.acknowledge_here(epoch, done, is_done).await,
+            None => {
+                let acknowledged = this.acknowledge_here(epoch, done, is_done).await;
+                self.tree.checked_update(acknowledged).await
+            }
         }
     }
 

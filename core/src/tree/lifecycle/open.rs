@@ -198,6 +198,7 @@ impl Tree {
             origins: Default::default(),
         };
         let recovery = TreeRecovery {
+            mirror: config.log.mirror(),
             disk: config.disk.clone(),
             dir: config.dir.clone(),
             log: config.log.clone(),
@@ -259,6 +260,7 @@ impl Tree {
             clock: config.clock,
             writer,
             storage,
+            mirror: recovered.mirror,
             known,
             applied,
             applier,

@@ -20,13 +20,14 @@ use crate::error::{Error, ErrorKind, StorageError, StorageErrorKind};
 use crate::id::{Incarnation, Lsn};
 use crate::record::Interest;
 use crate::tasks::Tasks;
-use crate::tree::replication::seed::{SeedBook, SeedRecord};
+use crate::tree::replication::seed::{SeedBook, SeedFile, SeedRecord};
 use crate::tree::store::State;
-use crate::wal::{FoundLog, LogIdentity, LogSource, LogStart, Visitor, WalStorage, WriterStart};
+use crate::wal::{FoundLog, LogIdentity, LogSource, LogStart, Mirror, Visitor, WalStorage, WriterStart};
 
 /// The result of recovery, from which a tree continues.
 pub(super) struct RecoveredTree {
     pub(super) storage: Arc<dyn WalStorage>,
+    pub(super) mirror: Option<Arc<dyn Mirror>>,
     /// The identity of the log.
     pub(super) identity: LogIdentity,
     pub(super) state: State,
@@ -42,6 +43,8 @@ pub(super) struct TreeRecovery {
     pub(super) dir: PathBuf,
     /// The source that finds and opens the log.
     pub(super) log: Arc<dyn LogSource>,
+    /// Set if the site has several nodes.
+    pub(super) mirror: Option<Arc<dyn Mirror>>,
     /// The identity to use if the log has to be created.
     pub(super) new: LogIdentity,
     pub(super) tasks: Tasks,
@@ -101,10 +104,28 @@ impl TreeRecovery {
         };
         self.tasks.blocking(prune).await?;
         let seeds = Arc::new(
-            SeedBook::new(self.disk, self.dir, identity.incarnation, seeds)
-                .owing(&state.progress().watermarks),
+            SeedBook::new(self.seed_file(identity.incarnation), seeds).owing(&state.progress().watermarks),
         );
-        Ok(RecoveredTree { storage: opened.storage, identity, state, snapshots, seeds, start })
+        Ok(RecoveredTree {
+            storage: opened.storage,
+            mirror: self.mirror,
+            identity,
+            state,
+            snapshots,
+            seeds,
+            start,
+        })
+    }
+
+    fn seed_file(&self, incarnation: Incarnation) -> SeedFile {
+        SeedFile {
+            disk: self.disk.clone(),
+            dir: self.dir.clone(),
+            tree: self.new.tree.clone(),
+            incarnation,
+            mirror: self.mirror.clone(),
+            tasks: self.tasks.clone(),
+        }
     }
 
     /// Returns the location of the log, for messages.
@@ -202,19 +223,23 @@ impl TreeRecovery {
         if pending.is_none() {
             return Ok(record);
         }
-        let (snapshots, disk, dir) = (snapshots.clone(), self.disk.clone(), self.dir.clone());
-        let stored = self.tasks.blocking(move || {
-            if let Some(number) = given_up {
+        if let Some(number) = given_up {
+            let snapshots = snapshots.clone();
+            let removed = self.tasks.blocking(move || {
                 snapshots.take_back(number).map_err(|error| {
                     let said = format!("{}: cannot remove snapshot {number}", snapshots.dir().display());
                     StorageError::new(StorageErrorKind::Io, said).with_source(error)
-                })?;
+                })
+            });
+            // The record must keep naming the snapshot for as long as the store may have it.
+            if let (true, Some(mirror)) = (removed.await??, &self.mirror) {
+                mirror.store_snapshots().await?;
             }
-            record.store(disk.as_ref(), &dir, incarnation)?;
-            snapshots.drop_below(record.base.unwrap_or_default());
-            Ok::<_, StorageError>(record)
-        });
-        Ok(stored.await??)
+        }
+        self.seed_file(incarnation).store(&record).await?;
+        let (snapshots, base) = (snapshots.clone(), record.base.unwrap_or_default());
+        self.tasks.blocking(move || snapshots.drop_below(base)).await?;
+        Ok(record)
     }
 
     /// Stores the new interest durably, before anything depends on it.
@@ -229,15 +254,14 @@ impl TreeRecovery {
             return Ok(record);
         }
         let (disk, dir, tree) = (self.disk.clone(), self.dir.clone(), self.new.tree.clone());
-        let stored = self.tasks.blocking(move || {
+        let created = self.tasks.blocking(move || {
             disk.create_dir_all(&dir).map_err(|error| {
                 let said = format!("cannot create {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
-            })?;
-            record.store(disk.as_ref(), &dir, incarnation)?;
-            Ok::<_, StorageError>(record)
+            })
         });
-        let record = stored.await??;
+        created.await??;
+        self.seed_file(incarnation).store(&record).await?;
         if !new {
             let seeded = record.widening.is_some();
             tracing::warn!(%tree, %before, now = %record.held, seeded, "the tree's interest has changed");

@@ -261,11 +261,14 @@ impl Tree {
     /// # Errors
     /// Returns `Conflict` if a newer version of Tidewire wrote a part of the value.
     pub async fn fetch_typed(&self, key: impl AsRef<[u8]>) -> Result<Option<(Value, ValueType)>, Error> {
-        let state = self.0.applied.read();
-        match state.visible(key.as_ref(), || self.0.clock.shown_millis()) {
-            Some(_) if state.has_unknown_kind(key.as_ref()) => Err(unknown_kind()),
-            found => Ok(found),
-        }
+        let found = {
+            let state = self.0.applied.read();
+            match state.visible(key.as_ref(), || self.0.clock.shown_millis()) {
+                Some(_) if state.has_unknown_kind(key.as_ref()) => Err(unknown_kind()),
+                found => Ok(found),
+            }
+        };
+        self.checked_read(found).await
     }
 
     /// Reads through a view that judges expiry as [`get`](Self::get) does.
@@ -283,12 +286,13 @@ impl Tree {
         name: impl AsRef<[u8]>,
     ) -> Result<Option<Element>, Error> {
         let key = key.as_ref();
-        self.view_as_shown(|view| {
+        let element = self.view_as_shown(|view| {
             Ok(view
                 .collection(key, view.collection_type(key))?
                 .get(name.as_ref())
                 .map(ElementRef::to_element))
-        })
+        });
+        self.checked_read(element).await
     }
 
     /// Returns a page of a collection's elements in the order of their names, which for a list is the order of its
@@ -322,7 +326,8 @@ impl Tree {
             tree.0.applied.settle();
             tree.view_as_shown(|view| view.page_by_name(&key, after.as_deref(), limit))
         };
-        self.0.tasks.blocking(page).await?
+        let elements = self.0.tasks.blocking(page).await?;
+        self.checked_read(elements).await
     }
 
     /// Returns the amount that each site has added to a counter since it was last reset, by the name of the site.

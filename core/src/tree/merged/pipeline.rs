@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::large_removal::RemovalProgress;
 use super::overlay::Overlay;
 use super::transaction::Transaction;
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, Version};
 use crate::latest::Latest;
 use crate::tree::Tree;
@@ -320,11 +320,29 @@ impl Tree {
             }
             settled = run.outcomes.len();
             if settled >= steps {
+                if !self.has_lease() {
+                    self.check_reads(&mut run.outcomes).await;
+                }
                 return *run;
             }
             // The other callers are not waiting for this one, so it would wait for them in vain.
             run.may_wait = false;
             job = self.0.writer.submit(run.into_job(keys, true)).await;
+        }
+    }
+
+    /// Fails the steps that only read, unless the lease is renewed. The store has confirmed the steps that wrote.
+    async fn check_reads(&self, outcomes: &mut [Result<Option<Version>, Error>]) {
+        let is_read = |outcome: &Result<Option<Version>, Error>| match outcome {
+            Ok(version) => version.is_none(),
+            Err(error) => error.kind() != ErrorKind::Unavailable,
+        };
+        if outcomes.iter().any(is_read)
+            && let Err(error) = self.check_lease().await
+        {
+            for outcome in outcomes.iter_mut().filter(|outcome| is_read(outcome)) {
+                *outcome = Err(error.clone());
+            }
         }
     }
 }

@@ -23,7 +23,8 @@ impl Tree {
     /// Unlike [`get`](Self::get), this call is allowed to wait and to fail. Use it in code that serves clients.
     ///
     /// # Errors
-    /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value.
+    /// Returns `Conflict` if a newer version of Tidewire wrote a part of a merged value, and `Unavailable` if another
+    /// node may have taken this site over.
     ///
     /// # Examples
     /// ```
@@ -47,7 +48,8 @@ impl Tree {
     /// because it first sorts the keys that were added since the previous read.
     ///
     /// # Errors
-    /// Returns `Unavailable` if the read cannot run because the process is stopping.
+    /// Returns `Unavailable` if the read cannot run because the process is stopping, or if another node may have
+    /// taken this site over.
     ///
     /// # Examples
     /// ```
@@ -80,7 +82,8 @@ impl Tree {
         (limit, bytes): (usize, usize),
     ) -> Result<Page, Error> {
         let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
-        self.0.tasks.blocking(move || tree.page(&prefix, after.as_deref(), (limit, bytes))).await
+        let page = self.0.tasks.blocking(move || tree.page(&prefix, after.as_deref(), (limit, bytes))).await;
+        self.checked_read(page).await
     }
 
     /// Like [`fetch_page`](Self::fetch_page), but also returns the type of each row.
@@ -94,7 +97,8 @@ impl Tree {
         limits: (usize, usize),
     ) -> Result<(Page, Vec<ValueType>), Error> {
         let (tree, prefix, after) = (self.clone(), prefix.to_vec(), after.map(<[u8]>::to_vec));
-        self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits)).await
+        let page = self.0.tasks.blocking(move || tree.typed_page(&prefix, after.as_deref(), limits)).await;
+        self.checked_read(page).await
     }
 
     /// Returns the value of a key, or `None` if the key does not exist or has expired.

@@ -6,6 +6,7 @@ mod feed_source;
 pub(super) mod filtered_feed;
 pub(super) mod keys;
 pub(super) mod last_write;
+mod lease;
 pub(super) mod named_changes;
 pub(super) mod position;
 pub(super) mod token;

@@ -57,9 +57,8 @@ impl Tree {
             );
             return Err(Error::new(ErrorKind::Conflict, said));
         }
-        let (seeds, held) = (self.0.seeds.clone(), interest.clone());
         let covered = self.0.applied.read().progress().watermarks.clone();
-        self.0.tasks.blocking(move || seeds.hold(&held, &covered)).await??;
+        self.0.seeds.hold(interest.clone(), covered).await?;
         // Update the state first. Otherwise a write to a newly included key could be accepted but have no effect.
         self.0.applied.write().set_interest(interest.clone());
         *self.0.interest.write() = interest.clone();

@@ -131,8 +131,7 @@ impl Tree {
         for feature in missing {
             self.adopt_feature(feature).await?;
         }
-        let seeds = self.0.seeds.clone();
-        self.0.tasks.blocking(move || seeds.count_replay(restarts_readers)).await??;
+        self.0.seeds.count_replay(restarts_readers).await?;
         letters.settle_all(&checked, Fate::Replayed(self.0.applied.shown().next_lsn)).await?;
         let tree = self.clone();
         self.before_next_round(Box::new(move || tree.show_letters(&checked))).await;

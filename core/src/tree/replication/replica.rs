@@ -163,6 +163,14 @@ impl LogView for Tree {
         self.0.identity.clone()
     }
 
+    fn has_lease(&self) -> bool {
+        Self::has_lease(self)
+    }
+
+    async fn check_lease(&self) -> Result<(), Error> {
+        Self::check_lease(self).await
+    }
+
     fn interest(&self) -> Interest {
         Self::interest(self)
     }

@@ -40,12 +40,14 @@ impl Saga {
     /// - `NotFound` if no step has been prepared, or if the saga is no longer remembered.
     /// - The errors of [`Tree::delete`](crate::tree::Tree::delete).
     pub async fn abort(&self) -> Result<SagaInfo, Error> {
-        let info = self.end(SagaState::Aborted, None).await?;
+        let info = self.end(SagaState::Aborted, None).await;
+        let info = self.checked(info).await?;
         if info.state == SagaState::Committed { Err(self.ended(info.state)) } else { Ok(info) }
     }
 
     async fn commit_expecting(&self, steps: Option<usize>) -> Result<SagaInfo, Error> {
-        let info = self.end(SagaState::Committed, steps).await?;
+        let info = self.end(SagaState::Committed, steps).await;
+        let info = self.checked(info).await?;
         if info.state == SagaState::Committed { Ok(info) } else { Err(self.ended(info.state)) }
     }
 

@@ -40,7 +40,8 @@ impl Saga {
         parts: impl IntoIterator<Item = (N, Batch)>,
     ) -> Result<SagaInfo, Error> {
         let parts = parts.into_iter().map(|(tree, batch)| (tree.into(), batch)).collect();
-        self.prepare_step(step, parts).await
+        let info = self.prepare_step(step, parts).await;
+        self.checked(info).await
     }
 
     async fn prepare_step(&self, step: &str, parts: Vec<(String, Batch)>) -> Result<SagaInfo, Error> {

@@ -110,6 +110,14 @@ pub(super) fn may_be_overtaken(error: &Error) -> bool {
 }
 
 impl Saga {
+    /// Passes on the result of a call if this node holds the lease, because a repeated call is answered from memory.
+    pub(super) async fn checked(&self, result: Result<SagaInfo, Error>) -> Result<SagaInfo, Error> {
+        match self.host.trees().pop() {
+            Some(tree) => tree.checked_update(result).await,
+            None => result,
+        }
+    }
+
     /// Writes `record` to the trees of all `updates`, atomically with the updates themselves.
     pub(super) async fn write(
         &self,

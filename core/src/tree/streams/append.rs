@@ -208,7 +208,8 @@ impl Stream {
         if let Some(now) = self.chain()?.stretches.last() {
             self.check_home(now)?;
         }
-        self.send(append, Creates::Never).await
+        let done = self.send(append, Creates::Never).await;
+        self.checked_append(done).await
     }
 
     /// Creates the stream, with the items of `append` as its first items. Returns [`Appended::Exists`] if the stream
@@ -226,8 +227,14 @@ impl Stream {
 
     pub(super) async fn run(&self, append: Append, creates: Creates) -> Result<Appended, Error> {
         let done = self.send(append, creates).await;
+        let done = self.checked_append(done).await;
         self.count_if_refused(done.as_ref());
         done
+    }
+
+    /// Passes on the result of an append. Duplicates and rejections are decided in memory, so they need the lease.
+    async fn checked_append(&self, done: Result<Appended, Error>) -> Result<Appended, Error> {
+        if matches!(done, Ok(Appended::Done(_))) { done } else { self.tree.checked_read(done).await }
     }
 
     /// Counts an append in the metrics if it was refused. A server calls this for the appends that it refuses itself.

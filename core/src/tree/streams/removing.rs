@@ -32,16 +32,18 @@ impl Stream {
     /// Fails like [`append`](Self::append), and returns `NotFound` if the stream does not exist.
     pub async fn trim(&self, before: u64) -> Result<(), Error> {
         let stream = self.clone();
-        self.apart("trimming", async move {
-            stream
-                .change(None, move |state| {
-                    state.first = state.first.max(before.min(state.last + 1));
-                    true
-                })
-                .await?;
-            stream.clear().await
-        })
-        .await
+        let trimmed = self
+            .apart("trimming", async move {
+                stream
+                    .change(None, move |state| {
+                        state.first = state.first.max(before.min(state.last + 1));
+                        true
+                    })
+                    .await?;
+                stream.clear().await
+            })
+            .await;
+        self.tree.checked_update(trimmed).await
     }
 
     /// Deletes the stream and all its items, on every site. Must be called on the stream's home. The next append
@@ -51,7 +53,8 @@ impl Stream {
     /// Fails like [`trim`](Self::trim).
     pub async fn delete(&self) -> Result<(), Error> {
         let stream = self.clone();
-        self.apart("deletion", async move { stream.delete_if(None, |_| true).await }).await
+        let deleted = self.apart("deletion", async move { stream.delete_if(None, |_| true).await }).await;
+        self.tree.checked_update(deleted).await
     }
 
     /// Deletes the stream if it has expired. Does nothing if it was used or replaced in the meantime.

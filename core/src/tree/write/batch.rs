@@ -269,7 +269,8 @@ impl Tree {
         let with = parts.with.clone();
         let Some(keys) = parts.keys.clone() else {
             let all = Conditional::all(with.into_iter().chain(appends).collect());
-            let hlc = self.0.writer.append_if(&all).await?;
+            let written = self.0.writer.append_if(&all).await;
+            let hlc = self.checked_write(written).await?;
             return Ok((Version { hlc, origin: self.0.identity.origin() }, Vec::new()));
         };
         let (mut read, mut bytes) = (keys.keys_read(), keys.write_bytes + keys.condition_bytes);

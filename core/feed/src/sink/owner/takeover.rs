@@ -76,6 +76,7 @@ impl Standby {
     /// Claims the destination, and returns the record that it had. Returns `None` if the runner is woken.
     async fn claim(&self, sink: &mut dyn Sink, ownership: &Ownership) -> Result<Option<OwnerRecord>, Error> {
         let OwnedSink { name, log, .. } = &*self.owned;
+        log.check_lease().await?;
         let nothing = (Lsn::ZERO, SinkProgress::new(ownership.owner.clone(), 0));
         let tenure = SinkTenure::new(self.owned.clone(), ownership.clone(), nothing, None);
         let start = Cursor { lsn: Lsn::ZERO, ..log.first() };

@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 
 use super::in_flight::InFlightBatches;
 use super::worker::PumpWorker;
-use crate::feed::Batch;
+use crate::feed::{Batch, FeedError};
 use crate::sink::contract::Sink;
 use crate::sink::fault::RunFault;
 
@@ -44,8 +44,20 @@ impl PumpWorker {
         }
     }
 
+    /// Waits until this node holds its site's lease. Returns false if the pump is stopped first.
+    pub(super) async fn wait_for_site_lease(&self) -> Result<bool, RunFault> {
+        if self.pump.log.has_lease() {
+            return Ok(true);
+        }
+        let checked = self.unless_stopped(self.pump.log.check_lease()).await;
+        Ok(checked.transpose().map_err(FeedError::Failed)?.is_some())
+    }
+
     /// Writes; false when that was given up because the pump stops.
     pub(crate) async fn write(&self, sink: &mut dyn Sink, batch: Batch) -> Result<bool, RunFault> {
+        if !self.wait_for_site_lease().await? {
+            return Ok(false);
+        }
         let mut write = sink.write(batch);
         tokio::select! { biased;
             () = self.stop.cancelled() => {}
@@ -63,6 +75,9 @@ impl PumpWorker {
         sink: &mut dyn Sink,
         taken: &mut InFlightBatches,
     ) -> Result<(), RunFault> {
+        if !self.wait_for_site_lease().await? {
+            return Ok(());
+        }
         let patience = if self.is_stopped() { self.ending.left() } else { self.pump.settings.stop_budget };
         match timeout(patience, sink.sync()).await {
             Ok(Ok(cursor)) => {

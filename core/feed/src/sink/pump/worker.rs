@@ -189,6 +189,9 @@ impl PumpWorker {
             self.set_state(PumpState::Resuming);
         }
         self.status.send_modify(|status| status.waiting_since = Some(Instant::now()));
+        if !self.wait_for_site_lease().await? {
+            return Ok(());
+        }
         let context = self.context(checkpoint);
         let Some(answered) = self.unless_stopped(sink.resume(&context)).await else { return Ok(()) };
         let answered = answered?;
@@ -233,6 +236,9 @@ impl PumpWorker {
 
     /// Has everything made durable; None when the pump is stopped meanwhile.
     pub(crate) async fn synced(&mut self, sink: &mut dyn Sink) -> Result<Option<Cursor>, RunFault> {
+        if !self.wait_for_site_lease().await? {
+            return Ok(None);
+        }
         let Some(cursor) = self.unless_stopped(sink.sync()).await else { return Ok(None) };
         let cursor = cursor?;
         self.remember(sink)?;

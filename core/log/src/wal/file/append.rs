@@ -9,7 +9,13 @@ use crate::record::Group;
 const SLICES: usize = 1_024;
 
 /// Writes a group at a position and makes it durable.
-pub(super) fn write_group(file: &dyn DiskFile, group: &Group, mut at: u64, seed: u64) -> io::Result<()> {
+pub(super) fn write_group(file: &dyn DiskFile, group: &Group, at: u64, seed: u64) -> io::Result<()> {
+    write_unsynced(file, group, at, seed)?;
+    file.sync_data()
+}
+
+/// Writes a group at a position.
+pub(super) fn write_unsynced(file: &dyn DiskFile, group: &Group, mut at: u64, seed: u64) -> io::Result<()> {
     let frames: Vec<_> = group
         .blocks()
         .iter()
@@ -28,5 +34,5 @@ pub(super) fn write_group(file: &dyn DiskFile, group: &Group, mut at: u64, seed:
         file.write_all_at(&mut slices, at)?;
         at += chunk.iter().map(|part| part.len() as u64).sum::<u64>();
     }
-    file.sync_data()
+    Ok(())
 }

@@ -143,7 +143,12 @@ impl FileStorage {
         done.map_err(|error| StorageError::new(StorageErrorKind::Closed, given_up).with_source(error))?
     }
 
-    fn enroll_blocking(&self, origin: ClusterId, incarnation: Incarnation) -> Result<(), StorageError> {
+    /// Does the work of [`WalStorage::enroll`] on the calling thread.
+    ///
+    /// # Errors
+    /// Returns `Unsupported` if the origin is known with another incarnation, and `Io` if the manifest cannot be written.
+    #[doc(hidden)]
+    pub fn enroll_blocking(&self, origin: ClusterId, incarnation: Incarnation) -> Result<(), StorageError> {
         let guard = self.enrolling.lock();
         let mut manifest = self.manifest().as_ref().clone();
         match manifest.origins.insert(origin.tag(), (origin.clone(), incarnation)) {

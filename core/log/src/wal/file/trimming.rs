@@ -37,7 +37,12 @@ impl FileStorage {
         Some(mark.map_or(contents.last_hlc, |mark| mark.hlc))
     }
 
-    pub(super) fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
+    /// Does the work of [`WalStorage::trim`](crate::wal::WalStorage::trim) on the calling thread.
+    ///
+    /// # Errors
+    /// Fails if the new start cannot be made durable.
+    #[doc(hidden)]
+    pub fn trim_blocking(&self, before: Lsn) -> Result<(), StorageError> {
         let _alone = self.trimming.lock();
         let gone = self.forget(before).inspect_err(|_| {
             // The disk may be full, so free the spares.

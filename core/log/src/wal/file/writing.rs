@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::append::write_group;
+use super::append::{write_group, write_unsynced};
 use super::format::footer::encode_footer;
 use super::format::segment_header::{SegmentHeader, SegmentNumber};
 use super::index::SegmentIndex;
@@ -14,7 +14,7 @@ use super::storage::{FileStorage, failed};
 use super::zeros::write_zeros;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::{StorageError, StorageErrorKind};
-use crate::id::Lsn;
+use crate::id::{GroupSequence, Lsn};
 use crate::record::Group;
 use crate::wal::Completion;
 
@@ -148,14 +148,44 @@ impl FileStorage {
             }
             unwritten(error)
         })?;
+        self.make_readable(group, done, place.epoch, zeros.end)
+    }
+
+    /// Appends a group that is already durable elsewhere, without a sync. It becomes readable only if `done` has not been
+    /// abandoned. After a power failure, the files must be restored from that other copy. Blocks.
+    ///
+    /// # Errors
+    /// Fails if the group is out of order, cannot be written, or was abandoned. Append nothing more in that case.
+    #[doc(hidden)]
+    pub fn append_copy(&self, group: &Group, done: &Completion) -> Result<(), StorageError> {
+        let place = self.place(group)?;
+        write_unsynced(place.file.as_ref(), group, place.at, place.seed)
+            .map_err(|error| failed(format!("cannot write the log in {}", self.dir.display()), error))?;
+        self.make_readable(group, done, place.epoch, 0)
+    }
+
+    /// Returns the number of the group that must be appended next.
+    #[doc(hidden)]
+    pub fn next_group(&self) -> GroupSequence {
+        self.segments.read().next_group
+    }
+
+    /// Adds a written group to the index. `filled` is the end of the zeros that were written with it.
+    fn make_readable(
+        &self,
+        group: &Group,
+        done: &Completion,
+        epoch: u64,
+        filled: u64,
+    ) -> Result<(), StorageError> {
         let mut segments = self.segments.write();
-        if segments.epoch != place.epoch || !done.land() {
+        if segments.epoch != epoch || !done.land() {
             return Err(given_up());
         }
         segments.next_group = group.sequence().next();
         let last = segments.list.last_mut().expect(FIRST);
         last.push(group, self.limits.index_interval_bytes);
-        last.file_bytes = last.file_bytes.max(zeros.end);
+        last.file_bytes = last.file_bytes.max(filled);
         Ok(())
     }
 

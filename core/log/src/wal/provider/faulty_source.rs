@@ -10,7 +10,7 @@ use super::identity::LogIdentity;
 use crate::error::StorageError;
 use crate::id::{Lsn, TreeName};
 use crate::tasks::Tasks;
-use crate::wal::{FoundLog, LogSource, LogStart, Visitor};
+use crate::wal::{FoundLog, LogSource, LogStart, Mirror, Visitor};
 
 /// A log source that forwards calls to another source, and wraps each opened log in a [`FaultyStorage`].
 pub struct FaultySource {
@@ -48,5 +48,9 @@ impl LogSource for FaultySource {
 
     async fn remove(&self, tree: &TreeName) -> Result<(), StorageError> {
         self.inner.remove(tree).await
+    }
+
+    fn mirror(&self) -> Option<Arc<dyn Mirror>> {
+        self.inner.mirror()
     }
 }

@@ -45,7 +45,10 @@ impl Consumer {
     /// Runs an operator's command on the consumer's home.
     pub(in crate::tree::consumers) async fn run_at_home(&self, call: Call) -> Result<Reply, Error> {
         let this = self.current();
-        let Some(home) = this.remote_home() else { return Box::pin(this.run_here(call)).await };
+        let Some(home) = this.remote_home() else {
+            let reply = Box::pin(this.run_here(call)).await;
+            return self.tree.checked_update(reply).await;
+        };
         let reply = home.send(call).await?;
         home.has_arrived(&reply).await;
         Ok(reply)
@@ -118,7 +121,8 @@ impl Tree {
             }
             Box::pin(consumer.run_here(call)).await
         };
-        let mut reply = served.await.unwrap_or_else(|error| Reply::failed(&error));
+        let served = served.await;
+        let mut reply = self.checked_update(served).await.unwrap_or_else(|error| Reply::failed(&error));
         // The token covers the writes of this site, and none of other sites.
         let (last, mut frontier) = (self.last_local_version(), VersionVector::default());
         frontier.raise(last.origin, last.hlc);

@@ -56,6 +56,10 @@ mod tests {
     #[test]
     fn only_earlier_releases_take_the_run_history_for_an_unfinished_snapshot() {
         assert_eq!(SnapshotName::RUN_HISTORY, SnapshotName::new(u64::MAX).temporary());
+        assert_eq!(
+            crate::wal::TreeFile::RunHistory.path(),
+            format!("snapshots/{}", SnapshotName::RUN_HISTORY)
+        );
         assert!(!SnapshotName::is_temporary(SnapshotName::RUN_HISTORY));
     }
 }

@@ -56,6 +56,8 @@ struct KeptSnapshots {
     usable: Vec<SnapshotInfo>,
     /// The damaged or unreadable snapshots. They are removed once two newer ones exist.
     damaged: Vec<SnapshotName>,
+    /// A finished snapshot that does not count, because the site's store has not confirmed it.
+    unconfirmed: Option<SnapshotName>,
     /// The newest snapshot that failed with an I/O error. Its contents may be intact.
     unread: Option<SnapshotName>,
     /// The number of the next one.
@@ -174,7 +176,19 @@ impl Snapshots {
         header: &SnapshotHeader,
         chunk_bytes: usize,
     ) -> io::Result<SnapshotWriter> {
+        let abandoned = self.kept.lock().unconfirmed.take();
+        self.remove_all(abandoned.map(SnapshotName::file));
         SnapshotWriter::create(self.disk.clone(), &self.dir, header, chunk_bytes)
+    }
+
+    /// Records a finished snapshot that waits for the site's store. Unless it is added, the next snapshot removes it.
+    pub(super) fn set_unconfirmed(&self, number: u64) {
+        self.kept.lock().unconfirmed = Some(SnapshotName::new(number));
+    }
+
+    /// Keeps the next snapshot from removing the unconfirmed one.
+    pub(super) fn confirm(&self) {
+        self.kept.lock().unconfirmed = None;
     }
 
     /// Registers a durable snapshot and removes the obsolete ones. Blocks.
@@ -229,19 +243,21 @@ impl Snapshots {
         self.remove_all(lower);
     }
 
-    /// Removes one snapshot, finished or begun; durable when it returns. Blocks.
-    pub(in crate::tree) fn take_back(&self, number: u64) -> io::Result<()> {
+    /// Removes one snapshot, finished or begun; durable when it returns. Returns whether a file existed. Blocks.
+    pub(in crate::tree) fn take_back(&self, number: u64) -> io::Result<bool> {
         let name = SnapshotName::new(number);
         if !self.disk.exists(&self.dir)? {
-            return Ok(());
+            return Ok(false);
         }
         self.kept.lock().usable.retain(|info| info.number != number);
+        let mut existed = false;
         for path in [name.temporary(), name.file()].map(|file| self.dir.join(file)) {
             if self.disk.exists(&path)? {
                 self.disk.remove(&path)?;
+                existed = true;
             }
         }
-        self.disk.sync_dir(&self.dir)
+        self.disk.sync_dir(&self.dir).map(|()| existed)
     }
 
     /// Removes files and logs any failure. A file that remains is found again at the next start.

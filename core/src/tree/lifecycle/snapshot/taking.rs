@@ -7,7 +7,6 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -161,8 +160,32 @@ impl Tree {
             }
         }
         let (snapshots, applied, header) = (self.0.snapshots.clone(), self.0.applied.clone(), header.clone());
-        let finished = tasks.blocking(move || finish(&snapshots, &applied, writer, &header)).await?;
-        finished.map_err(|error| self.failed(error))
+        let is_mirrored = self.0.mirror.is_some();
+        let finished = tasks.blocking(move || {
+            let info = finish(&applied, writer, &header)?;
+            if !is_mirrored {
+                snapshots.add(info);
+            }
+            Ok::<_, io::Error>(info)
+        });
+        let info = finished.await?.map_err(|error| self.failed(error))?;
+        if is_mirrored {
+            // Trims and dead letters rely on the snapshots that count, so a takeover must find this one first.
+            let snapshots = self.0.snapshots.clone();
+            snapshots.set_unconfirmed(info.number);
+            self.store_snapshots().await?;
+            snapshots.confirm();
+            tasks.blocking(move || snapshots.add(info)).await?;
+        }
+        Ok(info)
+    }
+
+    /// Waits until the site's store, if it has one, has the same snapshots as the local disk.
+    pub(in crate::tree) async fn store_snapshots(&self) -> Result<(), Error> {
+        match &self.0.mirror {
+            Some(mirror) => mirror.store_snapshots().await,
+            None => Ok(()),
+        }
     }
 
     fn bytes_of_entries(&self) -> u64 {
@@ -267,7 +290,6 @@ pub(crate) fn read_some(
 
 /// Finishes the snapshot. The end of the log and the superseded positions are read together, after the last entry.
 fn finish(
-    snapshots: &Arc<Snapshots>,
     applied: &AppliedState,
     writer: SnapshotWriter,
     header: &SnapshotHeader,
@@ -277,7 +299,5 @@ fn finish(
         (state.next_lsn(), state.superseded())
     };
     let (footer, bytes) = writer.finish(end, superseded)?;
-    let info = SnapshotInfo::of(header, &footer, bytes);
-    snapshots.add(info);
-    Ok(info)
+    Ok(SnapshotInfo::of(header, &footer, bytes))
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
@@ -17,6 +18,7 @@ use crate::error::{Error, ErrorKind};
 use crate::id::{Hlc, PartitionId};
 use crate::tree::Tree;
 use crate::tree::lifecycle::snapshot::SnapshotName;
+use crate::wal::{Mirror, TreeFile};
 
 /// The run history of an open tree.
 #[derive(Default)]
@@ -24,6 +26,8 @@ pub(crate) struct RunFile {
     history: RwLock<RunHistory>,
     /// Held while the history is changed and stored.
     storing: Mutex<()>,
+    /// The same, for a tree with a mirror.
+    mirroring: tokio::sync::Mutex<()>,
     /// Whether this run created the log, which then cannot be a copy.
     pub(in crate::tree) is_new_log: AtomicBool,
 }
@@ -62,6 +66,9 @@ impl Tree {
     pub(super) async fn record_sending(&self) -> Result<(), Error> {
         if self.0.runs.history.read().unsent_from.is_none() {
             return Ok(());
+        }
+        if let Some(mirror) = &self.0.mirror {
+            return self.mirror_history(mirror.clone(), |history| history.unsent_from = None).await;
         }
         let tree = self.clone();
         let stored = self.0.tasks.blocking(move || {
@@ -136,6 +143,9 @@ impl Tree {
         &self,
         change: impl FnOnce(&mut RunHistory) + Send + 'static,
     ) -> Result<(), Error> {
+        if let Some(mirror) = &self.0.mirror {
+            return self.mirror_history(mirror.clone(), change).await;
+        }
         let tree = self.clone();
         let changed = self.0.tasks.blocking(move || {
             let _one = tree.0.runs.storing.lock();
@@ -151,6 +161,33 @@ impl Tree {
             *tree.0.runs.history.write() = history;
         });
         changed.await
+    }
+
+    /// Changes the history through the mirror, even if the future is dropped.
+    async fn mirror_history(
+        &self,
+        mirror: Arc<dyn Mirror>,
+        change: impl FnOnce(&mut RunHistory) + Send + 'static,
+    ) -> Result<(), Error> {
+        let tree = self.clone();
+        let mirrored = async move {
+            let (runs, identity) = (&tree.0.runs, &tree.0.identity);
+            let _one = runs.mirroring.lock().await;
+            let before = runs.history.read().clone();
+            let mut history = before.clone();
+            change(&mut history);
+            if history == before {
+                return Ok(());
+            }
+            let contents = history.encode(identity.incarnation).into();
+            if mirror.write_file(&identity.tree, TreeFile::RunHistory, Some(contents)).await.is_err() {
+                // A missing history only detects less, and a removal also works on a full disk.
+                mirror.write_file(&identity.tree, TreeFile::RunHistory, None).await?;
+            }
+            *runs.history.write() = history;
+            Ok(())
+        };
+        self.0.tasks.finish(format!("run history of {}", self.0.identity.tree), mirrored).await
     }
 
     fn history_path(&self) -> PathBuf {

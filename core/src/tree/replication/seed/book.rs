@@ -2,19 +2,20 @@
 
 use crate::tree::SeedWish;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
+use super::file::SeedFile;
 use super::floors::Floors;
 use super::memory::MemoryWait;
 use super::record::{SeedRecord, Widening};
 use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::disk::Disk;
 use crate::error::{Error, ErrorKind, StorageError};
-use crate::id::{Incarnation, Offset, OriginTag, PartitionId, SeedNumber};
+use crate::id::{Offset, OriginTag, PartitionId, SeedNumber};
 use crate::record::Interest;
 
 /// A partition of an origin in which the sender of a seed is too far behind to serve a widened interest.
@@ -28,10 +29,7 @@ pub(super) struct Owed {
 
 /// The seed state of a tree.
 pub(crate) struct SeedBook {
-    pub(super) disk: Arc<dyn Disk>,
-    /// The tree's own directory.
-    pub(super) dir: PathBuf,
-    incarnation: Incarnation,
+    file: SeedFile,
     record: RwLock<SeedRecord>,
     /// The offsets that were covered when the interest was widened. The sender of a seed must cover them too.
     owed: Mutex<Watermarks>,
@@ -39,7 +37,10 @@ pub(crate) struct SeedBook {
     lacks: Mutex<BTreeMap<String, Vec<(Owed, u64)>>>,
     /// The senders that lack trimmed writes of this site, and whether an operator has accepted their seed anyway.
     pub(super) stranded: Mutex<BTreeMap<String, bool>>,
+    /// Held while the record is changed on the local disk.
     storing: Mutex<()>,
+    /// Held while the record is changed through the mirror.
+    mirroring: tokio::sync::Mutex<()>,
     /// Incremented whenever the floors change, which makes readers of the log start over.
     epoch: AtomicU64,
     /// A seed is being joined with the state in memory.
@@ -62,16 +63,9 @@ pub(crate) struct SeedBook {
 }
 
 impl SeedBook {
-    pub(in crate::tree) fn new(
-        disk: Arc<dyn Disk>,
-        dir: PathBuf,
-        incarnation: Incarnation,
-        record: SeedRecord,
-    ) -> Self {
+    pub(in crate::tree) fn new(file: SeedFile, record: SeedRecord) -> Self {
         Self {
-            disk,
-            dir,
-            incarnation,
+            file,
             joined: AtomicU64::new(record.number().get()),
             imported: AtomicU64::new(record.imported().get()),
             memory_wait: Mutex::default(),
@@ -80,6 +74,7 @@ impl SeedBook {
             lacks: Mutex::default(),
             stranded: Mutex::default(),
             storing: Mutex::default(),
+            mirroring: tokio::sync::Mutex::default(),
             epoch: AtomicU64::new(0),
             joining: AtomicBool::new(false),
             refusing: Mutex::default(),
@@ -136,8 +131,12 @@ impl SeedBook {
     }
 
     /// Requests another seed if writes that were covered when an origin was sealed may be missing. Returns whether a
-    /// seed is requested. Blocks.
-    pub(super) fn let_return(&self, origin: OriginTag, covered: &Watermarks) -> Result<bool, StorageError> {
+    /// seed is requested.
+    pub(super) async fn let_return(
+        self: &Arc<Self>,
+        origin: OriginTag,
+        covered: &Watermarks,
+    ) -> Result<bool, Error> {
         if !self.record.read().has_forgone(origin) {
             return Ok(false);
         }
@@ -145,22 +144,45 @@ impl SeedBook {
             // Set this first, because senders are checked against it as soon as the record changes.
             self.owed.lock().insert(origin, marks.clone());
         }
-        self.change(|record| record.let_return(origin))?;
+        self.change(move |record| record.let_return(origin)).await?;
         Ok(self.record.read().widening.is_some())
     }
 
-    /// Changes the record durably. On error, the record is unchanged. Blocks.
-    pub(super) fn change(&self, change: impl FnOnce(&mut SeedRecord)) -> Result<(), StorageError> {
+    /// Changes the record durably, even if the future is dropped. On error, the record is unchanged.
+    pub(super) async fn change(
+        self: &Arc<Self>,
+        change: impl FnOnce(&mut SeedRecord) + Send + 'static,
+    ) -> Result<(), Error> {
+        let (book, tasks) = (self.clone(), &self.file.tasks);
+        if self.file.mirror.is_none() {
+            return Ok(tasks.blocking(move || book.change_locally(change)).await??);
+        }
+        let mirrored = async move {
+            let _one = book.mirroring.lock().await;
+            if let Some(after) = book.changed(change) {
+                book.file.store(&after).await?;
+                *book.record.write() = after;
+            }
+            Ok(())
+        };
+        tasks.finish(format!("seed record of {}", self.file.tree), mirrored).await
+    }
+
+    fn change_locally(&self, change: impl FnOnce(&mut SeedRecord)) -> Result<(), StorageError> {
         let _one = self.storing.lock();
+        if let Some(after) = self.changed(change) {
+            after.store(self.disk(), self.dir(), self.file.incarnation)?;
+            *self.record.write() = after;
+        }
+        Ok(())
+    }
+
+    /// Returns a changed copy of the record, or `None` if `change` has no effect.
+    fn changed(&self, change: impl FnOnce(&mut SeedRecord)) -> Option<SeedRecord> {
         let before = self.record.read().clone();
         let mut after = before.clone();
         change(&mut after);
-        if after == before {
-            return Ok(());
-        }
-        after.store(self.disk.as_ref(), &self.dir, self.incarnation)?;
-        *self.record.write() = after;
-        Ok(())
+        (after != before).then_some(after)
     }
 
     /// Returns the pending request for a seed.
@@ -168,16 +190,16 @@ impl SeedBook {
         self.record.read().wish.clone()
     }
 
-    /// Durably changes the interest of a tree that covers `covered`. On error, the record is unchanged. Blocks.
-    pub(in crate::tree) fn hold(
-        &self,
-        interest: &Interest,
-        covered: &Watermarks,
-    ) -> Result<(), StorageError> {
+    /// Durably changes the interest of a tree that covers `covered`. On error, the record is unchanged.
+    pub(in crate::tree) async fn hold(
+        self: &Arc<Self>,
+        interest: Interest,
+        covered: Watermarks,
+    ) -> Result<(), Error> {
         // Set this first, because senders are checked against it as soon as the record changes. It has no effect if the
         // change fails.
-        *self.owed.lock() = covered.clone();
-        self.change(|record| _ = record.hold(interest, false))?;
+        *self.owed.lock() = covered;
+        self.change(move |record| _ = record.hold(&interest, false)).await?;
         self.lacks.lock().clear();
         self.stranded.lock().clear();
         Ok(())
@@ -241,14 +263,18 @@ impl SeedBook {
         SeedNumber::new(self.imported.load(Ordering::SeqCst))
     }
 
-    /// Durably gives the next number to a dead letter that is about to be replayed. Blocks.
-    pub(in crate::tree) fn count_replay(&self, readers_start_over: bool) -> Result<(), StorageError> {
-        self.change(|record| {
+    /// Durably gives the next number to a dead letter that is about to be replayed.
+    pub(in crate::tree) async fn count_replay(
+        self: &Arc<Self>,
+        readers_start_over: bool,
+    ) -> Result<(), Error> {
+        self.change(move |record| {
             record.replays += 1;
             if readers_start_over {
                 record.imported_replays = record.replays;
             }
         })
+        .await
     }
 
     /// Records that the in-memory state contains the latest seed or replay. Call this before advancing the epoch.
@@ -269,12 +295,12 @@ impl SeedBook {
 
     /// The disk of the tree.
     pub(in crate::tree) fn disk(&self) -> &dyn Disk {
-        self.disk.as_ref()
+        self.file.disk.as_ref()
     }
 
     /// The tree's own directory.
     pub(in crate::tree) fn dir(&self) -> &Path {
-        &self.dir
+        &self.file.dir
     }
 
     /// Rejects local writes with the message `why`, or accepts them again if `why` is `None`.

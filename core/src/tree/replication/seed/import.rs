@@ -164,16 +164,11 @@ impl Tree {
         }
         if !floors.is_empty() {
             // Make the hole durable and visible to readers of the log before any record is written after it.
-            let seeds = self.0.seeds.clone();
-            self.0
-                .tasks
-                .blocking(move || {
-                    seeds.change(|record| {
-                        record.holes.extend(floors.iter().map(|((_, partition), _)| partition));
-                        record.floors.join(&floors);
-                    })
-                })
-                .await??;
+            let stored = self.0.seeds.change(move |record| {
+                record.holes.extend(floors.iter().map(|((_, partition), _)| partition));
+                record.floors.join(&floors);
+            });
+            stored.await?;
             self.0.seeds.next_epoch();
         }
         self.0.clock.observe(theirs.newest);
@@ -212,13 +207,18 @@ impl Tree {
         }
         let lacking = seeds.owes(&theirs.progress.watermarks).into_iter().map(|owed| owed.origin);
         let forgone: BTreeSet<_> = lacking.filter(|origin| *origin != rules.own).collect();
-        let (pending, book) = ((number, floors), seeds.clone());
+        let pending = (number, floors);
         let begin = move |record: &mut SeedRecord| {
             record.forgo(forgone);
             record.pending = Some(pending);
         };
-        tasks.blocking(move || book.change(begin)).await??;
-        match self.write_joined(file, rules, header).await {
+        seeds.change(begin).await?;
+        let written = async {
+            let info = self.write_joined(file, rules, header).await?;
+            self.store_snapshots().await?;
+            Ok::<_, Error>(info)
+        };
+        match written.await {
             Ok(info) => {
                 self.settle().await?;
                 seeds.stranded.lock().clear();
@@ -231,11 +231,11 @@ impl Tree {
             }
             Err(error) => {
                 // The record must keep naming the snapshot for as long as its file may exist.
-                let given_up = tasks.blocking(move || {
-                    snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error))?;
-                    seeds.change(|record| record.pending = None)
-                });
-                given_up.await??;
+                let remove =
+                    move || snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error));
+                tasks.blocking(remove).await??;
+                self.store_snapshots().await?;
+                seeds.change(|record| record.pending = None).await?;
                 Err(error)
             }
         }
@@ -244,9 +244,9 @@ impl Tree {
     /// Marks the pending seed as complete. The snapshot already exists, so this retries until it succeeds.
     async fn settle(&self) -> Result<(), Error> {
         loop {
-            let seeds = self.0.seeds.clone();
-            match self.0.tasks.blocking(move || seeds.change(SeedRecord::settle)).await? {
+            match self.0.seeds.change(SeedRecord::settle).await {
                 Ok(()) => return Ok(()),
+                Err(error) if error.is_shutting_down() => return Err(error),
                 Err(error) => {
                     tracing::warn!(tree = %self.0.identity.tree, %error, "cannot complete a seed; retrying");
                     tokio::time::sleep(PAUSE).await;

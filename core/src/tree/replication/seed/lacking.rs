@@ -148,9 +148,8 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn let_return(&self, cluster: &ClusterId) -> Result<bool, Error> {
-        let (seeds, origin) = (self.0.seeds.clone(), cluster.tag());
         let covered = self.0.applied.read().progress().watermarks.clone();
-        let wanted = self.0.tasks.blocking(move || seeds.let_return(origin, &covered)).await??;
+        let wanted = self.0.seeds.let_return(cluster.tag(), &covered).await?;
         self.remove_open_span(cluster).await?;
         if wanted {
             tracing::warn!(

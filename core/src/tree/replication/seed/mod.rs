@@ -13,6 +13,7 @@ mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
 mod dropped;
+mod file;
 mod floors;
 mod giving;
 mod import;
@@ -40,6 +41,7 @@ pub(in crate::tree) mod tests;
 pub(crate) use book::SeedBook;
 #[cfg(any(test, feature = "test-util"))]
 pub(crate) use decoders::DECODERS;
+pub(crate) use file::SeedFile;
 pub use lacking::SeedLack;
 pub use late::LateRows;
 pub(super) use merged_rescue::removal_alone;

@@ -61,8 +61,7 @@ impl Tree {
     /// Fails if the request cannot be stored.
     #[doc(hidden)]
     pub async fn wish_for_seed(&self, wish: SeedWish) -> Result<(), Error> {
-        let seeds = self.0.seeds.clone();
-        Ok(self.0.tasks.blocking(move || seeds.change(|record| record.wish = Some(wish))).await??)
+        self.0.seeds.change(move |record| record.wish = Some(wish)).await
     }
 
     /// Durably cancels a seed that was requested from this specific peer.
@@ -73,12 +72,12 @@ impl Tree {
     /// Fails if the change cannot be stored.
     #[doc(hidden)]
     pub async fn withdraw_seed(&self, giver: &ClusterId) -> Result<(), Error> {
-        let (seeds, giver) = (self.0.seeds.clone(), giver.clone());
-        Ok(self.0.tasks.blocking(move || seeds.change(|record| record.withdraw(&giver))).await??)
+        let giver = giver.clone();
+        self.0.seeds.change(move |record| record.withdraw(&giver)).await
     }
 
     pub(super) fn seed_dir(&self) -> PathBuf {
-        self.0.seeds.dir.join("seed")
+        self.0.seeds.dir().join("seed")
     }
 
     /// Starts receiving a seed. The tree then keeps requesting a seed until one completes, even after a crash.
@@ -92,20 +91,21 @@ impl Tree {
         };
         let (began, was_requested) = (Instant::now(), self.seed_wish().is_some());
         let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
+        let requested = seeds.change(|record| {
+            record.wish.get_or_insert(SeedWish { from: None });
+        });
+        requested.await?;
         let opened = self.0.tasks.blocking(move || {
             let io = |error: std::io::Error| {
                 let said = format!("cannot create a file for a seed in {}", dir.display());
                 StorageError::new(StorageErrorKind::Io, said).with_source(error)
             };
-            seeds.change(|record| {
-                record.wish.get_or_insert(SeedWish { from: None });
-            })?;
             let path = dir.join(SnapshotName::new(0).file());
-            seeds.disk.create_dir_all(&dir).map_err(io)?;
-            if seeds.disk.exists(&path).map_err(io)? {
-                seeds.disk.remove(&path).map_err(io)?;
+            seeds.disk().create_dir_all(&dir).map_err(io)?;
+            if seeds.disk().exists(&path).map_err(io)? {
+                seeds.disk().remove(&path).map_err(io)?;
             }
-            seeds.disk.open(&path, OpenMode::CreateNew).map_err(io)
+            seeds.disk().open(&path, OpenMode::CreateNew).map_err(io)
         });
         let file = opened.await??;
         let (tree, interest) = (self.clone(), self.interest());
@@ -130,16 +130,14 @@ impl Tree {
     async fn clear_seed(&self, withdraws: bool) {
         let (seeds, path) = (self.0.seeds.clone(), self.seed_dir().join(SnapshotName::new(0).file()));
         // Neither failure does harm: the next seed replaces the file, and ends the request.
-        let cleared = self.0.tasks.blocking(move || {
-            let _kept = seeds.disk.remove(&path);
-            if withdraws {
-                let _kept = seeds.change(|record| {
-                    let is_needed = record.widening.is_some() || !record.holes.is_empty();
-                    record.wish.take_if(|wish| wish.from.is_none() && !is_needed);
-                });
-            }
-        });
-        let _stopping = cleared.await;
+        let _kept = self.0.tasks.blocking(move || seeds.disk().remove(&path)).await;
+        if withdraws {
+            let withdrawn = self.0.seeds.change(|record| {
+                let is_needed = record.widening.is_some() || !record.holes.is_empty();
+                record.wish.take_if(|wish| wish.from.is_none() && !is_needed);
+            });
+            let _kept = withdrawn.await;
+        }
     }
 }
 
@@ -159,7 +157,7 @@ impl TreeStaging {
         self.at += slice.len() as u64;
         let (seeds, dir) = (self.tree.0.seeds.clone(), self.tree.seed_dir());
         let written = self.tree.0.tasks.blocking(move || {
-            let free = seeds.disk.available(&dir).ok().flatten();
+            let free = seeds.disk().available(&dir).ok().flatten();
             if let Some(free) = free.filter(|free| *free < slice.len() as u64 + ROOM_LEFT) {
                 let said = format!(
                     "not enough space for a seed in {}: only {free} bytes are free, and the log needs space too",

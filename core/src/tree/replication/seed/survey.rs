@@ -41,7 +41,7 @@ pub(super) struct SeedSummary {
 impl Tree {
     /// Reads and validates the whole staged seed before any of it is imported.
     pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
-        let (disk, dir) = (self.0.seeds.disk.clone(), self.seed_dir());
+        let (disk, dir) = (self.0.seeds.disk().clone(), self.seed_dir());
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let applied = self.0.applied.clone();
         let surveyed = self.0.tasks.blocking(move || {

@@ -145,6 +145,7 @@ impl Tree {
             next = rest;
             tokio::task::yield_now().await;
         }
+        self.check_lease().await?;
         let Some(split) = first_excess else { return Ok(candidates) };
         let excess = if count > max_keys {
             format!("range_delete_keys is {max_keys}")

@@ -78,7 +78,9 @@ impl LogIdentity {
         })
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
+    /// Returns the contents of the manifest.
+    #[doc(hidden)]
+    pub fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.extend_from_slice(&self.incarnation.get().to_le_bytes());
         bytes.extend_from_slice(&self.partitions.to_le_bytes());
@@ -94,7 +96,12 @@ impl LogIdentity {
         seal(bytes)
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
+    /// Parses the contents of a manifest.
+    ///
+    /// # Errors
+    /// Returns a description of the damage.
+    #[doc(hidden)]
+    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let fields = unseal(bytes, MAGIC, "manifest")?;
         Self::decode_body(fields).ok_or_else(|| "the manifest has an invalid field".to_owned())
     }
