@@ -176,14 +176,14 @@ impl Snapshots {
         header: &SnapshotHeader,
         chunk_bytes: usize,
     ) -> io::Result<SnapshotWriter> {
-        let abandoned = self.kept.lock().unconfirmed.take();
-        self.remove_all(abandoned.map(SnapshotName::file));
         SnapshotWriter::create(self.disk.clone(), &self.dir, header, chunk_bytes)
     }
 
-    /// Records a finished snapshot that waits for the site's store. Unless it is added, the next snapshot removes it.
+    /// Records a finished snapshot that waits for the site's store. Removes the previous one if that was never confirmed.
+    /// Blocks.
     pub(super) fn set_unconfirmed(&self, number: u64) {
-        self.kept.lock().unconfirmed = Some(SnapshotName::new(number));
+        let abandoned = self.kept.lock().unconfirmed.replace(SnapshotName::new(number));
+        self.remove_all(abandoned.map(SnapshotName::file));
     }
 
     /// Keeps the next snapshot from removing the unconfirmed one.

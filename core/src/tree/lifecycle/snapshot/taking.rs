@@ -163,7 +163,9 @@ impl Tree {
         let is_mirrored = self.0.mirror.is_some();
         let finished = tasks.blocking(move || {
             let info = finish(&applied, writer, &header)?;
-            if !is_mirrored {
+            if is_mirrored {
+                snapshots.set_unconfirmed(info.number);
+            } else {
                 snapshots.add(info);
             }
             Ok::<_, io::Error>(info)
@@ -172,7 +174,6 @@ impl Tree {
         if is_mirrored {
             // Trims and dead letters rely on the snapshots that count, so a takeover must find this one first.
             let snapshots = self.0.snapshots.clone();
-            snapshots.set_unconfirmed(info.number);
             self.store_snapshots().await?;
             snapshots.confirm();
             tasks.blocking(move || snapshots.add(info)).await?;
