@@ -29,6 +29,8 @@ mod slot;
 mod standby;
 mod swapper;
 mod term;
+#[cfg(test)]
+mod tests;
 
 pub use claim::{Claim, JournalReader};
 pub use config::{ProtocolConfig, min_lease};

@@ -67,7 +67,10 @@ impl Drop for Hold {
 pub(super) async fn check_target(term: &Term, target: &Place) -> Result<(), Error> {
     let current = term.current();
     if target.location() == current.place.location() {
-        let message = format!("the cluster is already in {}", target.location());
+        let message = format!(
+            "the cluster is already in {}; the target needs a different bucket, database or prefix",
+            target.location()
+        );
         return Err(Error::new(ErrorKind::Invalid, message));
     }
     super::standby::check_lease(&term.config, target)?;

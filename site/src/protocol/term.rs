@@ -204,7 +204,9 @@ impl Term {
         let _ends_if_cancelled = TermGuard(self.clone());
         // The next owner does not wait for this lease, so reads must stop before the swap is sent.
         self.stop_serving();
-        self.change(change).await.map(drop)
+        self.change(change).await?;
+        self.end(Resignation::released());
+        Ok(())
     }
 
     /// Returns the resignation for a request that the store has not completed within the deadline.
