@@ -70,7 +70,8 @@ impl Claim {
     /// Starts reading the slots that follow the checkpoint. Once a reader has finished, later ones return the same
     /// slots.
     pub fn journals(&mut self) -> JournalReader<'_> {
-        JournalReader { claim: self, index: 0, fetches: None, size: JournalSize::default() }
+        let reader = JournalReader::unclaimed(self.place(), &self.journals);
+        JournalReader { claim: Some(self), ..reader }
     }
 
     /// Returns the error for an object that the descriptor names but the store does not have.
@@ -119,12 +120,7 @@ async fn explain_missing(term: &Term, name: &str) -> Error {
     let current = term.current();
     match current.place.read().await {
         Ok(Some(found)) if found.descriptor.epoch == current.descriptor.epoch => {
-            let message = format!(
-                "the site in {} needs the object {name}, which is missing; exclude the site from lifecycle \
-                 rules, and restore it from a backup",
-                current.place.location()
-            );
-            Error::new(ErrorKind::Corrupt, message)
+            missing_object(&current.place, name)
         }
         Ok(Some(found)) => {
             let resignation = Resignation::deposed(&found.descriptor);
@@ -136,12 +132,23 @@ async fn explain_missing(term: &Term, name: &str) -> Error {
     }
 }
 
+fn missing_object(place: &Place, name: &str) -> Error {
+    let message = format!(
+        "the site in {} needs the object {name}, which is missing; exclude the site from lifecycle rules, and \
+         restore it from a backup",
+        place.location()
+    );
+    Error::new(ErrorKind::Corrupt, message)
+}
+
 /// The responses to consecutive reads of slots, each with its slot number.
 type Fetches = BoxStream<'static, (u64, Result<Option<Bytes>, Error>)>;
 
 /// Reads the slots of the old journals in order, many at a time.
 pub struct JournalReader<'a> {
-    claim: &'a mut Claim,
+    claim: Option<&'a mut Claim>,
+    place: Place,
+    journals: Vec<JournalRange>,
     /// The index of the journal that is being read.
     index: usize,
     fetches: Option<Fetches>,
@@ -155,42 +162,52 @@ impl std::fmt::Debug for JournalReader<'_> {
 }
 
 impl JournalReader<'_> {
+    /// Reads journals without a claim. The result is complete only if no owner is writing to them, as in a copy.
+    pub fn unclaimed(place: Place, journals: &[JournalRange]) -> Self {
+        let (journals, size) = (journals.to_vec(), JournalSize::default());
+        Self { claim: None, place, journals, index: 0, fetches: None, size }
+    }
+
     /// Returns the next slot, or `None` after the last one.
     ///
     /// # Errors
     /// Returns `Corrupt` if a slot is damaged or a sealed journal lacks one. Also fails if the store fails or the node
-    /// resigns. The claim is over after an error.
+    /// resigns. The reader must not be used after an error, and its claim is over.
     pub async fn next(&mut self) -> Result<Option<Slot>, Error> {
-        let term = self.claim.term().clone();
-        let slot = term.unless_ended(self.read_slot(&term)).await?;
-        // Continuing after an error would skip a slot.
+        let Some(term) = self.claim.as_ref().map(|claim| claim.term().clone()) else {
+            return self.read_slot(None).await;
+        };
+        let slot = term.unless_ended(self.read_slot(Some(&term))).await?;
         slot.inspect_err(|error| term.end(Resignation::failed(error.clone())))
     }
 
-    async fn read_slot(&mut self, term: &Term) -> Result<Option<Slot>, Error> {
-        let place = self.claim.place();
-        while let Some(&range) = self.claim.journals.get(self.index) {
+    async fn read_slot(&mut self, term: Option<&Term>) -> Result<Option<Slot>, Error> {
+        let place = &self.place;
+        while let Some(&range) = self.journals.get(self.index) {
             let fetches = self.fetches.get_or_insert_with(|| fetch_slots(place.clone(), range));
             if let Some((number, response)) = fetches.next().await {
                 let name = place.slot_name(range.epoch, number);
                 let response =
                     response.map_err(|error| error.reworded(format!("cannot read {name}: {error}")))?;
-                match response {
-                    Some(bytes) => {
+                match (response, range.end, term) {
+                    (Some(bytes), ..) => {
                         self.size.slots += 1;
                         self.size.bytes += bytes.len() as u64;
                         let slot = Slot::decode(range.epoch, number, bytes);
-                        return slot.map(Some).map_err(|fault| damaged_slot(&place, &name, fault));
+                        return slot.map(Some).map_err(|fault| damaged_slot(place, &name, fault));
                     }
-                    None if range.end.is_some() => return Err(explain_missing(term, &name).await),
+                    (None, Some(_), Some(term)) => return Err(explain_missing(term, &name).await),
+                    (None, Some(_), None) => return Err(missing_object(place, &name)),
                     // Later slots may exist, but none of them was confirmed.
-                    None => self.claim.journals[self.index].end = Some(number),
+                    (None, None, _) => self.journals[self.index].end = Some(number),
                 }
             }
             self.index += 1;
             self.fetches = None;
         }
-        self.claim.replayed = Some(self.size);
+        if let Some(claim) = &mut self.claim {
+            (claim.journals, claim.replayed) = (self.journals.clone(), Some(self.size));
+        }
         Ok(None)
     }
 }

@@ -162,7 +162,8 @@ impl Descriptor {
     /// Parses a stored descriptor.
     ///
     /// # Errors
-    /// Returns `Refused` if a newer version wrote it, and `Corrupt` if it is damaged.
+    /// Returns `Corrupt` if it is damaged. Returns `Unavailable` if a newer version wrote it, so that an outdated standby
+    /// keeps running until it is upgraded.
     pub fn decode(bytes: &[u8]) -> Result<Self, Error> {
         #[derive(Deserialize)]
         struct Header {
@@ -180,7 +181,7 @@ impl Descriptor {
                 "the descriptor has format {format}, but this version of Tidewire supports only format {FORMAT}; \
                  upgrade this node"
             );
-            return Err(Error::new(ErrorKind::Refused, message));
+            return Err(Error::new(ErrorKind::Unavailable, message));
         }
         let descriptor: Self = serde_json::from_slice(bytes).map_err(|error| damaged(&error))?;
         if descriptor.has_ordered_journals() {

@@ -89,19 +89,27 @@ impl Place {
 
     /// Returns the cluster's place in the store `wanted`, which must be this store or one of `stores`.
     ///
+    /// Nodes may give a store different names, so it is found by its location. A location does not include the server,
+    /// though. If several stores have the same one, the name decides.
+    ///
     /// # Errors
-    /// Returns `Invalid` if none of them has that location.
+    /// Returns `Invalid` if no store has that location, or if several have it and none of them has that name.
     pub fn resolve(&self, wanted: &StoreRef, stores: &[NamedStore]) -> Result<Self, Error> {
-        let mut known = std::iter::once(&self.store).chain(stores);
-        let store = known.find(|named| named.store.location() == wanted.location).ok_or_else(|| {
-            let message = format!(
-                "cluster {} keeps data in {}, but this node has no settings for that store; add \
-                 [stores.{}] to its configuration",
-                self.cluster, wanted.location, wanted.name
-            );
+        let known = std::iter::once(&self.store).chain(stores);
+        let matching: Vec<_> = known.filter(|named| named.store.location() == wanted.location).collect();
+        let only = matching.first().filter(|first| matching.iter().all(|named| named.name == first.name));
+        let store = matching.iter().find(|named| named.name == wanted.name).or(only).ok_or_else(|| {
+            let problem = if matching.is_empty() {
+                "this node has no settings for that store; add them"
+            } else {
+                "several stores of this node have that location; configure the right one"
+            };
+            let (cluster, StoreRef { name, location }) = (&self.cluster, wanted);
+            let message =
+                format!("cluster {cluster} keeps data in {location}, but {problem} as [stores.{name}]");
             Error::new(ErrorKind::Invalid, message)
         })?;
-        Ok(Self::new(store.clone(), self.cluster.clone()))
+        Ok(Self::new(NamedStore::clone(store), self.cluster.clone()))
     }
 
     /// Returns the prefix that lists a folder. It ends with `/`.
@@ -171,8 +179,8 @@ impl Place {
         }
     }
 
-    /// Replaces the descriptor `seen` with `descriptor`, which gets this place, the next epoch and no owner. This adopts
-    /// a bucket that was copied or restored. It does not wait for a lease.
+    /// Replaces the descriptor `seen` with `descriptor`, which gets this place, no owner and at least the next epoch.
+    /// This adopts a bucket that was copied, restored or exported. It does not wait for a lease.
     ///
     /// # Errors
     /// Returns `Conflict` if the descriptor has changed. After a failure of the store, it may have been replaced.
@@ -184,11 +192,12 @@ impl Place {
     ) -> Result<(), Error> {
         let next = Descriptor {
             place: self.location(),
-            epoch: seen.descriptor.epoch.max(descriptor.epoch).saturating_add(1),
+            epoch: seen.descriptor.epoch.saturating_add(1).max(descriptor.epoch),
             revision: seen.descriptor.revision.max(descriptor.revision).saturating_add(1),
             change: random.id(),
             owner: None,
             reserved: None,
+            moved: None,
             ..descriptor
         };
         match self.swap(Some(seen), &next, self.brief_retry()).await? {

@@ -68,7 +68,8 @@ pub(super) async fn check_target(term: &Term, target: &Place) -> Result<(), Erro
     let current = term.current();
     if target.location() == current.place.location() {
         let message = format!(
-            "the cluster is already in {}; the target needs a different bucket, database or prefix",
+            "the cluster is already in {}; even on another server, the target needs a different bucket, table \
+             or prefix",
             target.location()
         );
         return Err(Error::new(ErrorKind::Invalid, message));

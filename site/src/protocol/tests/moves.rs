@@ -1,12 +1,14 @@
 //! Moving a cluster between stores.
 
+use std::sync::Arc;
+
 use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::sleep;
 
-use super::rig::{LEASE, TestSite, checkpoint_in, commit, is_pending_for, ms, open, submit};
+use super::rig::{LEASE, TestSite, checkpoint_in, commit, is_pending_for, ms, open, place_in, submit};
 use crate::protocol::relocation::install;
 use crate::protocol::{Descriptor, Moved, Owner, Place};
-use crate::store::{Fault, RequestKind};
+use crate::store::{Fault, MemStore, NamedStore, RequestKind};
 
 async fn move_to(owner: &Owner, target: Place) -> Result<(), Error> {
     let checkpoint = checkpoint_in(&target);
@@ -140,4 +142,20 @@ async fn a_node_without_settings_for_the_target_names_them() {
     b.config.stores.truncate(1);
     let error = b.standby().poll().await.unwrap_err();
     assert!(error.kind() == ErrorKind::Invalid && error.to_string().contains("[stores.second]"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn servers_with_the_same_location_are_not_confused() {
+    let site = TestSite::new().await;
+    let node = site.node("a");
+    let twin = |name: &str, at: &str| NamedStore { name: name.to_owned(), store: Arc::new(MemStore::at(at)) };
+    let error = move_to(&node.own().await, place_in(twin("new", "mem://first"))).await.unwrap_err();
+    assert!(error.to_string().contains("even on another server"), "{error}");
+
+    let (source, wanted) = (site.place(0), site.place(1).store_ref());
+    let stores = ["old", "other", "second"].map(|name| twin(name, "mem://second"));
+    assert_eq!(source.resolve(&wanted, &stores).unwrap().name(), "second");
+    assert_eq!(source.resolve(&wanted, &stores[..1]).unwrap().name(), "old");
+    let error = source.resolve(&wanted, &stores[..2]).unwrap_err();
+    assert!(error.to_string().contains("several stores"), "{error}");
 }

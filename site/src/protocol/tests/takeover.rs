@@ -4,7 +4,7 @@ use tidewire_core::error::ErrorKind;
 use tokio::time::{Instant, sleep};
 
 use super::rig::{TestSite, checkpoint_in, commit, is_pending_for, ms, open, replay, submit};
-use crate::protocol::{Descriptor, JournalRange, JournalSize, Standby};
+use crate::protocol::{Descriptor, JournalRange, JournalReader, JournalSize, Standby};
 use crate::store::{Fault, Latency, RequestKind};
 
 #[tokio::test(start_paused = true)]
@@ -167,6 +167,9 @@ async fn a_copied_store_is_refused_until_it_is_adopted() {
     assert!(error.kind() == ErrorKind::Refused && error.to_string().contains("--from-copy"), "{error}");
 
     let seen = copy.read().await.unwrap().unwrap();
+    let mut reader = JournalReader::unclaimed(copy.clone(), &seen.descriptor.journals);
+    assert_eq!(reader.next().await.unwrap().unwrap().entries, ["entry"]);
+    assert_eq!(reader.next().await.unwrap(), None);
     copy.replace(&seen, seen.descriptor.clone(), &site.random).await.unwrap();
     assert!(standby.poll().await.unwrap().claimable);
     assert_eq!(open(standby.claim().await.unwrap().unwrap()).await.1, ["entry"]);
@@ -196,7 +199,7 @@ async fn a_newer_format_is_never_claimed() {
     site.stores[0].insert("eu/descriptor", r#"{"format":2,"epoch":"a different type"}"#);
     let mut standby = node.standby();
     let error = standby.poll().await.unwrap_err();
-    assert!(error.to_string().contains("upgrade this node"), "{error}");
+    assert!(error.kind() == ErrorKind::Unavailable && error.to_string().contains("upgrade"), "{error}");
     assert!(standby.claim().await.unwrap().is_none());
 }
 
