@@ -37,6 +37,7 @@
 //! - [`plugin`] has the traits for custom sinks, transports and other components.
 //! - [`feed`] has the types for reading a log through a filter.
 //! - [`retirement`] has the options and results of retiring a lost site.
+//! - [`site`] shows how to run a site on several machines.
 //! - [`status`] has the types that describe the state and health of a site.
 //! - [`trace`] has the types that describe where a write is.
 //!

@@ -31,6 +31,8 @@ struct Families {
     histograms: Vec<Histograms>,
     /// The sites whose series are not rendered.
     hidden_sites: Vec<String>,
+    /// Another registry that is rendered after this one.
+    included: Option<Metrics>,
 }
 
 /// The metrics registry that a site passes to its components. Cheap to clone.
@@ -106,10 +108,21 @@ impl Metrics {
         self.0.lock().hidden_sites = sites;
     }
 
+    /// Makes [`render`](Self::render) add the metrics of `other`, which must have different names.
+    #[doc(hidden)]
+    pub fn include(&self, other: &Self) {
+        self.0.lock().included = Some(other.clone());
+    }
+
     /// Renders all metrics in the text format that Prometheus scrapes.
     pub fn render(&self) -> String {
         let (mut text, families) = (String::new(), self.0.lock());
         encode(&mut text, &families.registry).expect("writing to a string does not fail");
+        if let Some(included) = &families.included {
+            // The end marker may appear only once.
+            text.truncate(text.trim_end_matches("# EOF\n").len());
+            text.push_str(&included.render());
+        }
         if families.hidden_sites.is_empty() {
             return text;
         }

@@ -25,6 +25,7 @@ use super::load::LoadArgs;
 use super::merged::{
     self, ElementsCommand, ExpireArgs, FieldsCommand, IncrementArgs, ListsCommand, ScoresCommand, WriteArgs,
 };
+use super::nodes::NodesCommand;
 use super::peers::PeersCommand;
 use super::printable::Printable;
 use super::readers::ReadersCommand;
@@ -32,6 +33,7 @@ use super::sagas::SagasCommand;
 use super::scan::ScanArgs;
 use super::sinks::SinksCommand;
 use super::stores::StoresCommand;
+use super::site::SiteCommand;
 use super::streams::StreamsCommand;
 use super::trees::TreesCommand;
 use super::verify::VerifyArgs;
@@ -138,6 +140,12 @@ enum Command {
     /// List and manage the sites that the server replicates with
     #[command(subcommand)]
     Peers(PeersCommand),
+    /// Put a site into a store, so that it can run on several nodes, or take it out again
+    #[command(subcommand)]
+    Site(SiteCommand),
+    /// List the nodes of a site, or hand the site over to another node
+    #[command(subcommand)]
+    Nodes(NodesCommand),
     /// List and manage sinks, which deliver changes to other systems
     #[command(subcommand)]
     Sinks(SinksCommand),
@@ -230,6 +238,8 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
         Command::Gc(args) => collect::gc(&args, out)?,
         Command::Trees(command) => trees::run(&command, out)?,
         Command::Peers(command) => peers::run(&command, out)?,
+        Command::Site(command) => super::site::run(&command, types, out)?,
+        Command::Nodes(command) => super::nodes::run(&command, types, out)?,
         Command::Sinks(command) => sinks::sinks(&command, out)?,
         Command::Readers(command) => readers::run(&command, out)?,
         Command::DeadLetters(command) => letters::dead_letters(&command, out)?,

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use super::client::{Client, Connection};
 use super::printable::on_one_line;
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
-use super::{CommandFailure, sinks};
+use super::{CommandFailure, nodes, sinks};
 use crate::status::{Direction, HealthState, Lag, PeerState, PeerStatus, RefusedStatus, Status, TreeStatus};
 
 pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -37,6 +37,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         let connections = status.listen.redis_connections.unwrap_or(0);
         writeln!(out, "redis {}  connections {connections}", on_one_line(redis))?;
     }
+    write!(out, "{}", status.node.as_ref().map(nodes::summary).unwrap_or_default())?;
     for RefusedStatus { address, claimed, proven, count } in &status.listen.refused {
         let times = if *count == 1 { "once".to_owned() } else { format!("{count} times") };
         let said = format!("{address} claimed {times} to be {claimed}; its certificate has {proven}");
@@ -48,15 +49,15 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if status.health.state != HealthState::Ok && status.health.reasons.is_empty() {
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
-    writeln!(out)?;
-    write!(out, "{}", trees_table(&status.trees))?;
+    if let Some(node) = &status.node {
+        write!(out, "\n{}", nodes::table(node.owner.as_ref(), &node.standbys))?;
+    }
+    write!(out, "\n{}", trees_table(&status.trees))?;
     if !status.peers.is_empty() {
-        writeln!(out)?;
-        write!(out, "{}", peers_table(&status.peers))?;
+        write!(out, "\n{}", peers_table(&status.peers))?;
     }
     if status.trees.iter().any(is_shared) {
-        writeln!(out)?;
-        write!(out, "{}", stable_table(&status.trees))?;
+        write!(out, "\n{}", stable_table(&status.trees))?;
     }
     write!(out, "{}", feature_lines(&status.trees))?;
     if status.trees.iter().any(|tree| !tree.waiting.is_empty()) {

@@ -10,10 +10,11 @@ use clap::{Args, Subcommand};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Value, json};
 use tidewire_core::cross_tree::{INTENTS_FILE, read_intents};
-use tidewire_core::disk::{DirLock, Disk, RealDisk};
+use tidewire_core::disk::{DirLock, Disk, RealDisk, read_whole};
 use tidewire_core::error::Error;
 use tidewire_core::id::{Offset, PartitionId, TreeName};
 use tidewire_core::wal::file::{Checkup, Damage, LogFiles, SegmentReport};
+use tidewire_site::node::NODE_LAYOUT;
 
 use super::CommandFailure;
 use super::closed_pipe::IgnoreClosedPipe;
@@ -123,6 +124,14 @@ impl Logs {
         let lock_file = find_lock_file(disk.as_ref(), dir)?;
         let lock = lock_file.as_deref().map(|path| lock(disk.as_ref(), path, reading)).transpose()?.flatten();
         let data_dir = lock_file.as_deref().and_then(Path::parent).unwrap_or(dir);
+        let version = read_whole(disk.as_ref(), &data_dir.join("VERSION")).unwrap_or_default();
+        if !reading && version.trim_ascii() == NODE_LAYOUT.as_bytes() {
+            return Err(CommandFailure::usage(format!(
+                "{} belongs to a node, and its logs are only a copy of those in the store; if they are damaged, empty \
+                 the directory and start the node, which downloads them again",
+                data_dir.display()
+            )));
+        }
         // The server reports an unreadable file when it starts. It must not keep an operator from repairing a log.
         let intents = read_intents(disk.as_ref(), data_dir).unwrap_or_default();
         let unfinished = intents.into_iter().map(|(tree, _)| tree).collect();

@@ -191,6 +191,7 @@ impl Site for Cluster {
             | AdminCommand::ListReaders
             | AdminCommand::RemoveReader { .. }) => self.carry_out_of_sinks(order).await,
             AdminCommand::Letters { tree, action } => self.carry_out_letters(&tree, action).await,
+            AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
             AdminCommand::Backup { name } => self.backup(&name).await,
             AdminCommand::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
             order @ (AdminCommand::StreamHome { .. }

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use dashmap::DashMap;
 use parking_lot::Mutex;
 use tidewire_applier::PartnerTrees;
-use tidewire_core::clock::{HybridClock, SystemClock, WallClock};
-use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
+use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::disk::{Disk, RealDisk};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::gc::LogBounds;
-use tidewire_core::id::{BootId, ClusterId};
+use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
-use tidewire_core::meta::{MetaStore, RedbMeta, StoredCeiling};
-use tidewire_core::metrics::{BufferMetrics, Metrics};
+use tidewire_core::meta::MetaStore;
+use tidewire_core::metrics::BufferMetrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::transport::Transport;
@@ -25,18 +24,17 @@ use tokio::time::Instant;
 #[cfg(feature = "server")]
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
-use super::certificates::CertificateWatch;
-use super::directory::DataDirectory;
+use super::components::{boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, transports};
 use super::directory_watch::SiteFiles;
-use super::handle::{Cluster, Inner, Meta};
+use super::handle::{Cluster, Inner};
 use super::peers::first_catch_up::FirstCatchUp;
 use super::peers::flow_control::{FlowControl, PeerFreshness};
 use super::peers::links::Links;
-use super::peers::transports::Transports;
 use super::retirement::Retirements;
 use super::sinks::Sinks;
+use super::site::{NodeTuner, Tenure};
 use super::trees::log_providers::LogProviders;
-use crate::config::{ClusterConfig, TlsSettings, Types};
+use crate::config::{ClusterConfig, Types};
 
 /// A builder that opens a [`Cluster`] with custom components or limits. Create one with [`Cluster::builder`].
 ///
@@ -75,18 +73,22 @@ use crate::config::{ClusterConfig, TlsSettings, Types};
 /// # Ok(())
 /// # }
 /// ```
+#[derive(Clone)]
 pub struct ClusterBuilder {
-    config: ClusterConfig,
-    disk: Option<Arc<dyn Disk>>,
-    meta: Option<Arc<dyn MetaStore>>,
-    wall: Option<Arc<dyn WallClock>>,
+    pub(super) config: ClusterConfig,
+    pub(super) disk: Option<Arc<dyn Disk>>,
+    pub(super) meta: Option<Arc<dyn MetaStore>>,
+    pub(super) wall: Option<Arc<dyn WallClock>>,
     transport: Option<Arc<dyn Transport>>,
-    random: Option<Random>,
-    limits: Option<Limits>,
+    pub(super) random: Option<Random>,
+    pub(super) limits: Option<Limits>,
     commit_latency: Option<std::time::Duration>,
-    accept_clock: bool,
-    log: Option<Arc<dyn LogSource>>,
-    types: Types,
+    pub(super) accept_clock: bool,
+    pub(super) log: Option<Arc<dyn LogSource>>,
+    pub(super) types: Types,
+    /// Whether [`store`](Self::store) was called although the configuration has no `[site]`.
+    pub(super) has_unused_store: bool,
+    pub(super) node_tuner: Option<NodeTuner>,
 }
 
 impl ClusterBuilder {
@@ -103,6 +105,8 @@ impl ClusterBuilder {
             accept_clock: false,
             log: None,
             types: Types::default(),
+            has_unused_store: false,
+            node_tuner: None,
         }
     }
 
@@ -222,7 +226,8 @@ impl ClusterBuilder {
 
     /// Opens the site: replays its trees, then starts receiving from peers, and then starts sending.
     ///
-    /// Dropping the future cancels the operation.
+    /// With `[site]`, this first stands by until the process [owns the site](crate::site), and can also fail like
+    /// [`SiteNode::acquire`](crate::site::SiteNode::acquire). Dropping the future cancels the operation.
     ///
     /// # Errors
     /// - `Invalid` if the configuration is invalid.
@@ -231,32 +236,45 @@ impl ClusterBuilder {
     /// - `Refused` if a setting that is fixed at creation, such as `cluster.id`, has changed, or if a crash
     ///   interrupted a [batch across trees](Cluster::batch) and one of those trees is missing.
     pub async fn open(self) -> Result<Cluster, Error> {
-        let mut types = self.types;
+        if self.config.site.is_some() {
+            return Box::pin(async { self.into_node(true).await?.acquire().await }).await;
+        }
+        if self.has_unused_store {
+            let message = "the builder has a store, but the configuration has no site settings; set `config.site`";
+            return Err(Error::new(ErrorKind::Invalid, message));
+        }
+        self.open_with(None).await
+    }
+
+    pub(super) fn new_tasks(&self) -> Tasks {
+        Tasks::new(if self.commit_latency.is_some() { Threads::Inline } else { Threads::Spawn })
+    }
+
+    /// Opens the data directory as it is. On a node, the disk and the metadata store must be those of `tenure`.
+    pub(super) async fn open_with(self, tenure: Option<Tenure>) -> Result<Cluster, Error> {
+        let (tasks, mut types, node) = (self.new_tasks(), self.types, tenure.as_ref());
         self.log.into_iter().for_each(|log| types.add_log(log));
         let (config, log) = checked(self.config, &types)?;
         let id = ClusterId::new(&config.cluster.id)?;
         let random = self.random.unwrap_or_else(Random::from_os);
         let limits = self.limits.unwrap_or_else(|| config.limits());
-        let tasks = Tasks::new(if self.commit_latency.is_some() { Threads::Inline } else { Threads::Spawn });
         let disk = self.disk.unwrap_or_else(|| Arc::new(RealDisk));
         let (directory, meta) = open_directory(&config, &id, &disk, self.meta, &tasks).await?;
         let logs = LogProviders::open(log, meta.store()).await?;
         let wall = self.wall.unwrap_or_else(|| Arc::new(SystemClock));
-        let clock = open_clock(wall.clone(), &meta, &limits, self.accept_clock).await?;
+        let clock = open_clock(wall.clone(), ceiling(&meta, node), &limits, self.accept_clock).await?;
         let simulated = |latency| CommitRunner::simulated(tasks.clone(), latency, random.fork());
         let runner = self.commit_latency.map_or_else(|| CommitRunner::new(tasks.clone()), simulated);
-        let metrics = Metrics::default();
-        let dials_urls = self.transport.is_none();
+        let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
-        let boot = BootId::new(random.id());
+        let (boot, link_boot) = boot_ids(&random, node);
         let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl, &metrics);
-        let links =
-            Links::new(&id, boot, meta.store(), transports, wall, &metrics, FlowControl::new(&config.trees))
-                .dialling_urls(dials_urls)
-                .declaring_peers_to(clock.clone());
+        let flows = FlowControl::new(&config.trees);
+        let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
+        let links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());
         let site_files = Arc::new(SiteFiles::open(&disk, &directory.root, &meta)?);
         let coordinator =
-            open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics).await?;
+            open_coordinator(&directory, &site_files, &clock, &limits, &tasks, &metrics, node).await?;
         Cluster::start(Inner {
             partners: PartnerTrees::new(coordinator.clone(), tasks.clone()),
             wal_metrics: WalMetrics::new(&metrics),
@@ -297,129 +315,8 @@ impl ClusterBuilder {
             retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
             started: Instant::now(),
+            tenure,
         })
         .await
     }
-}
-
-/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`.
-async fn open_directory(
-    config: &ClusterConfig,
-    id: &ClusterId,
-    disk: &Arc<dyn Disk>,
-    given_meta: Option<Arc<dyn MetaStore>>,
-    tasks: &Tasks,
-) -> Result<(DataDirectory, Meta), Error> {
-    let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
-    let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root)).await??;
-    let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
-    directory.pin_cluster(disk, &meta.store(), id).await?;
-    Ok((directory, meta))
-}
-
-/// Opens the site's clock. `accept` is the value of [`ClusterBuilder::accept_clock`].
-async fn open_clock(
-    wall: Arc<dyn WallClock>,
-    meta: &Meta,
-    limits: &Limits,
-    accept: bool,
-) -> Result<Arc<HybridClock>, Error> {
-    let ceiling = Arc::new(StoredCeiling::new(meta.store()));
-    let clock = HybridClock::open(wall, ceiling, limits.max_clock_skew).await?;
-    let clock = Arc::new(if accept { clock.accepting().await? } else { clock });
-    clock.declare_peers(None);
-    Ok(clock)
-}
-
-/// Opens the coordinator of batches across trees, which reads the batches that the last run may have left incomplete.
-async fn open_coordinator(
-    directory: &DataDirectory,
-    site_files: &SiteFiles,
-    clock: &Arc<HybridClock>,
-    limits: &Limits,
-    tasks: &Tasks,
-    metrics: &Metrics,
-) -> Result<Coordinator, Error> {
-    let config = CoordinatorConfig {
-        dir: directory.root.clone(),
-        disk: site_files.disk.clone(),
-        clock: clock.clone(),
-        limits: limits.clone(),
-        tasks: tasks.clone(),
-        metrics: metrics.clone(),
-    };
-    Coordinator::open(config).await
-}
-
-/// Validates the configuration, and returns it with the log provider that it names.
-fn checked(
-    config: ClusterConfig,
-    types: &Types,
-) -> Result<(ClusterConfig, Option<Arc<dyn LogSource>>), Error> {
-    let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
-    let mut config = config.validate_with(types).map_err(|error| invalid(error.to_string()))?;
-    // Record the running transports for comparison at the next reload.
-    config.transports = config.named_transports();
-    let log = types.log_source(&config.log).map_err(|error| invalid(error.to_string()))?;
-    Ok((config, log))
-}
-
-/// The given transport or the default one, and those that the configuration names.
-fn transports(
-    given: Option<Arc<dyn Transport>>,
-    config: &ClusterConfig,
-    types: &Types,
-) -> Result<(Transports, CertificateWatch), Error> {
-    let certificates = CertificateWatch::default();
-    let own = match given {
-        Some(given) => Some(given),
-        None => default_transport(config, &certificates)?,
-    };
-    Ok((Transports::new(own, config, types)?, certificates))
-}
-
-impl Meta {
-    /// Uses the given store, or opens the one at `path`.
-    async fn open(
-        given: Option<Arc<dyn MetaStore>>,
-        tasks: &Tasks,
-        path: std::path::PathBuf,
-    ) -> Result<Self, Error> {
-        if let Some(given) = given {
-            return Ok(Self::Given(given));
-        }
-        let opened = tasks.blocking(move || RedbMeta::open(&path)).await??;
-        Ok(Self::Own(Arc::new(opened)))
-    }
-}
-
-#[cfg(feature = "grpc")]
-fn default_transport(
-    config: &ClusterConfig,
-    certificates: &CertificateWatch,
-) -> Result<Option<Arc<dyn Transport>>, Error> {
-    use tidewire_connectors::tls::{Credentials, TlsFiles};
-    use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
-    let settings = GrpcConfig {
-        listen: config.listen.replication.to_string(),
-        max_record_bytes: config.limits().max_record_bytes,
-    };
-    let transport = GrpcTransport::new(settings)?;
-    let TlsSettings { certificate: Some(certificate), key: Some(key), ca: Some(ca), max_connection_age } =
-        config.tls.clone()
-    else {
-        return Ok(Some(Arc::new(transport)));
-    };
-    let credentials = Arc::new(Credentials::read(TlsFiles { certificate, key, ca })?);
-    if let Err(error) = credentials.check_issuer() {
-        tracing::warn!(%error, "this site's certificate does not verify against its own CA; peers may reject it");
-    }
-    certificates.links.get_or_init(|| credentials.clone());
-    let transport = transport.with_tls(credentials, config.listen.insecure_plaintext);
-    Ok(Some(Arc::new(transport.renewing_after(max_connection_age.get()))))
-}
-
-#[cfg(not(feature = "grpc"))]
-fn default_transport(_: &ClusterConfig, _: &CertificateWatch) -> Result<Option<Arc<dyn Transport>>, Error> {
-    Ok(None)
 }

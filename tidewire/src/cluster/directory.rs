@@ -9,6 +9,7 @@ use tidewire_core::disk::{DirLock, Disk, OpenMode, read_whole, write_atomically}
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_site::node::NODE_LAYOUT;
 
 use super::peers::first_catch_up::CATCHING_UP;
 
@@ -33,6 +34,8 @@ pub(super) struct DataDirectory {
 pub(super) struct Layout {
     root: PathBuf,
     allows_features: Mutex<bool>,
+    /// Whether this is a node's directory, whose version never changes because no older release opens it.
+    is_node: bool,
 }
 
 impl Layout {
@@ -43,11 +46,17 @@ impl Layout {
     /// Durably raises the version, so that older releases refuse the directory. Blocks.
     pub(super) fn allow_features(&self, disk: &dyn Disk) -> Result<(), Error> {
         let mut allows_features = self.allows_features.lock();
-        if !*allows_features {
+        if !*allows_features && !self.is_node {
             write_version(disk, &self.root, VERSION_WITH_FEATURES)?;
-            *allows_features = true;
         }
+        *allows_features = true;
         Ok(())
+    }
+
+    /// Returns the contents of `VERSION` for a backup, which is always restored as an ordinary directory.
+    #[cfg(feature = "server")]
+    pub(super) fn backup_version(&self) -> String {
+        format!("{}\n", if self.allows_features() { VERSION_WITH_FEATURES } else { VERSION })
     }
 }
 
@@ -63,7 +72,7 @@ fn io(what: &str, path: &Path, error: std::io::Error) -> Error {
 impl DataDirectory {
     /// Creates the directory if needed, locks it and checks its version. A new directory gets its version from
     /// [`pin_cluster`](Self::pin_cluster).
-    pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path) -> Result<Self, Error> {
+    pub(super) fn open(disk: &Arc<dyn Disk>, root: &Path, is_node: bool) -> Result<Self, Error> {
         disk.create_dir_all(root)
             .map_err(|error| io("cannot be created; check the path and permissions", root, error))?;
         match disk.keep_strangers_out(root) {
@@ -94,15 +103,16 @@ impl DataDirectory {
             return Err(Error::new(ErrorKind::Refused, message));
         }
         let path = root.join("VERSION");
-        let fresh = !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
+        // A node has checked and written the version before it took over.
+        let fresh = !is_node && !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
         let mut allows_features = false;
-        if !fresh {
+        if !fresh && !is_node {
             let found = read_whole(disk.as_ref(), &path)
                 .map_err(|error| io("VERSION cannot be read", root, error))?;
             check_version(root, &String::from_utf8_lossy(&found))?;
             allows_features = found.trim_ascii() == VERSION_WITH_FEATURES.as_bytes();
         }
-        let layout = Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features) });
+        let layout = Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
         Ok(Self { root: root.to_owned(), fresh, layout, _lock: lock })
     }
 
@@ -190,7 +200,13 @@ fn check_version(root: &Path, found: &str) -> Result<(), Error> {
     }
     let root = root.display();
     // Tidewire writes only numbers here, so anything else is damage.
-    let (kind, said) = if found.parse::<u32>().is_ok() {
+    let (kind, said) = if found == NODE_LAYOUT {
+        let said = format!(
+            "data_dir {root} belongs to a node whose site is kept in a store, but the configuration has no [site]; \
+             add it, or create an ordinary directory with `tidewire site export`"
+        );
+        (ErrorKind::Refused, said)
+    } else if found.parse::<u32>().is_ok() {
         let said = format!(
             "data_dir {root} has layout {found}, but this program supports layouts {VERSION} and {VERSION_WITH_FEATURES}; \
              use the version of Tidewire that wrote it"

@@ -79,9 +79,10 @@ struct WatchedTree {
     is_due: bool,
 }
 
-/// Halts the trees whose files are gone, or all trees if the site's files are. Blocks.
-fn check(site: &SiteFiles, trees: &[WatchedTree]) {
+/// Halts the trees whose files are gone, or all trees if the site's files are. Returns whether any are. Blocks.
+fn check(site: &SiteFiles, trees: &[WatchedTree]) -> bool {
     let site_loss = site.check();
+    let mut has_loss = site_loss.is_some();
     for WatchedTree { tree, disk, is_due } in trees {
         let own_loss = || {
             let path = is_due.then(|| tree.lost_file(disk.as_ref()))??;
@@ -89,6 +90,7 @@ fn check(site: &SiteFiles, trees: &[WatchedTree]) {
             (!tree.tasks().stop_token().is_cancelled()).then(|| report_loss(&path))
         };
         if let Some(loss) = site_loss.clone().or_else(own_loss) {
+            has_loss = true;
             tree.halt(loss);
             // Another directory may be at the path by now, and snapshots and trims must not change it.
             disk.close();
@@ -97,6 +99,7 @@ fn check(site: &SiteFiles, trees: &[WatchedTree]) {
     if site_loss.is_some() {
         site.disk.close();
     }
+    has_loss
 }
 
 impl Cluster {
@@ -133,6 +136,12 @@ async fn watch(inner: Weak<Inner>) {
             return;
         };
         // This fails only while the runtime shuts down.
-        let _checked = tasks.blocking(move || check(&site, &trees)).await;
+        let has_loss = tasks.blocking(move || check(&site, &trees)).await.unwrap_or(false);
+        if has_loss
+            && let Some(inner) = inner.upgrade()
+            && let Some(tenure) = &inner.tenure
+        {
+            tenure.lose_files(inner.site_files.loss().is_some());
+        }
     }
 }

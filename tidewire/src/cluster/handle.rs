@@ -34,6 +34,7 @@ use super::peers::flow_control::PeerFreshness;
 use super::peers::links::Links;
 use super::retirement::Retirements;
 use super::sinks::Sinks;
+use super::site::Tenure;
 use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
 use super::trees::log_providers::LogProviders;
@@ -110,6 +111,8 @@ pub(super) struct Inner {
     pub(super) retirements: Retirements,
     pub(super) first_catch_up: FirstCatchUp,
     pub(super) started: Instant,
+    /// The ownership under which the cluster runs, if the site is kept in a store.
+    pub(super) tenure: Option<Tenure>,
 }
 
 impl Drop for Inner {
@@ -121,6 +124,9 @@ impl Drop for Inner {
                 tree.abandon();
             }
             self.tasks.abort();
+            if let Some(tenure) = &self.tenure {
+                tenure.ownership.resign(Error::new(ErrorKind::Unavailable, "the cluster was dropped"));
+            }
         }
     }
 }
@@ -198,7 +204,7 @@ impl Cluster {
         let cluster = Self(Arc::new(inner));
         let opened = cluster.open_everything().await;
         if let Err(error) = opened {
-            cluster.abort().await;
+            cluster.stop_now().await;
             return Err(error);
         }
         Ok(cluster)
@@ -280,6 +286,7 @@ impl Cluster {
             tree.show_buffers(&self.0.buffers);
             self.0.freshness.show(&tree, self.0.clock.wall_millis());
         }
+        self.0.tenure.iter().for_each(|tenure| _ = tenure.node_metrics());
         memory::show(&self.0.limits.memory, &self.0.metrics);
         self.0.links.show_buffers(&self.0.buffers);
         self.show_certificates();
@@ -314,6 +321,7 @@ impl Cluster {
         let configured = self.0.config().trees.iter().find(|tree| tree.name == name).cloned();
         let tree = self.open_tree(&configured.unwrap_or_else(|| config::TreeConfig::new(name))).await?;
         self.enroll(&tree).await?;
+        self.publish_trees();
         self.0.partners.introduce(Some(&tree.identity().tree)).await?;
         self.0.links.connect(&self.0.random).await?;
         Ok(tree)
@@ -354,11 +362,20 @@ impl Cluster {
     /// Shuts the site down cleanly.
     ///
     /// Stops accepting writes, makes pending writes durable, sends the rest of the log to peers and sinks within the
-    /// drain budget, stores their positions, and releases leases.
+    /// drain budget, stores their positions, and releases leases. With `[site]`, it then stores a checkpoint and hands the
+    /// site over, so that a standby takes over without waiting.
     ///
     /// # Errors
-    /// Fails if the final positions cannot be stored. No acknowledged write is lost in that case.
+    /// Fails if the final positions cannot be stored, or if the node has lost the site. No acknowledged write is lost in
+    /// either case.
     pub async fn shutdown(&self) -> Result<(), Error> {
+        match &self.0.tenure {
+            Some(tenure) => tenure.hand_over(None).await,
+            None => self.stop_cleanly().await,
+        }
+    }
+
+    pub(super) async fn stop_cleanly(&self) -> Result<(), Error> {
         let budget = self.0.limits.drain_budget;
         self.0.links.begin_stop();
         self.0.coordinator.stop(budget).await;
@@ -375,7 +392,16 @@ impl Cluster {
     }
 
     /// Stops the site immediately, as a crash would, and waits until nothing accesses the data directory.
+    ///
+    /// With `[site]`, a standby takes over when this node's lease has expired.
     pub async fn abort(&self) {
+        match &self.0.tenure {
+            Some(tenure) => tenure.abort().await,
+            None => self.stop_now().await,
+        }
+    }
+
+    pub(super) async fn stop_now(&self) {
         futures::future::join_all(self.trees().iter().map(Tree::kill)).await;
         self.0.tasks.abort_and_join().await;
         self.0.meta.close().await;

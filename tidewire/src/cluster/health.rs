@@ -9,6 +9,7 @@ use tidewire_core::wal::LogState;
 use super::handle::Cluster;
 use super::peers::clock_skew::culprit;
 use super::peers::site_links::{LinksByTree, links_by_tree};
+use super::site::Tenure;
 use super::trees::gauges::dead_letters_by_origin;
 use super::trees::stability::{sites_without_report, stable_status};
 use crate::status::{
@@ -98,6 +99,11 @@ impl Cluster {
     }
 
     fn failures(&self) -> Vec<String> {
+        let of_node = self.0.tenure.as_ref().map(Tenure::failures).unwrap_or_default();
+        if !of_node.is_empty() {
+            // The logs and the clock fail for the same reason.
+            return of_node;
+        }
         if let Some(loss) = self.0.site_files.loss() {
             // Every tree and the metadata store fail for this one reason.
             return vec![loss.to_string()];
@@ -139,6 +145,7 @@ impl Cluster {
             .stopping()
             .into_iter()
             .chain(failures)
+            .chain(self.0.tenure.iter().flat_map(Tenure::warnings))
             .chain(self.seeding())
             .chain(self.first_catch_up_troubles())
             .chain(self.dropping())

@@ -9,6 +9,7 @@ mod api;
 mod backup;
 mod builder;
 mod certificates;
+mod components;
 mod cross_tree;
 mod directory;
 mod directory_watch;

@@ -55,6 +55,7 @@ impl Cluster {
     /// - new trees, new transports, and new or changed sinks
     /// - the `interest` and `canary` settings of trees
     /// - `wal_retention` and `wal_max_bytes`
+    /// - new stores, if the site runs on [nodes](crate::site)
     /// - the contents of certificate files, and of the secret files of sinks
     ///
     /// Other changes are not applied, and are listed in [`Reloaded::needs_restart`]. A tree that was removed from the
@@ -71,6 +72,7 @@ impl Cluster {
             .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
         self.reread_certificates().await;
         let _one = self.0.reloading.lock().await;
+        self.reload_node(&config).await?;
         self.take_over_list(&mut config).await?;
         let running = self.0.config();
         let mut done = Reloaded { needs_restart: needs_restart(&running, &config), ..Reloaded::default() };

@@ -298,7 +298,7 @@ impl ConfigReader<'_> {
                     .enumerate()
                     .map(|(i, item)| (format!("{}[{i}]", section.name), Some(item)))
                     .collect(),
-                None if section.repeated => continue,
+                None if section.repeated || section.optional => continue,
                 single => vec![(section.name.to_owned(), single)],
             };
             for (path, table) in tables {

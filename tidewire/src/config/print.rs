@@ -7,7 +7,7 @@ use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
 use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema};
-use super::{ClusterConfig, ConfigError, Peer, StreamRuleConfig, TokenConfig, TreeConfig, Types};
+use super::{ClusterConfig, ConfigError, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig, Types};
 
 /// The configuration that the example shows: every default, one tree.
 fn example_config() -> ClusterConfig {
@@ -34,6 +34,7 @@ pub(crate) fn example_with(types: &Types) -> String {
     config.peers.push(Peer::new("us-east", "http://127.0.0.1:7410"));
     config.tokens.push(TokenConfig::with_defaults("dashboard".to_owned(), "dashboard.token".into()));
     config.stream_rules.push(StreamRuleConfig { prefix: "mail/".to_owned(), ..StreamRuleConfig::default() });
+    config.site = Some(SiteSettings::new("bucket", "a"));
     let values = to_table(&config);
     for section in SECTIONS.iter() {
         if section.name == "transports" {
@@ -49,7 +50,7 @@ pub(crate) fn example_with(types: &Types) -> String {
             other => other.and_then(toml::Value::as_table),
         };
         let mark =
-            if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules") { "# " } else { "" };
+            if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules" | "site") { "# " } else { "" };
         line(&mut text, format_args!("\n# {}\n{mark}{}", section.description, section.head()));
         for key in &section.keys {
             match table.and_then(|table| table.get(key.name)) {

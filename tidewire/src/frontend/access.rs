@@ -113,6 +113,7 @@ impl Caller<'_> {
             status.peers.retain(|peer| self.sees(&peer.tree));
             status.sinks.retain(|sink| self.sees(&sink.tree));
             status.members.clear();
+            status.node = None;
             status.listen.refused.clear();
             status.health.reasons.clear();
         }

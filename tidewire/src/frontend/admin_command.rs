@@ -54,6 +54,31 @@ pub enum LetterAction {
     Drop(String),
 }
 
+/// An action on the nodes or the stores of a site that is kept in a store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeAction {
+    /// Lists the owner and the standbys.
+    List,
+    /// Starts handing the site over to a standby.
+    HandOver {
+        /// The standby, or `None` for the one that is best prepared.
+        to: Option<String>,
+    },
+    /// Moves the site to another store.
+    MoveStore {
+        /// The name of the new store.
+        to: String,
+        /// The name of another store for the checkpoints, if they are kept separately.
+        files: Option<String>,
+    },
+    /// Deletes the site's objects from a store that it has moved away from.
+    ReclaimStore {
+        /// The name of the store.
+        name: String,
+    },
+}
+
 /// A command from an operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminCommand {
@@ -120,6 +145,8 @@ pub enum AdminCommand {
         /// The action to perform.
         action: LetterAction,
     },
+    /// Performs an action on the nodes or the stores of the site.
+    Nodes(NodeAction),
     /// Writes a backup.
     Backup {
         /// The name of the backup.

@@ -45,6 +45,17 @@ pub enum NodeRole {
     Owner,
 }
 
+impl NodeRole {
+    /// Returns the name that JSON and metrics use for the role.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Standby => "standby",
+            Self::TakingOver => "taking_over",
+            Self::Owner => "owner",
+        }
+    }
+}
+
 /// The node that runs a site.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub struct NodeOwner {
@@ -60,6 +71,8 @@ pub struct NodeOwner {
 pub struct StandbyStatus {
     /// The node's name.
     pub name: String,
+    /// The URL of the node's HTTP API (`site.url`), if it has one.
+    pub url: Option<String>,
     /// The version of its program.
     pub version: String,
     /// The number of bytes that it must download before it can take over.
@@ -68,6 +81,8 @@ pub struct StandbyStatus {
     pub settings_differ: bool,
     /// The time since it last announced itself, in seconds.
     pub age_seconds: u64,
+    /// Why it cannot take over, if it cannot.
+    pub problem: Option<String>,
 }
 
 /// One phase of a takeover.

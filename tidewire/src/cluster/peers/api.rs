@@ -109,9 +109,18 @@ impl Cluster {
     /// Call this after a start, once all peers have been added. Returns the number of bytes that were retained only for
     /// those sites.
     ///
+    /// If a [node](crate::site) has taken over with other settings than the site had, its configuration may be outdated.
+    /// Nothing is released then until [`reload`](Self::reload) confirms the settings.
+    ///
     /// # Errors
     /// Fails if the change cannot be stored.
     pub async fn release_unlisted_peers(&self) -> Result<u64, Error> {
+        if let Some(tenure) = self.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings()) {
+            for peer in self.0.links.unlisted_holders() {
+                tenure.postpone(format!("releasing the log that is retained for {peer}"));
+            }
+            return Ok(0);
+        }
         self.0.links.release_unlisted().await
     }
 }

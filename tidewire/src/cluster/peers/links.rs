@@ -107,7 +107,8 @@ impl LinksState {
 /// The links of a cluster.
 pub(in crate::cluster) struct Links {
     pub(in crate::cluster) id: ClusterId,
-    boot: BootId,
+    /// The boot id that peers see.
+    pub(in crate::cluster) boot: BootId,
     pub(in crate::cluster) meta: Arc<dyn MetaStore>,
     pub(in crate::cluster) transports: Transports,
     pub(in crate::cluster) wall: Arc<dyn WallClock>,

@@ -240,9 +240,7 @@ impl Links {
             let tree = &enrolled.tree.identity().tree;
             let _turn = enrolled.collecting.lock().await;
             for known in enrolled.cursors.consumers() {
-                let Some(peer) = known.name.strip_prefix(PEER) else { continue };
-                let needed = |id: ClusterId| self.state.lock().roll.sends(&id, tree);
-                if ClusterId::new(peer).is_ok_and(needed) {
+                if !self.is_unlisted_peer(&known.name, tree) {
                     continue;
                 }
                 let bytes = release(&enrolled.tree, &enrolled.cursors, &known.name).await?;
@@ -253,6 +251,21 @@ impl Links {
         }
         self.withdraw_seeds().await?;
         Ok(freed)
+    }
+
+    /// Returns the peers for which [`release_unlisted`](Self::release_unlisted) would release a log, as `peer ID`.
+    pub(in crate::cluster) fn unlisted_holders(&self) -> Vec<String> {
+        let mut holders = Vec::new();
+        for enrolled in self.enrolled() {
+            let names = enrolled.cursors.consumers().into_iter().map(|known| known.name);
+            holders.extend(names.filter(|name| self.is_unlisted_peer(name, &enrolled.tree.identity().tree)));
+        }
+        holders
+    }
+
+    fn is_unlisted_peer(&self, consumer: &str, tree: &tidewire_core::id::TreeName) -> bool {
+        let needed = |id: ClusterId| self.state.lock().roll.sends(&id, tree);
+        consumer.strip_prefix(PEER).is_some_and(|peer| !ClusterId::new(peer).is_ok_and(needed))
     }
 
     /// Starts the shippers that are not running yet.

@@ -119,7 +119,7 @@ impl Cluster {
         let certificate = CertificateNames::of(site, Some(url.as_str()), peer.certificate.as_deref());
         let hello = wire::Hello {
             cluster: self.id().to_string(),
-            boot_id: self.boot().get(),
+            boot_id: self.0.links.boot.get(),
             protocol_min: PROTOCOLS.lowest,
             protocol_max: PROTOCOLS.highest,
             tree: identity.tree.to_string(),

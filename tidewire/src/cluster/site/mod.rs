@@ -1,5 +1,21 @@
 //! Runs a cluster on a node of a site that is kept in a store.
+//!
+//! A [`SiteNode`] lives as long as the process. Each time that it takes the site over, it opens a new
+//! [`Cluster`](super::Cluster) on the rebuilt data directory, as after a crash. The cluster's `Tenure` ties it to that
+//! ownership, and stops it when the ownership ends. The protocol itself is in the crate `tidewire-site`.
 
-mod outline;
+mod commands;
+mod gauges;
+mod jobs;
+mod node;
+mod offline;
+mod report;
+mod settings;
+mod tenure;
+#[cfg(test)]
+mod tests;
 
-pub use outline::{InitOptions, SiteNode, SiteTransfer};
+pub use node::SiteNode;
+pub(super) use offline::NodeTuner;
+pub use offline::{InitOptions, SiteTransfer};
+pub(super) use tenure::Tenure;

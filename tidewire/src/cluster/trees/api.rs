@@ -75,11 +75,13 @@ impl Cluster {
                 return Err(error);
             }
         };
-        let mut roll = self.0.tree_roll.lock();
-        roll.unlisted.remove(&name);
-        roll.kept.insert(name.clone());
-        drop(roll);
+        {
+            let mut roll = self.0.tree_roll.lock();
+            roll.unlisted.remove(&name);
+            roll.kept.insert(name.clone());
+        }
         self.0.bound_logs();
+        self.await_published(&name).await;
         tracing::info!(tree = name, "tree created");
         Ok(tree)
     }

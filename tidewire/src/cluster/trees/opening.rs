@@ -66,7 +66,10 @@ impl Cluster {
         let disk = Arc::new(FencedDisk::new(self.0.disk.clone()));
         let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
         let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
-        let log = self.0.logs.source(&name, files).await?;
+        let log = match &self.0.tenure {
+            Some(tenure) => tenure.ownership.journaled().log_source(&name),
+            None => self.0.logs.source(&name, files).await?,
+        };
         let mut tree_config = TreeConfig {
             cluster: self.0.id.clone(),
             name,
@@ -93,7 +96,7 @@ impl Cluster {
             wal_metrics: self.0.wal_metrics.clone(),
             tree_metrics: self.0.tree_metrics.clone(),
         };
-        if source == InterestSource::Files {
+        if source == InterestSource::Files || self.postpones_narrowing(&tree_config).await? {
             tree_config.interest = tree_config.stored_interest().await?;
         }
         // The upkeep of consumers may write at once, which a restored or retired site must not do.
@@ -105,5 +108,18 @@ impl Cluster {
         // The reason may have changed while the tree was not listed.
         self.hold_writes(&tree);
         Ok(tree)
+    }
+
+    /// Whether a tree keeps its interest, because the new one would remove keys and may come from an outdated file.
+    async fn postpones_narrowing(&self, wanted: &TreeConfig) -> Result<bool, Error> {
+        let Some(tenure) = self.0.tenure.as_ref().filter(|tenure| tenure.has_unconfirmed_settings()) else {
+            return Ok(false);
+        };
+        let narrows = wanted.log.find(&wanted.name).await?.is_some()
+            && !wanted.interest.includes(&wanted.stored_interest().await?);
+        if narrows {
+            tenure.postpone(format!("removing the keys outside the interest of tree {}", wanted.name));
+        }
+        Ok(narrows)
     }
 }

@@ -84,6 +84,7 @@ impl Cluster {
         };
         self.0.tree_roll.lock().forget(text);
         self.0.metrics.remove_tree(text);
+        self.publish_trees();
         self.remove_remains(text).await?;
         tracing::info!(tree = text, bytes = freed, "tree deleted");
         Ok(freed)
@@ -134,6 +135,9 @@ impl Cluster {
 
     /// Removes the files of a deleted tree, then its metadata together with the record of the deletion.
     pub(super) async fn remove_remains(&self, name: &str) -> Result<(), Error> {
+        if let Some(tenure) = &self.0.tenure {
+            tenure.ownership.journaled().remove_tree(&TreeName::new(name)?).await?;
+        }
         let (disk, tasks, dir) = (self.0.disk.clone(), self.0.tasks.clone(), self.0.directory.tree(name));
         let shown = dir.display().to_string();
         self.0.tasks.blocking(move || remove_all(disk.as_ref(), &tasks, &dir)).await?.map_err(|error| {

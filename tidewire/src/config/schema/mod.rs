@@ -18,7 +18,7 @@ pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
 use super::{
-    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig,
+    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig, SiteSettings,
     StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
 };
 
@@ -28,6 +28,8 @@ pub(crate) struct SectionSchema {
     pub(crate) name: &'static str,
     /// Whether it can appear several times, written as `[[name]]`.
     pub(crate) repeated: bool,
+    /// Whether leaving it out turns a feature off, so that its required keys are needed only if it is present.
+    pub(crate) optional: bool,
     /// Whether it has additional keys that depend on its `type`.
     pub(crate) open: bool,
     pub(crate) description: &'static str,
@@ -35,7 +37,7 @@ pub(crate) struct SectionSchema {
 }
 
 fn single<T: DeclaredSection>(name: &'static str, description: &'static str) -> SectionSchema {
-    SectionSchema { name, repeated: false, open: false, description, keys: in_example_order(T::schema()) }
+    SectionSchema { name, repeated: false, optional: false, open: false, description, keys: in_example_order(T::schema()) }
 }
 
 fn repeated<T: DeclaredSection>(name: &'static str, description: &'static str) -> SectionSchema {
@@ -78,6 +80,13 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
             keys: Vec::new(),
         },
         single::<BackupSettings>("backup", "Backups of the running node."),
+        SectionSchema {
+            optional: true,
+            ..single::<SiteSettings>(
+                "site",
+                "Keeps the data in a store, so that several nodes can run this site. Run `tidewire site init` once.",
+            )
+        },
         repeated::<TreeConfig>(
             "trees",
             "A tree, which is a named set of keys and values. It is created if it is missing. Repeat for each tree.",
@@ -85,6 +94,7 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
         SectionSchema {
             name: "transports",
             repeated: false,
+            optional: false,
             open: false,
             description: "Custom transports that peers can use. The settings of each go in [transports.NAME].",
             keys: Vec::new(),

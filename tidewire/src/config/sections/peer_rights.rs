@@ -91,6 +91,7 @@ impl ClusterConfig {
             tree.consistency == Consistency::Causal && tree.on_stall == OnStall::Wait
         };
         let mut warnings = self.redis_warnings();
+        warnings.extend(self.site_warnings());
         if !self.listen.http.ip().is_loopback() && self.listen.token_file.is_none() && self.tokens.is_empty()
         {
             let message = "other machines can reach the HTTP API, and it requires no token, so anyone can read and \

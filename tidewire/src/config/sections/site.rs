@@ -1,8 +1,8 @@
 //! `[site]`: runs the site on several nodes that share a store.
 
-use crate::config::HumanDuration;
 use crate::config::bounds::{between, millis, minutes, seconds};
 use crate::config::declaration::settings;
+use crate::config::{ClusterConfig, HumanDuration, Listen, Types};
 
 settings! {
     /// The `[site]` section: keeps the data in a store, so that another node can take over.
@@ -21,8 +21,8 @@ settings! {
         /// The store that holds checkpoints, which are large. Default: the same as store.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub files: Option<String> = None,
-        /// How long a standby waits for a silent owner before it takes over.
-        #[bounds(between(millis(500), minutes(10)))]
+        /// How long a standby waits for a silent owner before it takes over. At least 2s on a bucket.
+        #[bounds(between(millis(100), minutes(10)))]
         pub lease: HumanDuration = seconds(5),
         /// How long writes are collected before they are sent to the store. Default: 100ms, or 0ms on PostgreSQL.
         #[bounds(between(seconds(0), seconds(1)))]
@@ -42,5 +42,46 @@ impl SiteSettings {
     /// Returns the name of the store that holds checkpoints.
     pub fn files_store(&self) -> &str {
         self.files.as_deref().unwrap_or(&self.store)
+    }
+}
+
+impl ClusterConfig {
+    /// Returns a checksum of the settings that should be equal on all nodes of a site.
+    ///
+    /// It leaves out the stores, because nodes change those settings one at a time after a move.
+    pub(crate) fn shared_checksum(&self) -> u64 {
+        let mut shared = self.clone();
+        shared.cluster.data_dir.clear();
+        shared.listen = Listen::default();
+        shared.stores.clear();
+        shared.site = shared.site.map(|site| SiteSettings {
+            store: String::new(),
+            node: String::new(),
+            url: None,
+            files: None,
+            ..site
+        });
+        let text = toml::Table::try_from(&shared).unwrap_or_default().to_string();
+        xxhash_rust::xxh3::xxh3_64(text.as_bytes())
+    }
+
+    /// Returns the warnings about settings that are unsuitable for several nodes.
+    pub(super) fn site_warnings(&self) -> Vec<String> {
+        let Some(site) = &self.site else { return Vec::new() };
+        let mut warnings = Vec::new();
+        if site.url.is_none() {
+            warnings.push("site.url is not set, so other nodes cannot forward requests to this one".to_owned());
+        }
+        for sink in &self.sinks {
+            warnings.extend(Types::default().file_of(sink).map(|path| {
+                format!(
+                    "sink {} writes the local file {}, so after a takeover its output is spread over several \
+                     machines; use a sink that delivers over the network, or a file on shared storage",
+                    sink.name,
+                    path.display()
+                )
+            }));
+        }
+        warnings
     }
 }

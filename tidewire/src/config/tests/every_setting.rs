@@ -13,6 +13,7 @@ const NEEDED: &[(&str, &[&str])] = &[
     ("cluster", &["id = \"a\""]),
     ("tokens", &["name = \"reader\"", "file = \"reader.token\""]),
     ("stream_rules", &["prefix = \"\""]),
+    ("site", &["store = \"bucket\"", "node = \"a\""]),
     ("trees", &["name = \"orders\""]),
     ("peers", &["id = \"b\""]),
     ("sinks", &["name = \"out\"", "tree = \"orders\"", "type = \"jsonl\"", "path = \"out\""]),

@@ -67,6 +67,7 @@ impl ClusterConfig {
         self.backup.check_bounds("backup", &mut problems);
         self.check_stores(types, &mut problems);
         self.check_limits(&mut problems);
+        self.check_site(types, &mut problems);
         self.check_trees(&mut problems);
         self.check_streams(&mut problems);
         self.check_transports(types, &mut problems);

@@ -8,4 +8,5 @@ pub(super) mod peers;
 mod problems;
 mod sink_files;
 mod stores;
+mod site;
 mod transports;

@@ -4,6 +4,7 @@
 mod backup;
 mod digest;
 mod gc;
+mod node_commands;
 mod sink_commands;
 pub(super) mod snapshot;
 mod transfer;
@@ -17,6 +18,7 @@ use axum::response::Response;
 use serde_json::{Value, json};
 use tidewire_core::error::Error;
 
+use self::node_commands::node_command;
 use self::sink_commands::sink_command;
 use super::api::Api;
 use super::failure::{RequestFailure, invalid};
@@ -83,6 +85,14 @@ pub(super) enum AdminResource {
     PeerRetire(String),
     /// An action on one peer.
     PeerAction(String, PeerAction),
+    /// The owner and the standbys.
+    Nodes,
+    /// Hands the site over to a standby.
+    NodesHandover,
+    /// Moves the site to this store.
+    StoreMove(String),
+    /// Deletes the site's objects from this store.
+    StoreReclaim(String),
 }
 
 /// How the home of streams or of a consumer changes.
@@ -146,6 +156,10 @@ impl AdminResource {
             ["peers", name, "resume"] => Self::PeerAction((*name).to_owned(), PeerAction::Resume),
             ["peers", name, "restart"] => Self::PeerAction((*name).to_owned(), PeerAction::Restart),
             ["peers", name, "seal"] => Self::PeerAction((*name).to_owned(), PeerAction::Seal),
+            ["nodes"] => Self::Nodes,
+            ["nodes", "handover"] => Self::NodesHandover,
+            ["stores", name, "move"] => Self::StoreMove((*name).to_owned()),
+            ["stores", name, "reclaim"] => Self::StoreReclaim((*name).to_owned()),
             _ => return None,
         })
     }
@@ -169,6 +183,8 @@ impl AdminResource {
             Self::StreamHome(_, HomeChange::Move) => &["prefix", "to"],
             Self::StreamHome(..) => &["prefix"],
             Self::LeftOut(_) => &["path"],
+            Self::NodesHandover => &["to"],
+            Self::StoreMove(_) => &["files"],
             _ => &[],
         }
     }
@@ -184,14 +200,14 @@ impl AdminResource {
 
     pub(super) fn methods(&self) -> &'static str {
         match self {
-            Self::DeadLetters(_) | Self::TreeLetters(_) | Self::Readers => "GET, HEAD",
+            Self::DeadLetters(_) | Self::TreeLetters(_) | Self::Readers | Self::Nodes => "GET, HEAD",
             Self::TreeLetter(..) | Self::SinkLetter(..) => "GET, HEAD, DELETE",
             Self::TreeLetterReplay(..) | Self::SinkLetterReplay(..) => "POST",
             Self::Sink(_) | Self::Peer(_) | Self::Tree(_) | Self::Reader(_) => "DELETE",
             Self::SinkAction(..) | Self::SinkReset(_) | Self::SinkResend(_) | Self::SinkSkip(_) => "POST",
             Self::PeerReseed(_) | Self::PeerAction(..) | Self::TreeSet(_) | Self::StreamHome(..) => "POST",
             Self::LeftOut(_) => "GET, HEAD, POST",
-            Self::PeerRetire(_) => "POST",
+            Self::PeerRetire(_) | Self::NodesHandover | Self::StoreMove(_) | Self::StoreReclaim(_) => "POST",
             Self::Peers | Self::Trees | Self::Sinks => "GET, HEAD, POST",
             Self::SinkChange(_) | Self::ConsumerHome(..) => "POST",
         }
@@ -268,6 +284,10 @@ impl Api {
             AdminResource::PeerAction(id, action) => AdminCommand::Peer { id, action },
             AdminResource::PeerRetire(ids) => retire_command(&ids, &mut query)?,
             AdminResource::PeerReseed(id) => AdminCommand::ReseedPeer { id, tree },
+            AdminResource::Nodes
+            | AdminResource::NodesHandover
+            | AdminResource::StoreMove(_)
+            | AdminResource::StoreReclaim(_) => node_command(resource, &mut query)?,
         };
         Ok(json_answer(&self.site.carry_out(command).await?))
     }

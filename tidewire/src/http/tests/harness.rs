@@ -61,6 +61,7 @@ impl Site for TestSite {
             uptime_seconds: 3,
             listen: ListenStatus::default(),
             health: Health { state: HealthState::Ok, reasons: self.reasons.lock().clone() },
+            node: None,
             trees: Vec::new(),
             peers: Vec::new(),
             members: Vec::new(),

@@ -1,0 +1,171 @@
+//! Creates the components of a cluster that is being opened: its directory, clock, coordinator and transports.
+
+use std::sync::Arc;
+
+use tidewire_core::clock::{CeilingStore, HybridClock, WallClock};
+use tidewire_core::cross_tree::{Coordinator, CoordinatorConfig};
+use tidewire_core::disk::Disk;
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::{BootId, ClusterId};
+use tidewire_core::limits::Limits;
+use tidewire_core::meta::{MetaStore, RedbMeta, StoredCeiling};
+use tidewire_core::metrics::Metrics;
+use tidewire_core::random::Random;
+use tidewire_core::tasks::Tasks;
+use tidewire_core::transport::Transport;
+use tidewire_core::wal::LogSource;
+
+use super::certificates::CertificateWatch;
+use super::directory::DataDirectory;
+use super::directory_watch::SiteFiles;
+use super::handle::Meta;
+use super::peers::transports::Transports;
+use super::site::Tenure;
+use crate::config::{ClusterConfig, Types};
+
+/// Locks the data directory, opens the metadata store, and checks that both belong to the site `id`.
+pub(super) async fn open_directory(
+    config: &ClusterConfig,
+    id: &ClusterId,
+    disk: &Arc<dyn Disk>,
+    given_meta: Option<Arc<dyn MetaStore>>,
+    tasks: &Tasks,
+) -> Result<(DataDirectory, Meta), Error> {
+    let (lock_disk, root) = (disk.clone(), config.cluster.data_dir.clone());
+    let is_node = config.site.is_some();
+    let directory = tasks.blocking(move || DataDirectory::open(&lock_disk, &root, is_node)).await??;
+    let meta = Meta::open(given_meta, tasks, directory.root.join("meta.redb")).await?;
+    directory.pin_cluster(disk, &meta.store(), id).await?;
+    Ok((directory, meta))
+}
+
+/// Returns the id of this run, and the boot id that peers see.
+///
+/// All nodes of a site show peers the same id, or a former owner that wakes up would look like a second copy of the
+/// site. Sink leases use the id of the run, because a sink waits for a lease with its own id to expire.
+pub(super) fn boot_ids(random: &Random, node: Option<&Tenure>) -> (BootId, BootId) {
+    let run = BootId::new(random.id());
+    (run, node.map_or(run, |node| node.ownership.boot_id()))
+}
+
+pub(super) fn new_metrics(node: Option<&Tenure>) -> Metrics {
+    let metrics = Metrics::default();
+    node.into_iter().for_each(|node| metrics.include(node.node_metrics()));
+    metrics
+}
+
+pub(super) fn ceiling(meta: &Meta, node: Option<&Tenure>) -> Arc<dyn CeilingStore> {
+    match node {
+        Some(node) => node.ownership.ceiling(),
+        None => Arc::new(StoredCeiling::new(meta.store())),
+    }
+}
+
+/// Opens the site's clock. `accept` is the value of [`accept_clock`](super::ClusterBuilder::accept_clock).
+pub(super) async fn open_clock(
+    wall: Arc<dyn WallClock>,
+    ceiling: Arc<dyn CeilingStore>,
+    limits: &Limits,
+    accept: bool,
+) -> Result<Arc<HybridClock>, Error> {
+    let clock = HybridClock::open(wall, ceiling, limits.max_clock_skew).await?;
+    let clock = Arc::new(if accept { clock.accepting().await? } else { clock });
+    clock.declare_peers(None);
+    Ok(clock)
+}
+
+/// Opens the coordinator of batches across trees, which reads the batches that the last run may have left incomplete.
+pub(super) async fn open_coordinator(
+    directory: &DataDirectory,
+    site_files: &SiteFiles,
+    clock: &Arc<HybridClock>,
+    limits: &Limits,
+    tasks: &Tasks,
+    metrics: &Metrics,
+    node: Option<&Tenure>,
+) -> Result<Coordinator, Error> {
+    let config = CoordinatorConfig {
+        dir: directory.root.clone(),
+        disk: site_files.disk.clone(),
+        clock: clock.clone(),
+        limits: limits.clone(),
+        tasks: tasks.clone(),
+        metrics: metrics.clone(),
+    };
+    Coordinator::open_mirrored(config, node.map(|node| node.ownership.journaled().mirror())).await
+}
+
+/// Validates the configuration, and returns it with the log provider that it names.
+pub(super) fn checked(
+    config: ClusterConfig,
+    types: &Types,
+) -> Result<(ClusterConfig, Option<Arc<dyn LogSource>>), Error> {
+    let invalid = |error: String| Error::new(ErrorKind::Invalid, error);
+    let mut config = config.validate_with(types).map_err(|error| invalid(error.to_string()))?;
+    // Record the running transports for comparison at the next reload.
+    config.transports = config.named_transports();
+    let log = types.log_source(&config.log).map_err(|error| invalid(error.to_string()))?;
+    Ok((config, log))
+}
+
+/// The given transport or the default one, and those that the configuration names.
+pub(super) fn transports(
+    given: Option<Arc<dyn Transport>>,
+    config: &ClusterConfig,
+    types: &Types,
+) -> Result<(Transports, CertificateWatch), Error> {
+    let certificates = CertificateWatch::default();
+    let own = match given {
+        Some(given) => Some(given),
+        None => default_transport(config, &certificates)?,
+    };
+    Ok((Transports::new(own, config, types)?, certificates))
+}
+
+impl Meta {
+    /// Uses the given store, or opens the one at `path`.
+    async fn open(
+        given: Option<Arc<dyn MetaStore>>,
+        tasks: &Tasks,
+        path: std::path::PathBuf,
+    ) -> Result<Self, Error> {
+        if let Some(given) = given {
+            return Ok(Self::Given(given));
+        }
+        let opened = tasks.blocking(move || RedbMeta::open(&path)).await??;
+        Ok(Self::Own(Arc::new(opened)))
+    }
+}
+
+#[cfg(feature = "grpc")]
+fn default_transport(
+    config: &ClusterConfig,
+    certificates: &CertificateWatch,
+) -> Result<Option<Arc<dyn Transport>>, Error> {
+    use tidewire_connectors::tls::{Credentials, TlsFiles};
+    use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
+
+    use crate::config::TlsSettings;
+    let settings = GrpcConfig {
+        listen: config.listen.replication.to_string(),
+        max_record_bytes: config.limits().max_record_bytes,
+    };
+    let transport = GrpcTransport::new(settings)?;
+    let TlsSettings { certificate: Some(certificate), key: Some(key), ca: Some(ca), max_connection_age } =
+        config.tls.clone()
+    else {
+        return Ok(Some(Arc::new(transport)));
+    };
+    let credentials = Arc::new(Credentials::read(TlsFiles { certificate, key, ca })?);
+    if let Err(error) = credentials.check_issuer() {
+        tracing::warn!(%error, "this site's certificate does not verify against its own CA; peers may reject it");
+    }
+    certificates.links.get_or_init(|| credentials.clone());
+    let transport = transport.with_tls(credentials, config.listen.insecure_plaintext);
+    Ok(Some(Arc::new(transport.renewing_after(max_connection_age.get()))))
+}
+
+#[cfg(not(feature = "grpc"))]
+fn default_transport(_: &ClusterConfig, _: &CertificateWatch) -> Result<Option<Arc<dyn Transport>>, Error> {
+    Ok(None)
+}

@@ -1,0 +1,180 @@
+//! The commands that the owner of a site runs: handover, checkpoint, moving to another store and reclaiming one.
+
+#[cfg(feature = "server")]
+use serde_json::{Value, json};
+use tidewire_core::error::{Error, ErrorKind};
+
+use super::node::check_store;
+use super::tenure::Tenure;
+use crate::cluster::Cluster;
+#[cfg(feature = "server")]
+use crate::frontend::admin_command::NodeAction;
+use crate::status::{NodeList, StandbyStatus};
+
+/// How long an admin command waits for its result. It continues afterwards, and the same request resumes waiting.
+#[cfg(feature = "server")]
+const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
+
+impl Cluster {
+    fn tenure(&self) -> Result<&Tenure, Error> {
+        self.0.tenure.as_ref().ok_or_else(|| {
+            let message = format!("site {} runs on a single machine; this command needs [site]", self.id());
+            Error::new(ErrorKind::Invalid, message)
+        })
+    }
+
+    /// Reads the site's standbys from the store, and returns them with the owner.
+    ///
+    /// # Errors
+    /// Returns `Invalid` without `[site]`, and `Unavailable` if the store cannot be read.
+    pub async fn nodes(&self) -> Result<NodeList, Error> {
+        self.tenure()?.node.list().await
+    }
+
+    /// Stops the cluster cleanly, and reserves the site for the standby `to` during one lease.
+    ///
+    /// Without `to`, it chooses the standby that is best prepared. To stop although there is no standby, use
+    /// [`shutdown`](Self::shutdown). Once the cluster has begun to stop, the handover continues if the future is dropped.
+    ///
+    /// # Errors
+    /// - `Invalid` without `[site]`.
+    /// - `NotFound` if `to` is not a standby, and `Conflict` if no standby can take over. The cluster keeps running.
+    /// - `Unavailable` if the store cannot be reached. If the cluster has stopped by then, a standby takes over when the
+    ///   lease expires.
+    pub async fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
+        let successor = choose_successor(&self.nodes().await?, to)?;
+        self.tenure()?.hand_over(Some(successor)).await
+    }
+
+    /// Uploads a checkpoint, so that the next takeover has no journal to replay. Nodes also do this by themselves.
+    ///
+    /// # Errors
+    /// Returns `Invalid` without `[site]`, and `Unavailable` if the store cannot be written.
+    pub async fn checkpoint(&self) -> Result<(), Error> {
+        self.tenure()?.ownership.checkpoint().await
+    }
+
+    /// Moves the site to the store called `to` while it is serving. Writes wait for a few seconds at the end.
+    ///
+    /// Every node needs the settings of that store. The move continues if the future is dropped.
+    ///
+    /// # Errors
+    /// - `Invalid` without `[site]`, or if there is no such store.
+    /// - `Refused` if the store fails its check, and `Conflict` if it already has a site with this id.
+    /// - `Busy` if another move is in progress, and `Unavailable` if a store cannot be reached.
+    pub async fn move_store(&self, to: &str) -> Result<(), Error> {
+        self.move_stores(to, None).await
+    }
+
+    /// Like [`move_store`](Self::move_store), but keeps the checkpoints in the store `files` if one is given.
+    ///
+    /// # Errors
+    /// Fails like [`move_store`](Self::move_store).
+    pub async fn move_stores(&self, to: &str, files: Option<&str>) -> Result<(), Error> {
+        let tenure = self.tenure()?;
+        let target = tenure.node.named_store(to)?;
+        let files = files.map(|name| tenure.node.named_store(name)).transpose()?.map(|store| store.name);
+        let files_name = files.clone().unwrap_or_else(|| to.to_owned());
+        let job = format!("moving the site to store {to}, with its checkpoints in {files_name}");
+        let (ownership, view, random) = (tenure.ownership.clone(), tenure.node.view(), self.0.random.fork());
+        let work = async move {
+            if view.store != target.name || view.files_store != files_name {
+                check_store(&target, &random).await?;
+                ownership.move_to(&target.name, files.as_deref()).await?;
+            }
+            Ok(0)
+        };
+        tenure.jobs.run(job, &self.0.tasks, work).await.map(drop)
+    }
+
+    /// Deletes the site's objects from the store `name`, which it has moved away from, and returns their number.
+    ///
+    /// The old descriptor stays, because it sends nodes to the new store.
+    ///
+    /// # Errors
+    /// Returns `Invalid` without `[site]` or if there is no such store, and fails if the site still uses the store.
+    pub async fn reclaim_store(&self, name: &str) -> Result<u64, Error> {
+        let tenure = self.tenure()?;
+        let (node, name) = (tenure.node.0.node.clone(), tenure.node.named_store(name)?.name);
+        let job = format!("reclaiming store {name}");
+        tenure.jobs.run(job, &self.0.tasks, async move { node.reclaim(&name).await }).await
+    }
+
+    /// Executes an admin command about nodes or stores.
+    #[cfg(feature = "server")]
+    pub(in crate::cluster) async fn act_on_nodes(&self, action: NodeAction) -> Result<Value, Error> {
+        use tokio::time::timeout;
+        Ok(match action {
+            NodeAction::List => json!(self.nodes().await?),
+            NodeAction::HandOver { to } => {
+                let (tenure, nodes) = (self.tenure()?, self.nodes().await?);
+                let successor = choose_successor(&nodes, to.as_deref())?;
+                // The cluster waits for this request before it stops, so the request must not wait for the cluster.
+                tenure.request_handover(Some(successor.clone()));
+                json!({"from": tenure.node.0.name, "to": successor, "epoch": nodes.epoch})
+            }
+            NodeAction::MoveStore { to, files } => {
+                let moved = timeout(ANSWER_TIMEOUT, self.move_stores(&to, files.as_deref())).await;
+                json!({"store": to, "done": moved.ok().transpose()?.is_some()})
+            }
+            NodeAction::ReclaimStore { name } => {
+                let deleted = timeout(ANSWER_TIMEOUT, self.reclaim_store(&name)).await.ok().transpose()?;
+                json!({"store": name, "done": deleted.is_some(), "deleted_objects": deleted.unwrap_or(0)})
+            }
+        })
+    }
+}
+
+/// Returns the name of the standby that is to take over: `wanted`, or else the one that is best prepared.
+fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Error> {
+    let conflict = |message: String| Error::new(ErrorKind::Conflict, message);
+    let chosen = match wanted {
+        Some(name) if nodes.owner.as_ref().is_some_and(|owner| owner.name == name) => {
+            return Err(conflict(format!("node {name} already owns the site")));
+        }
+        Some(name) => nodes.standbys.iter().find(|standby| standby.name == name).ok_or_else(|| {
+            let message = format!("node {name} is not standing by; `tidewire nodes list` shows the standbys");
+            Error::new(ErrorKind::NotFound, message)
+        })?,
+        None => {
+            let rank = |standby: &&StandbyStatus| {
+                (standby.problem.is_some(), standby.settings_differ, standby.missing_bytes, standby.age_seconds)
+            };
+            let best = nodes.standbys.iter().min_by_key(rank);
+            best.ok_or_else(|| conflict("no node is standing by; start another node first".to_owned()))?
+        }
+    };
+    match &chosen.problem {
+        Some(problem) => Err(conflict(format!("node {} cannot take over: {problem}", chosen.name))),
+        None => Ok(chosen.name.clone()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::NodeOwner;
+
+    #[test]
+    fn the_best_prepared_standby_takes_over() {
+        let standby = |name: &str, missing_bytes| StandbyStatus {
+            name: name.to_owned(),
+            missing_bytes,
+            ..StandbyStatus::default()
+        };
+        let standbys = vec![
+            StandbyStatus { problem: Some("its disk is full".to_owned()), ..standby("b", 0) },
+            StandbyStatus { settings_differ: true, ..standby("c", 0) },
+            standby("d", 900),
+            standby("e", 5),
+        ];
+        let nodes = NodeList { owner: Some(NodeOwner { name: "a".to_owned(), url: None }), epoch: 1, standbys };
+        let choose = |wanted| choose_successor(&nodes, wanted).map_err(|error| error.kind());
+        assert_eq!(choose(None), Ok("e".to_owned()));
+        assert_eq!(choose(Some("c")), Ok("c".to_owned()));
+        assert_eq!(choose(Some("a")), Err(ErrorKind::Conflict));
+        assert_eq!(choose(Some("b")), Err(ErrorKind::Conflict));
+        assert_eq!(choose(Some("z")), Err(ErrorKind::NotFound));
+        assert!(choose_successor(&NodeList::default(), None).is_err());
+    }
+}

@@ -1,0 +1,92 @@
+//! Applies a changed configuration to a node, whether it owns the site or stands by.
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_site::store::NamedStore;
+
+use super::node::SiteNode;
+use crate::cluster::Cluster;
+use crate::config::{ClusterConfig, needs_restart};
+
+impl SiteNode {
+    /// Replaces the configuration with which this node opens the site next time. Use it while the node stands by, and
+    /// [`Cluster::reload`] while it owns the site.
+    ///
+    /// Trees, peers, sinks, transports, new stores, `wal_retention` and `wal_max_bytes` are applied. Returns the keys
+    /// of the other settings that have changed, which need a restart.
+    ///
+    /// # Errors
+    /// Returns `Invalid` if the configuration is invalid or a new store cannot be opened. Nothing is changed.
+    pub fn reload(&self, wanted: ClusterConfig) -> Result<Vec<String>, Error> {
+        let mut template = self.0.template.lock();
+        let wanted = wanted
+            .validate_with(&template.types)
+            .map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
+        let mut next = template.config.clone();
+        let mut added = Vec::new();
+        for (name, settings) in wanted.stores.iter().filter(|(name, _)| self.named_store(name).is_err()) {
+            added.push(self.0.store_metrics.wrap(&template.types.open_store(&wanted, name)?));
+            next.stores.insert(name.clone(), settings.clone());
+        }
+        if let Some(limits) = &mut template.limits {
+            // Apply only changed values, because an embedding program may have set other limits than the configuration.
+            if next.log.wal_retention != wanted.log.wal_retention {
+                limits.wal_retention = wanted.log.wal_retention.get();
+            }
+            if next.log.wal_max_bytes != wanted.log.wal_max_bytes {
+                limits.wal_max_bytes = wanted.log.wal_max_bytes.get();
+            }
+        }
+        (next.log.wal_retention, next.log.wal_max_bytes) = (wanted.log.wal_retention, wanted.log.wal_max_bytes);
+        next.trees.clone_from(&wanted.trees);
+        next.peers.clone_from(&wanted.peers);
+        next.sinks.clone_from(&wanted.sinks);
+        next.tokens.clone_from(&wanted.tokens);
+        next.transports.clone_from(&wanted.transports);
+        let keys = needs_restart(&next, &wanted);
+        // A setting that waits for a restart may name a tree that is gone. The next takeover must not fail on that.
+        let next = next.validate_with(&template.types).map_err(|error| {
+            let message = format!("the new settings take effect only together with a restart: {error}");
+            Error::new(ErrorKind::Invalid, message)
+        })?;
+        self.add_stores(added);
+        self.0.node.set_settings_checksum(next.shared_checksum());
+        template.config = next;
+        Ok(keys)
+    }
+
+    fn add_stores(&self, added: Vec<NamedStore>) {
+        if !added.is_empty() {
+            let mut stores = self.0.stores.lock();
+            stores.extend(added);
+            self.0.node.set_other_stores(stores.clone());
+        }
+    }
+
+    /// Returns the store called `name`.
+    pub(super) fn named_store(&self, name: &str) -> Result<NamedStore, Error> {
+        let stores = self.0.stores.lock();
+        stores.iter().find(|store| store.name == name).cloned().ok_or_else(|| {
+            let known: Vec<&str> = stores.iter().map(|store| store.name.as_str()).collect();
+            let message = format!(
+                "there is no store {name:?}; add [stores.NAME] on every node and send SIGHUP, or use one of: {}",
+                known.join(", ")
+            );
+            Error::new(ErrorKind::Invalid, message)
+        })
+    }
+
+    pub(super) fn settings_checksum(&self) -> u64 {
+        self.0.template.lock().config.shared_checksum()
+    }
+}
+
+impl Cluster {
+    /// Passes a new configuration on to the node. A reload is also the operator's confirmation that it is current.
+    pub(in crate::cluster) async fn reload_node(&self, wanted: &ClusterConfig) -> Result<(), Error> {
+        let Some(tenure) = &self.0.tenure else { return Ok(()) };
+        tenure.node.reload(wanted.clone())?;
+        let stores = tenure.node.0.template.lock().config.stores.clone();
+        self.0.change_config(|config| config.stores = stores);
+        tenure.confirm_settings(tenure.node.settings_checksum()).await
+    }
+}
