@@ -22,6 +22,34 @@ groups:
         annotations:
           summary: "Batches across trees are failing on {{ $labels.instance }}"
           description: A tree rejects writes, or the disk is full or failing. Run `tidewire status` to see the cause.
+      - alert: TidewireSiteHasNoOwner
+        expr: max by (site_id) (tidewire_node_role{role="owner"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node owns the site {{ $labels.site_id }}"
+          description: The store is unreachable, or no node can open the site. The logs of the nodes show the cause.
+      - alert: TidewireCheckpointsFail
+        expr: tidewire_checkpoint_failing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store checkpoints"
+          description: The journal is growing, and a takeover gets slower. Run `tidewire status` to see the cause.
+      - alert: TidewireNodeNeedsAttention
+        expr: tidewire_node_problems > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a problem with its store, its lease or a standby"
+          description: Run `tidewire status` and `tidewire nodes list` to see the cause.
+      - alert: TidewireNoStandby
+        expr: tidewire_node_standbys == 0 and on (instance) tidewire_node_role{role="owner"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No standby can take over from {{ $labels.instance }}"
+          description: Start another node. Remove this rule if you run a single node on purpose.
       - alert: TidewireRetired
         expr: tidewire_retired > 0
         for: 1m

@@ -2,14 +2,13 @@
 
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::CommandFailure;
-use super::client::{Client, Connection};
+use super::client::{Client, Connection, wait};
 use super::printable::on_one_line;
 use super::site::with_builder;
 use super::table::{Table, bytes_for_people, counted, seconds_for_people};
@@ -17,7 +16,7 @@ use crate::config::Types;
 use crate::status::{NodeList, NodeOwner, NodeStatus, StandbyStatus};
 
 /// The pause between two checks of whether a handover has finished.
-const POLL_EVERY: Duration = Duration::from_millis(100);
+const POLL_MILLIS: u64 = 100;
 /// The number of such checks. A clean stop drains links and sinks first, so a handover can take a while.
 const POLLS: usize = 1_200;
 
@@ -107,7 +106,7 @@ fn hand_over(args: &HandoverArgs, out: &mut dyn Write) -> Result<(), CommandFail
 fn await_new_owner(client: &Client, old_epoch: u64) -> Result<(String, u64), CommandFailure> {
     let mut failed_polls = 0;
     for _ in 0..POLLS {
-        std::thread::sleep(POLL_EVERY);
+        wait(POLL_MILLIS);
         match fetch(client) {
             Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => return Ok((owner.name, epoch)),
             Ok(_) => {}

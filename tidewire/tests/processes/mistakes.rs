@@ -88,10 +88,10 @@ fn a_directory_of_a_later_layout_is_refused_by_its_number() {
     server.kill();
     let version = server.data_dir().join("VERSION");
     assert_eq!(std::fs::read_to_string(&version).expect("there"), "1\n");
-    std::fs::write(&version, "3\n").expect("written");
+    std::fs::write(&version, "4\n").expect("written");
     let (code, said) = refused(&server);
     assert!(
-        code == Some(1) && said.contains("layout 3, but this program supports layouts 1 and 2"),
+        code == Some(1) && said.contains("layout 4, but this program supports layouts 1 and 2"),
         "{code:?}: {said}"
     );
     std::fs::write(&version, "1\n").expect("written");

@@ -40,6 +40,7 @@ mod memory;
 mod merged_values;
 mod mistakes;
 mod nginx;
+mod node_commands;
 mod paths;
 mod peers;
 mod proxies;

@@ -263,7 +263,7 @@ impl Links {
         holders
     }
 
-    fn is_unlisted_peer(&self, consumer: &str, tree: &tidewire_core::id::TreeName) -> bool {
+    fn is_unlisted_peer(&self, consumer: &str, tree: &TreeName) -> bool {
         let needed = |id: ClusterId| self.state.lock().roll.sends(&id, tree);
         consumer.strip_prefix(PEER).is_some_and(|peer| !ClusterId::new(peer).is_ok_and(needed))
     }

@@ -14,6 +14,8 @@ use crate::status::{NodeRole, NodeStatus};
 type Gauges = Family<Labels, Gauge>;
 
 pub(super) struct NodeGauges {
+    /// The site's id, by which alerts group its nodes.
+    site_id: String,
     role: Gauges,
     epoch: Gauges,
     lease_age: Gauges,
@@ -33,8 +35,9 @@ pub(super) struct NodeGauges {
 }
 
 impl NodeGauges {
-    pub(super) fn new(metrics: &Metrics) -> Self {
+    pub(super) fn new(site_id: &str, metrics: &Metrics) -> Self {
         Self {
+            site_id: site_id.to_owned(),
             role: metrics.gauges("tidewire_node_role", "1 for the role that the node has, and 0 for the others"),
             epoch: metrics.gauges("tidewire_node_epoch", "The number of the site's current ownership"),
             lease_age: metrics
@@ -71,7 +74,8 @@ impl NodeGauges {
         let label = |name: &'static str, value: &str| vec![(name, value.to_owned())];
         let millis = |seconds: f64| (seconds * 1_000.0) as u64;
         for role in [NodeRole::Standby, NodeRole::TakingOver, NodeRole::Owner] {
-            set(&self.role, label("role", role.name()), u64::from(status.role == role));
+            let labels = [label("site_id", &self.site_id), label("role", role.name())].concat();
+            set(&self.role, labels, u64::from(status.role == role));
         }
         for name in PHASES {
             let phase = status.last_takeover.iter().find(|phase| phase.name == name);

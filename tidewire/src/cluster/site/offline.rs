@@ -133,7 +133,7 @@ impl ClusterBuilder {
             stores: Mutex::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
             first_store: journal,
             store_metrics,
-            gauges: NodeGauges::new(&metrics),
+            gauges: NodeGauges::new(config.cluster.as_str(), &metrics),
             metrics,
             random: config.random.fork(),
             tasks: config.tasks.clone(),

@@ -22,13 +22,17 @@ const AT_A_TIME: usize = 4;
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// What one server and a sink into a file never get to, with the reason.
-const OUT_OF_REACH: [(&str, &str); 6] = [
+const OUT_OF_REACH: [(&str, &str); 10] = [
     ("acknowledgeChanges", "no example knows a cursor of this log"),
     ("takeOverSink", "no other site shares the sink"),
     ("skipSinkRecord", "a file takes every record"),
     ("getSinkDeadLetter", "a file takes every record"),
     ("dropSinkDeadLetter", "a file takes every record"),
     ("replaySinkDeadLetter", "a file takes every record"),
+    ("listNodes", "the site is not kept in a store"),
+    ("handOverSite", "the site is not kept in a store"),
+    ("moveToStore", "the site is not kept in a store"),
+    ("reclaimStore", "the site is not kept in a store"),
 ];
 
 /// A server with everything that the examples of its description name: the trees `orders` and `stock`, the sink

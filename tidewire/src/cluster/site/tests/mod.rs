@@ -1,0 +1,6 @@
+//! Tests of clusters on nodes, with stores, disks and links in memory.
+
+mod features;
+mod lifecycle;
+mod operations;
+mod rig;

@@ -1,0 +1,122 @@
+//! [`Rig`]: the stores, the network and the clock that the nodes of a test share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidewire_core::clock::WallClock;
+use tidewire_core::disk::MemDisk;
+use tidewire_core::id::ClusterId;
+use tidewire_core::meta::MemMeta;
+use tidewire_core::random::Random;
+use tidewire_core::transport::MemNetwork;
+use tidewire_site::store::{FaultyStore, MemStore, StoreFaults};
+use tokio::time::{Instant, sleep};
+
+use crate::config::{ClusterConfig, SiteSettings, TreeConfig};
+use crate::site::{InitOptions, SiteNode};
+use crate::{Cluster, ClusterBuilder};
+
+/// A wall clock that follows Tokio's paused time.
+struct PausedClock(Instant);
+
+impl WallClock for PausedClock {
+    fn now_millis(&self) -> u64 {
+        1_800_000_000_000 + self.0.elapsed().as_millis() as u64
+    }
+}
+
+pub(super) struct Rig {
+    /// The store `first`, which `site.store` names.
+    pub(super) first: MemStore,
+    /// The faults of `first`.
+    pub(super) faults: StoreFaults,
+    /// The store `second`, for moves.
+    pub(super) second: MemStore,
+    faulty: Arc<FaultyStore>,
+    network: MemNetwork,
+    wall: Arc<PausedClock>,
+    random: Random,
+}
+
+/// Returns the configuration of a site on one machine, with the tree `orders`.
+pub(super) fn ordinary(id: &str) -> ClusterConfig {
+    let mut config = ClusterConfig::new(id, "/data");
+    config.trees.push(TreeConfig::new("orders"));
+    config
+}
+
+/// Returns the configuration of a node of the site `eu`.
+pub(super) fn config(node: &str) -> ClusterConfig {
+    ClusterConfig { site: Some(SiteSettings::new("first", node)), ..ordinary("eu") }
+}
+
+impl Rig {
+    /// Creates empty stores.
+    pub(super) fn empty() -> Self {
+        let (first, random) = (MemStore::at("mem://first"), Random::from_seed(7));
+        let faulty = Arc::new(FaultyStore::new(Arc::new(first.clone()), 7));
+        let (second, network) = (MemStore::at("mem://second"), MemNetwork::new(&random));
+        let wall = Arc::new(PausedClock(Instant::now()));
+        Self { first, faults: faulty.faults(), second, faulty, network, wall, random }
+    }
+
+    /// Creates stores with the empty site `eu`.
+    pub(super) async fn new() -> Self {
+        let rig = Self::empty();
+        rig.builder(config("a")).init_site(InitOptions::default()).await.expect("the site is created");
+        rig
+    }
+
+    /// Returns a builder with both stores and an empty disk.
+    pub(super) fn builder(&self, config: ClusterConfig) -> ClusterBuilder {
+        let endpoint = self.network.endpoint(&ClusterId::new(&config.cluster.id).expect("a name"));
+        Cluster::builder(config)
+            .named_store("first", self.faulty.clone())
+            .named_store("second", Arc::new(self.second.clone()))
+            .disk(Arc::new(MemDisk::new()))
+            .transport(Arc::new(endpoint))
+            .wall(self.wall.clone())
+            .random(self.random.fork())
+            .simulated(Duration::from_millis(1))
+    }
+
+    pub(super) async fn node(&self, config: ClusterConfig) -> SiteNode {
+        self.builder(config).node().await.expect("the settings are valid")
+    }
+
+    /// Opens the site on a new node with an empty disk, or opens an ordinary site.
+    pub(super) async fn open(&self, config: ClusterConfig) -> Cluster {
+        let is_node = config.site.is_some();
+        let builder = self.builder(config);
+        let builder = if is_node { builder } else { builder.meta(Arc::new(MemMeta::new())) };
+        within(60, builder.open()).await.expect("the site opens")
+    }
+}
+
+pub(super) async fn within<T>(seconds: u64, future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(seconds), Box::pin(future)).await.expect("it finishes in time")
+}
+
+#[track_caller]
+pub(super) fn eventually(seconds: u64, mut holds: impl FnMut() -> bool) -> impl Future<Output = ()> {
+    let (caller, deadline) = (std::panic::Location::caller(), Instant::now() + Duration::from_secs(seconds));
+    async move {
+        while !holds() {
+            assert!(Instant::now() < deadline, "{caller}: not within {seconds} s");
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+pub(super) async fn put(cluster: &Cluster, key: &str) {
+    cluster.tree("orders").await.expect("it opens").put(key.to_owned(), "v").await.expect("it is written");
+}
+
+pub(super) fn has(cluster: &Cluster, key: &str) -> bool {
+    cluster.find_tree("orders").is_some_and(|tree| tree.get(key).is_some())
+}
+
+/// Returns all health reasons on one line.
+pub(super) fn reasons(cluster: &Cluster) -> String {
+    cluster.status().health.reasons.join(" | ")
+}
