@@ -65,7 +65,8 @@ pub(crate) fn run(command: &NodesCommand, types: &Types, out: &mut dyn Write) ->
 }
 
 fn fetch(client: &Client) -> Result<NodeList, CommandFailure> {
-    NodeList::deserialize(&client.json("/v1/admin/nodes", &[])?).map_err(|error| client.not_understood(&error))
+    NodeList::deserialize(&client.json("/v1/admin/nodes", &[])?)
+        .map_err(|error| client.not_understood(&error))
 }
 
 fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
@@ -108,14 +109,18 @@ fn await_new_owner(client: &Client, old_epoch: u64) -> Result<(String, u64), Com
     for _ in 0..POLLS {
         wait(POLL_MILLIS);
         match fetch(client) {
-            Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => return Ok((owner.name, epoch)),
+            Ok(NodeList { owner: Some(owner), epoch, .. }) if epoch > old_epoch => {
+                return Ok((owner.name, epoch));
+            }
             Ok(_) => {}
             // The server holds a request while there is no owner, so each failure may have taken many seconds.
             Err(failure) if failure.is_servers() && failed_polls < 20 => failed_polls += 1,
             Err(failure) => return Err(failure.with("the handover has started; see `tidewire nodes list`")),
         }
     }
-    Err(CommandFailure::server("the handover has started, but no node has taken over yet; see `tidewire nodes list`"))
+    Err(CommandFailure::server(
+        "the handover has started, but no node has taken over yet; see `tidewire nodes list`",
+    ))
 }
 
 /// Returns the lines that `tidewire status` prints about a node.

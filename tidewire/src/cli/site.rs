@@ -110,10 +110,16 @@ fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
     if args.json {
         writeln!(out, "{}", json!(transfer))?;
     } else if args.prepare {
-        writeln!(out, "uploaded {uploaded} to {location}; now stop the server, and run `tidewire site init`")?;
+        writeln!(
+            out,
+            "uploaded {uploaded} to {location}; now stop the server, and run `tidewire site init`"
+        )?;
     } else if args.from_copy {
         let waits = if args.alone { "" } else { "; it accepts no writes until it has heard from its peers" };
-        writeln!(out, "adopted the copy in {location}{waits}. Never run it at the same time as the original")?;
+        writeln!(
+            out,
+            "adopted the copy in {location}{waits}. Never run it at the same time as the original"
+        )?;
     } else {
         writeln!(out, "created the site in {location}: {contents}, {uploaded} uploaded")?;
         writeln!(out, "start its nodes with `tidewire serve`")?;
@@ -130,7 +136,10 @@ fn export(args: &ExportArgs, types: &Types, out: &mut dyn Write) -> Result<(), C
         writeln!(out, "{}", json!(transfer))?;
     } else {
         writeln!(out, "exported the site from {} to {shown}: {}", transfer.location, contents(&transfer))?;
-        writeln!(out, "to serve it, remove [site] from the configuration, and set cluster.data_dir to {shown}")?;
+        writeln!(
+            out,
+            "to serve it, remove [site] from the configuration, and set cluster.data_dir to {shown}"
+        )?;
     }
     Ok(())
 }
@@ -147,10 +156,10 @@ pub(super) fn move_store(args: &MoveArgs, out: &mut dyn Write) -> Result<(), Com
         writeln!(out, "{answer}")?;
         return Ok(());
     }
-    let files = args.files.as_ref().map_or_else(
-        || "remove any site.files".to_owned(),
-        |files| format!("site.files = {files:?}"),
-    );
+    let files = args
+        .files
+        .as_ref()
+        .map_or_else(|| "remove any site.files".to_owned(), |files| format!("site.files = {files:?}"));
     writeln!(out, "moved the site to store {}", args.to)?;
     writeln!(out, "on every node, set site.store = {:?} and {files}", args.to)?;
     writeln!(out, "`tidewire stores reclaim NAME` deletes the site's data from the old store")?;

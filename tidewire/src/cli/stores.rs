@@ -11,12 +11,17 @@ use tidewire_core::random::Random;
 use tidewire_site::store::{CheckDepth, check};
 
 use super::CommandFailure;
+use super::site::{MoveArgs, ReclaimArgs, move_store, reclaim};
 use crate::config::{self, Types};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StoresCommand {
     /// Test that a store is safe to use, and measure its latency; needs no running server
     Check(CheckArgs),
+    /// Move a running site to another store; writes wait for a few seconds at the end
+    Move(MoveArgs),
+    /// Delete a site's data from a store that it has moved away from
+    Reclaim(ReclaimArgs),
 }
 
 /// The arguments of `stores check`.
@@ -39,6 +44,8 @@ pub(crate) fn run(
 ) -> Result<ExitCode, CommandFailure> {
     match command {
         StoresCommand::Check(args) => check_store(args, types, out),
+        StoresCommand::Move(args) => move_store(args, out).map(|()| ExitCode::SUCCESS),
+        StoresCommand::Reclaim(args) => reclaim(args, types, out).map(|()| ExitCode::SUCCESS),
     }
 }
 

@@ -24,7 +24,9 @@ use tokio::time::Instant;
 #[cfg(feature = "server")]
 use super::backup::BackupJobs;
 use super::backup::RestoreState;
-use super::components::{boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, transports};
+use super::components::{
+    boot_ids, ceiling, checked, new_metrics, open_clock, open_coordinator, open_directory, transports,
+};
 use super::directory_watch::SiteFiles;
 use super::handle::{Cluster, Inner};
 use super::peers::first_catch_up::FirstCatchUp;
@@ -240,7 +242,8 @@ impl ClusterBuilder {
             return Box::pin(async { self.into_node(true).await?.acquire().await }).await;
         }
         if self.has_unused_store {
-            let message = "the builder has a store, but the configuration has no site settings; set `config.site`";
+            let message =
+                "the builder has a store, but the configuration has no site settings; set `config.site`";
             return Err(Error::new(ErrorKind::Invalid, message));
         }
         self.open_with(None).await

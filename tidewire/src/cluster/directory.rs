@@ -52,12 +52,6 @@ impl Layout {
         *allows_features = true;
         Ok(())
     }
-
-    /// Returns the contents of `VERSION` for a backup, which is always restored as an ordinary directory.
-    #[cfg(feature = "server")]
-    pub(super) fn backup_version(&self) -> String {
-        format!("{}\n", if self.allows_features() { VERSION_WITH_FEATURES } else { VERSION })
-    }
 }
 
 fn write_version(disk: &dyn Disk, root: &Path, version: &str) -> Result<(), Error> {
@@ -104,7 +98,8 @@ impl DataDirectory {
         }
         let path = root.join("VERSION");
         // A node has checked and written the version before it took over.
-        let fresh = !is_node && !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
+        let fresh =
+            !is_node && !disk.exists(&path).map_err(|error| io("VERSION cannot be read", root, error))?;
         let mut allows_features = false;
         if !fresh && !is_node {
             let found = read_whole(disk.as_ref(), &path)
@@ -112,7 +107,8 @@ impl DataDirectory {
             check_version(root, &String::from_utf8_lossy(&found))?;
             allows_features = found.trim_ascii() == VERSION_WITH_FEATURES.as_bytes();
         }
-        let layout = Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
+        let layout =
+            Arc::new(Layout { root: root.to_owned(), allows_features: Mutex::new(allows_features), is_node });
         Ok(Self { root: root.to_owned(), fresh, layout, _lock: lock })
     }
 

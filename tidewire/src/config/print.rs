@@ -7,7 +7,9 @@ use super::file::{self, ValueSource};
 use super::schema::connectors::SINK_TYPES;
 use super::schema::stores::STORE_KEYS;
 use super::schema::{SECTIONS, SectionSchema};
-use super::{ClusterConfig, ConfigError, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig, Types};
+use super::{
+    ClusterConfig, ConfigError, Peer, SiteSettings, StreamRuleConfig, TokenConfig, TreeConfig, Types,
+};
 
 /// The configuration that the example shows: every default, one tree.
 fn example_config() -> ClusterConfig {
@@ -49,8 +51,11 @@ pub(crate) fn example_with(types: &Types) -> String {
             Some(toml::Value::Array(items)) => items.first().and_then(toml::Value::as_table),
             other => other.and_then(toml::Value::as_table),
         };
-        let mark =
-            if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules" | "site") { "# " } else { "" };
+        let mark = if matches!(section.name, "peers" | "sinks" | "tokens" | "stream_rules" | "site") {
+            "# "
+        } else {
+            ""
+        };
         line(&mut text, format_args!("\n# {}\n{mark}{}", section.description, section.head()));
         for key in &section.keys {
             match table.and_then(|table| table.get(key.name)) {

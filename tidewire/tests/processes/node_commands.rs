@@ -60,7 +60,9 @@ fn a_site_is_created_handed_over_moved_and_exported() {
     assert_eq!(succeeded(a.tidewire(&["nodes", "handover"])), "node b has taken over from a\n");
     assert!(b.api().wrote("second", "2"));
 
-    assert!(succeeded(b.tidewire(&["stores", "move", "--to", "new"])).contains("moved the site to store new"));
+    assert!(
+        succeeded(b.tidewire(&["stores", "move", "--to", "new"])).contains("moved the site to store new")
+    );
     assert!(succeeded(b.tidewire(&["stores", "reclaim", "old"])).contains("from store old"));
     assert!(b.api().wrote("third", "3"));
     stop(&mut a);
@@ -77,7 +79,8 @@ fn a_site_is_created_handed_over_moved_and_exported() {
 
 #[test]
 fn the_backup_of_a_node_becomes_a_new_site() {
-    let (shared, elsewhere) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let (shared, elsewhere) =
+        (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
     let (mut node, mut restored) = (Server::new("eu"), Server::new("eu"));
     configure(&node, "a", shared.path());
     succeeded(offline(&["site", "init", "-c", &text(&node.config())]));

@@ -135,6 +135,7 @@ impl Cluster {
         entries.extend(self.copy_trees(writing).await?);
         let later = meta.list("").await?.into_iter();
         entries.extend(later.filter(|(key, _)| !is_position(key) && !is_tree_record(key)));
+        entries.extend(self.descriptor_entries());
         writing.write("META", encode_meta(&entries).into()).await?;
         writing.write("VERSION", self.restored_version()?.into()).await
     }

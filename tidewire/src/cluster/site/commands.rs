@@ -138,7 +138,12 @@ fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Er
         })?,
         None => {
             let rank = |standby: &&StandbyStatus| {
-                (standby.problem.is_some(), standby.settings_differ, standby.missing_bytes, standby.age_seconds)
+                (
+                    standby.problem.is_some(),
+                    standby.settings_differ,
+                    standby.missing_bytes,
+                    standby.age_seconds,
+                )
             };
             let best = nodes.standbys.iter().min_by_key(rank);
             best.ok_or_else(|| conflict("no node is standing by; start another node first".to_owned()))?
@@ -168,7 +173,8 @@ mod tests {
             standby("d", 900),
             standby("e", 5),
         ];
-        let nodes = NodeList { owner: Some(NodeOwner { name: "a".to_owned(), url: None }), epoch: 1, standbys };
+        let nodes =
+            NodeList { owner: Some(NodeOwner { name: "a".to_owned(), url: None }), epoch: 1, standbys };
         let choose = |wanted| choose_successor(&nodes, wanted).map_err(|error| error.kind());
         assert_eq!(choose(None), Ok("e".to_owned()));
         assert_eq!(choose(Some("c")), Ok("c".to_owned()));

@@ -38,23 +38,33 @@ impl NodeGauges {
     pub(super) fn new(site_id: &str, metrics: &Metrics) -> Self {
         Self {
             site_id: site_id.to_owned(),
-            role: metrics.gauges("tidewire_node_role", "1 for the role that the node has, and 0 for the others"),
+            role: metrics
+                .gauges("tidewire_node_role", "1 for the role that the node has, and 0 for the others"),
             epoch: metrics.gauges("tidewire_node_epoch", "The number of the site's current ownership"),
-            lease_age: metrics
-                .gauges("tidewire_node_lease_age_milliseconds", "Time since the owner last renewed its lease"),
-            problems: metrics.gauges("tidewire_node_problems", "Health reasons about the node, its store or standbys"),
+            lease_age: metrics.gauges(
+                "tidewire_node_lease_age_milliseconds",
+                "Time since the owner last renewed its lease",
+            ),
+            problems: metrics
+                .gauges("tidewire_node_problems", "Health reasons about the node, its store or standbys"),
             standbys: metrics.gauges("tidewire_node_standbys", "Standbys that can take over from this owner"),
             missing_bytes: metrics
                 .gauges("tidewire_node_missing_bytes", "Bytes of the checkpoint that this standby lacks"),
-            journal_slots: metrics.gauges("tidewire_journal_slots", "Journal slots since the last checkpoint"),
-            journal_bytes: metrics.gauges("tidewire_journal_bytes", "Journal bytes since the last checkpoint"),
-            pending_bytes: metrics
-                .gauges("tidewire_journal_pending_bytes", "Bytes that are waiting to be stored in the journal"),
+            journal_slots: metrics
+                .gauges("tidewire_journal_slots", "Journal slots since the last checkpoint"),
+            journal_bytes: metrics
+                .gauges("tidewire_journal_bytes", "Journal bytes since the last checkpoint"),
+            pending_bytes: metrics.gauges(
+                "tidewire_journal_pending_bytes",
+                "Bytes that are waiting to be stored in the journal",
+            ),
             checkpoint_bytes: metrics.gauges("tidewire_checkpoint_bytes", "Size of the last checkpoint"),
             checkpoint_failing: metrics
                 .gauges("tidewire_checkpoint_failing", "1 if the last attempt to store a checkpoint failed"),
-            takeover_phases: metrics
-                .gauges("tidewire_takeover_phase_milliseconds", "Duration of a phase of the node's last takeover"),
+            takeover_phases: metrics.gauges(
+                "tidewire_takeover_phase_milliseconds",
+                "Duration of a phase of the node's last takeover",
+            ),
             takeovers: metrics.counters("tidewire_takeovers", "Times that this node has taken the site over"),
             checkpoints: metrics.counters("tidewire_checkpoints", "Attempts to store a checkpoint"),
             updating: Mutex::default(),

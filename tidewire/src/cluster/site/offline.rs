@@ -119,7 +119,9 @@ impl ClusterBuilder {
 
     pub(in crate::cluster) async fn into_node(mut self, is_single_use: bool) -> Result<SiteNode, Error> {
         if self.meta.is_some() {
-            return Err(invalid("with [site], the metadata is kept in the store; remove the custom metadata store"));
+            return Err(invalid(
+                "with [site], the metadata is kept in the store; remove the custom metadata store",
+            ));
         }
         let metrics = Metrics::default();
         let store_metrics = StoreMetrics::new(&metrics);
@@ -146,12 +148,17 @@ impl ClusterBuilder {
 
     /// Validates the configuration, and opens the stores.
     async fn node_config(&self, metrics: Option<&StoreMetrics>) -> Result<NodeConfig, Error> {
-        let config = self.config.clone().validate_with(&self.types).map_err(|error| invalid(error.to_string()))?;
+        let config =
+            self.config.clone().validate_with(&self.types).map_err(|error| invalid(error.to_string()))?;
         let Some(site) = config.site.clone() else {
-            return Err(invalid("the configuration has no [site] section; `tidewire config example` shows one"));
+            return Err(invalid(
+                "the configuration has no [site] section; `tidewire config example` shows one",
+            ));
         };
         if self.log.is_some() {
-            return Err(invalid("with [site], the logs are kept in the store; remove the custom log provider"));
+            return Err(invalid(
+                "with [site], the logs are kept in the store; remove the custom log provider",
+            ));
         }
         let (tasks, types) = (self.new_tasks(), self.types.clone());
         let open_all = move || -> Result<Vec<NamedStore>, Error> {
@@ -162,7 +169,8 @@ impl ClusterBuilder {
             others = others.iter().map(|store| metrics.wrap(store)).collect();
         }
         let mut take = |name: &str| Some(others.remove(others.iter().position(|store| store.name == name)?));
-        let journal = take(&site.store).ok_or_else(|| invalid(format!("there is no store {}", site.store)))?;
+        let journal =
+            take(&site.store).ok_or_else(|| invalid(format!("there is no store {}", site.store)))?;
         let files = take(site.files_store());
         let (id, data_dir) = (ClusterId::new(&self.config.cluster.id)?, &self.config.cluster.data_dir);
         let mut node = NodeConfig::new(id, &site.node, data_dir, SiteStores { journal, files, others });

@@ -157,9 +157,11 @@ impl Tenure {
 
 fn standby_warnings(standby: &StandbyStatus) -> impl Iterator<Item = String> + use<> {
     let (name, version, own) = (&standby.name, &standby.version, env!("CARGO_PKG_VERSION"));
-    let problem = standby.problem.as_ref().map(|problem| format!("standby {name} cannot take over: {problem}"));
-    let upgrade = (version != own)
-        .then(|| format!("standby {name} runs version {version}, and the owner runs {own}; finish the upgrade"));
+    let problem =
+        standby.problem.as_ref().map(|problem| format!("standby {name} cannot take over: {problem}"));
+    let upgrade = (version != own).then(|| {
+        format!("standby {name} runs version {version}, and the owner runs {own}; finish the upgrade")
+    });
     problem.into_iter().chain(upgrade).chain(standby.settings_differ.then(|| settings_differ(name)))
 }
 
@@ -210,6 +212,7 @@ pub(super) const PHASES: [&str; 5] = ["claim", "download", "replay", "seal", "op
 
 fn phases(takeover: &TakeoverPhases) -> Vec<TakeoverPhase> {
     let finished = [takeover.claim, takeover.download, takeover.replay, takeover.seal];
-    let phase = |(name, took): (&str, Duration)| TakeoverPhase { name: name.to_owned(), seconds: took.as_secs_f64() };
+    let phase =
+        |(name, took): (&str, Duration)| TakeoverPhase { name: name.to_owned(), seconds: took.as_secs_f64() };
     PHASES.into_iter().zip(finished.into_iter().chain(takeover.open)).map(phase).collect()
 }

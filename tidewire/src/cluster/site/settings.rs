@@ -36,7 +36,8 @@ impl SiteNode {
                 limits.wal_max_bytes = wanted.log.wal_max_bytes.get();
             }
         }
-        (next.log.wal_retention, next.log.wal_max_bytes) = (wanted.log.wal_retention, wanted.log.wal_max_bytes);
+        (next.log.wal_retention, next.log.wal_max_bytes) =
+            (wanted.log.wal_retention, wanted.log.wal_max_bytes);
         next.trees.clone_from(&wanted.trees);
         next.peers.clone_from(&wanted.peers);
         next.sinks.clone_from(&wanted.sinks);

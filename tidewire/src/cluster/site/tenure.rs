@@ -164,7 +164,8 @@ impl Tenure {
         let message = "files of data_dir were removed, replaced or unmounted while the node was running";
         if is_lock_lost {
             let advice = "restart the node, which downloads them from the store again";
-            self.node.0.state.lock().fatal = Some(Error::new(ErrorKind::Corrupt, format!("{message}; {advice}")));
+            self.node.0.state.lock().fatal =
+                Some(Error::new(ErrorKind::Corrupt, format!("{message}; {advice}")));
         }
         self.ownership.resign(Error::new(ErrorKind::Corrupt, message));
     }
@@ -197,6 +198,7 @@ async fn supervise(inner: &Weak<Inner>, ownership: Ownership, lifecycle: &Lifecy
         Err(error) => Err(error),
     };
     let Err(reason) = released else {
+        ownership.journaled().close().await;
         let reason = Error::new(ErrorKind::Unavailable, "this node has handed the site over");
         return Ending { reason, is_clean: true };
     };

@@ -67,7 +67,7 @@ impl Cluster {
         let (dir, tasks) = (self.0.directory.tree(&settings.name), self.0.tasks.part());
         let files = FileSource::new(disk.clone(), &dir, self.0.limits.clone(), tasks.clone());
         let log = match &self.0.tenure {
-            Some(tenure) => tenure.ownership.journaled().log_source(&name),
+            Some(tenure) => tenure.ownership.journaled().log_source(),
             None => self.0.logs.source(&name, files).await?,
         };
         let mut tree_config = TreeConfig {

@@ -18,8 +18,8 @@ pub(crate) use value_kind::{ValueKind, did_you_mean};
 
 use super::declaration::DeclaredSection;
 use super::{
-    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig, SiteSettings,
-    StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
+    BackupSettings, Identity, LimitSettings, Listen, LogSettings, Peer, RedisSettings, SinkConfig,
+    SiteSettings, StreamRuleConfig, StreamSettings, TlsSettings, TokenConfig, TreeConfig, Types,
 };
 
 /// One section of the file.
@@ -37,7 +37,14 @@ pub(crate) struct SectionSchema {
 }
 
 fn single<T: DeclaredSection>(name: &'static str, description: &'static str) -> SectionSchema {
-    SectionSchema { name, repeated: false, optional: false, open: false, description, keys: in_example_order(T::schema()) }
+    SectionSchema {
+        name,
+        repeated: false,
+        optional: false,
+        open: false,
+        description,
+        keys: in_example_order(T::schema()),
+    }
 }
 
 fn repeated<T: DeclaredSection>(name: &'static str, description: &'static str) -> SectionSchema {
@@ -75,6 +82,7 @@ pub(crate) static SECTIONS: LazyLock<Vec<SectionSchema>> = LazyLock::new(|| {
         SectionSchema {
             name: "stores",
             repeated: false,
+            optional: false,
             open: false,
             description: "A bucket or a database for backups or for the data of a site. Repeat with another NAME.",
             keys: Vec::new(),

@@ -70,7 +70,8 @@ impl ClusterConfig {
         let Some(site) = &self.site else { return Vec::new() };
         let mut warnings = Vec::new();
         if site.url.is_none() {
-            warnings.push("site.url is not set, so other nodes cannot forward requests to this one".to_owned());
+            warnings
+                .push("site.url is not set, so other nodes cannot forward requests to this one".to_owned());
         }
         for sink in &self.sinks {
             warnings.extend(Types::default().file_of(sink).map(|path| {

@@ -7,6 +7,6 @@ mod limits;
 pub(super) mod peers;
 mod problems;
 mod sink_files;
-mod stores;
 mod site;
+mod stores;
 mod transports;

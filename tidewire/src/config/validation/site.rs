@@ -17,7 +17,8 @@ impl ClusterConfig {
             self.check_store_name("site.files", files, types, problems);
         }
         if ClusterId::new(&site.node).is_err() {
-            let message = format!("{:?} is not a valid name; it must match [a-z0-9][a-z0-9_.-]{{0,62}}", site.node);
+            let message =
+                format!("{:?} is not a valid name; it must match [a-z0-9][a-z0-9_.-]{{0,62}}", site.node);
             problems.push(Problem::new("site.node", message));
         }
         if let Some(url) = &site.url {
@@ -27,12 +28,14 @@ impl ClusterConfig {
         for (index, id) in site.clusters.iter().enumerate() {
             check_name("site.clusters", ClusterId::new(id), problems);
             if *id == self.cluster.id || site.clusters[..index].contains(id) {
-                let message = format!("{id:?} is listed twice or is cluster.id; list each other cluster once");
+                let message =
+                    format!("{id:?} is listed twice or is cluster.id; list each other cluster once");
                 problems.push(Problem::new("site.clusters", message));
             }
         }
         if self.log.provider != FileSource::NAME {
-            let message = "cannot be combined with [site], which keeps the logs in its store; remove one of them";
+            let message =
+                "cannot be combined with [site], which keeps the logs in its store; remove one of them";
             problems.push(Problem::new("log.provider", message));
         }
     }
@@ -44,7 +47,9 @@ impl ClusterConfig {
             Ok(_) if url.starts_with("http://") && self.listen.http_tls => {
                 "must start with https://, because listen.http_tls is set"
             }
-            Ok(host) if url.starts_with("http://") && !is_loopback(host) && !self.listen.insecure_plaintext => {
+            Ok(host)
+                if url.starts_with("http://") && !is_loopback(host) && !self.listen.insecure_plaintext =>
+            {
                 "would carry forwarded requests and their tokens without TLS; use https:// with listen.http_tls = \
                  true, or set listen.insecure_plaintext = true on a network you trust"
             }
@@ -91,7 +96,9 @@ mod tests {
     fn a_site_cannot_have_a_log_provider() {
         let mut config = config();
         config.log.provider = "table".to_owned();
-        assert!(config.validate().expect_err("a conflict").to_string().contains("cannot be combined with [site]"));
+        assert!(
+            config.validate().expect_err("a conflict").to_string().contains("cannot be combined with [site]")
+        );
     }
 
     #[cfg(feature = "jsonl")]
@@ -111,7 +118,8 @@ mod tests {
         let (first, mut second) = (config(), config());
         second.cluster.data_dir = "elsewhere".into();
         second.listen.http = "127.0.0.1:9".parse().expect("an address");
-        second.site = Some(SiteSettings { url: Some("https://b:9".into()), ..SiteSettings::new("moved", "b") });
+        second.site =
+            Some(SiteSettings { url: Some("https://b:9".into()), ..SiteSettings::new("moved", "b") });
         second.stores.clear();
         assert_eq!(first.shared_checksum(), second.shared_checksum());
         second.peers.push(Peer::new("us", "http://127.0.0.1:1"));

@@ -57,7 +57,12 @@ async fn created_and_deleted_trees_stay_that_way() {
     for name in ["deleted", "recreated"] {
         a.delete_tree(name, false).await.expect("deleted");
     }
-    a.create_tree(TreeConfig::new("recreated")).await.expect("created").put("new", "v").await.expect("written");
+    a.create_tree(TreeConfig::new("recreated"))
+        .await
+        .expect("created")
+        .put("new", "v")
+        .await
+        .expect("written");
 
     let b = crash(&rig, a, config("b")).await;
     let names: Vec<String> = b.tree_members().into_iter().map(|tree| tree.name).collect();
@@ -137,7 +142,10 @@ async fn an_outdated_file_discards_nothing_until_it_is_reloaded() {
         assert_eq!(owner.release_unlisted_peers().await.expect("no failure"), 0);
         assert!(has(&owner, "us/k") && !owner.0.links.unlisted_holders().is_empty());
         let reasons = reasons(&owner);
-        assert!(reasons.contains("retained for peer us") && reasons.contains("interest of tree orders"), "{reasons}");
+        assert!(
+            reasons.contains("retained for peer us") && reasons.contains("interest of tree orders"),
+            "{reasons}"
+        );
     }
     owner.reload(with_peer(config("c"), "us")).await.expect("the right file");
     assert!(has(&owner, "us/k") && !reasons(&owner).contains("SIGHUP"));

@@ -131,13 +131,17 @@ async fn a_missing_site_an_unsafe_store_and_conflicting_components_are_refused()
     }
     rig.faults.set_ignore_conditions(true);
     let refused = rig.builder(config("a")).open().await.expect_err("it ignores conditions");
-    assert!(refused.kind() != ErrorKind::Unavailable && refused.to_string().contains("store first"), "{refused}");
+    assert!(
+        refused.kind() != ErrorKind::Unavailable && refused.to_string().contains("store first"),
+        "{refused}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_directories_of_nodes_and_of_ordinary_sites_are_not_mixed_up() {
     let (rig, of_node, of_server) = (Rig::new().await, Arc::new(MemDisk::new()), Arc::new(MemDisk::new()));
-    let without_site = |disk: &Arc<MemDisk>| rig.builder(ordinary("eu")).disk(disk.clone()).meta(Arc::new(MemMeta::new()));
+    let without_site =
+        |disk: &Arc<MemDisk>| rig.builder(ordinary("eu")).disk(disk.clone()).meta(Arc::new(MemMeta::new()));
     let cluster = rig.builder(config("a")).disk(of_node.clone()).open().await.expect("it opens");
     cluster.shutdown().await.expect("a handover");
     drop(cluster);

@@ -35,7 +35,11 @@ async fn status_and_metrics_show_the_nodes() {
         assert!(listed.owner == node.owner && listed.standbys[0].settings_differ, "{listed:?}");
 
         let metrics = a.metrics().render();
-        for line in ["tidewire_node_role{site_id=\"eu\",role=\"owner\"} 1", "tidewire_store_requests_total{", "tidewire_committed"] {
+        for line in [
+            "tidewire_node_role{site_id=\"eu\",role=\"owner\"} 1",
+            "tidewire_store_requests_total{",
+            "tidewire_committed",
+        ] {
             assert!(metrics.contains(line), "{line}: {metrics}");
         }
         assert_eq!(metrics.matches("# EOF").count(), 1);
@@ -97,7 +101,8 @@ async fn a_site_moves_to_another_store_while_it_is_written() {
 #[tokio::test(start_paused = true)]
 async fn an_ordinary_site_goes_into_a_store_and_out_again() {
     let (rig, disk, meta) = (Rig::empty(), Arc::new(MemDisk::new()), Arc::new(MemMeta::new()));
-    let server = rig.builder(ordinary("eu")).disk(disk.clone()).meta(meta.clone()).open().await.expect("it opens");
+    let server =
+        rig.builder(ordinary("eu")).disk(disk.clone()).meta(meta.clone()).open().await.expect("it opens");
     put(&server, "before").await;
     server.create_tree(TreeConfig::new("kept")).await.expect("created");
     server.snapshot("orders").await.expect("a snapshot");
