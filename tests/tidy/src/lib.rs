@@ -4,6 +4,7 @@
 //! catches a bad sample. The walk at the end applies all of them to the project.
 #![cfg(test)]
 
+mod credentials;
 mod docs;
 mod facade;
 mod frontend;
@@ -69,6 +70,7 @@ fn project() -> Vec<(String, String)> {
 
 fn findings_of(path: &str, text: &str) -> Vec<String> {
     let mut findings = rules::names_of_places(path);
+    findings.extend(credentials::machine_credentials_in_tests(path, text));
     if path.ends_with("Cargo.toml") {
         findings.extend(order::crates(path, text));
     }

@@ -38,7 +38,7 @@ impl Failure {
         failure.cloned().unwrap_or_else(|| {
             let text = error.to_string();
             // Azure reports the status of a deletion inside a successful response, and the library keeps only its text.
-            let is_denied = text.contains("got 403");
+            let is_denied = text.contains("(code: 403)");
             Self::Other(if is_denied { StoreErrorKind::Denied } else { StoreErrorKind::Unavailable }, text)
         })
     }

@@ -1,1 +1,17 @@
-//! Tests of the stores.
+//! Tests of the stores: their settings, their clients against scripted servers, and real servers.
+
+mod buckets;
+mod real;
+mod scripted_server;
+mod settings;
+
+use super::StoreConfig;
+
+fn parse(text: &str) -> StoreConfig {
+    toml::from_str(text).unwrap()
+}
+
+/// Returns the reason why a store cannot be opened.
+fn open_error(config: &StoreConfig) -> String {
+    super::open(config).err().expect("the store cannot be opened").to_string()
+}

@@ -1,0 +1,67 @@
+//! Invalid settings and missing credentials are reported before any request is sent.
+
+use tokio_postgres::config::SslMode;
+
+use super::super::postgres::parse_url;
+use super::scripted_server::ScriptedServer;
+use super::{open_error, parse};
+use crate::stores::StoreType;
+
+#[test]
+fn each_invalid_setting_is_named_without_repeating_a_secret() {
+    let s3 = "type = 's3'\nurl = 's3://bucket'\n";
+    let postgres = "type = 'postgres'\nurl = 'postgres://user@127.0.0.1/db";
+    for (text, problem) in [
+        (s3.to_owned(), "credentials: is required"),
+        (s3.to_owned(), "region: is required"),
+        (format!("{s3}credentials = 'file'"), "credentials_file: is required"),
+        (format!("{s3}endpoint = 'http://user:hidden@127.0.0.1'"), "endpoint: must be an http or https URL"),
+        (format!("{s3}region = 'eu/west'"), "region: must be a name"),
+        (format!("{s3}table = 'objects'"), "table: does not apply to a store of type s3"),
+        (format!("{s3}timeout = '0s'"), "must be from 1s to 10m"),
+        ("type = 's3'\nurl = 's3://key:hidden@bucket'".to_owned(), "url: must be s3://BUCKET"),
+        ("type = 'azure'\nurl = 'azure://container'".to_owned(), "url: must be azure://ACCOUNT/CONTAINER"),
+        ("type = 'gcs'\nurl = 'gs://bucket/../other'".to_owned(), "url: must be gs://BUCKET"),
+        ("type = 'dir'".to_owned(), "path: is required"),
+        ("type = 'postgres'\nurl = 'postgres://user:hidden@127.0.0.1/db'".to_owned(), "password_file"),
+        ("type = 'postgres'\nurl = 'postgres://127.0.0.1'".to_owned(), "url: must have the form"),
+        (format!("{postgres}?sslmode=prefer'"), "url: has an unsupported sslmode"),
+        (format!("{postgres}'\ntable = 'my table'"), "table: must be TABLE or SCHEMA.TABLE"),
+    ] {
+        let message = parse(&text).validate().unwrap_err().to_string();
+        assert!(message.contains(problem) && !message.contains("hidden"), "{text}: {message}");
+    }
+}
+
+#[test]
+fn postgres_requires_tls_unless_it_is_local_or_told_otherwise() {
+    for (address, mode) in [
+        ("localhost/db", SslMode::Disable),
+        ("localhost/db?sslmode=verify-full", SslMode::Require),
+        ("db.invalid/db", SslMode::Require),
+        ("db.invalid/db?sslmode=disable", SslMode::Disable),
+    ] {
+        let config = parse(&format!("type = 'postgres'\nurl = 'postgres://user@{address}'"));
+        assert_eq!(parse_url(&config).unwrap().get_ssl_mode(), mode, "{address}");
+    }
+}
+
+#[tokio::test]
+async fn missing_credentials_are_an_error_and_never_a_reason_to_look_elsewhere() {
+    let server = ScriptedServer::start().await;
+    for (kind, contents, problem) in [
+        (StoreType::S3, "", "does not set AWS_ACCESS_KEY_ID"),
+        (StoreType::S3, "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=", "does not set AWS_SECRET_ACCESS_KEY"),
+        (StoreType::S3, "[a]\naws_access_key_id = a\n[b]\naws_access_key_id = b", "more than once"),
+        (StoreType::S3, "AWS_ACCESS_KEY_ID=a\u{7}b", "not printable"),
+        (StoreType::Azure, "", "exactly one of"),
+        (StoreType::Azure, "AZURE_STORAGE_KEY=!", "not base64"),
+        (StoreType::Gcs, "{}", "not the JSON key of a service account"),
+    ] {
+        let config = server.config(kind);
+        server.write_credentials(contents);
+        let message = open_error(&config);
+        assert!(message.contains(problem), "{message}");
+    }
+    assert_eq!(server.requests(), [""; 0]);
+}
