@@ -62,6 +62,8 @@ pub mod config;
 #[cfg(all(feature = "server", feature = "grpc"))]
 mod demo;
 pub mod feed;
+#[cfg(all(feature = "server", feature = "grpc"))]
+mod forwarding;
 #[cfg(feature = "server")]
 mod frontend;
 #[cfg(feature = "server")]

@@ -17,6 +17,11 @@ impl HttpConfig {
         self.token.is_some() || !self.tokens.is_empty()
     }
 
+    /// Whether a path requires a token, if the server has any.
+    pub(super) fn guards(&self, path: &str) -> bool {
+        path.starts_with("/v1") || path == "/metrics" && self.metrics_token
+    }
+
     /// Authenticates a request by its headers. `tokens` are the current ones, which a reload may have replaced.
     pub(super) fn caller<'a>(
         &self,

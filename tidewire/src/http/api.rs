@@ -24,6 +24,7 @@ use super::compression::PACKED_AT_ONCE;
 use super::config::HttpConfig;
 use super::cors;
 use super::failure::{RequestFailure, allowed, invalid};
+use super::metrics::metrics_response;
 use super::openapi::description;
 use super::path::Resource;
 use super::preconditions::{check_guarantees, check_write, host_of, special};
@@ -132,34 +133,18 @@ impl Api {
                 failure.into_response()
             }
         };
-        // A successful write without a body has nothing that a browser could keep or show.
-        let says_nothing =
-            !parts.method.is_safe() && response.status().is_success() && response.body().is_end_stream();
-        let is_live = response.body().size_hint().exact().is_none();
-        let headers = response.headers_mut();
-        if is_live {
-            headers.insert(PROXY_BUFFERING, HeaderValue::from_static("no"));
-        }
-        if !says_nothing {
-            headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
-            headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
-            headers.entry(CONTENT_SECURITY_POLICY).or_insert(INERT);
-        }
-        headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-        cors::show(&mut response, &parts.headers, &self.config);
+        let says_nothing = add_common_headers(&mut response, &parts, &self.config);
         tracing::debug!(method = %parts.method, status = response.status().as_u16(), "http request");
         if says_nothing { response } else { self.packed(&parts.headers, response) }
     }
 
     async fn route(&self, parts: &Parts, body: &mut Body) -> Result<Response, RequestFailure> {
         let (headers, query) = (&parts.headers, parts.uri.query());
-        if parts.extensions.get::<TruncatedTarget>().is_some() {
-            return Err(invalid("the URL contains a '#', which ends it; encode a '#' in a key as %23").into());
-        }
+        check_target(parts)?;
         let special = special(headers);
         if !self.usual_host.is_that_of(parts, special) {
             let host = host_of(parts)?;
-            if let Some(answer) = self.preflight_of(parts) {
+            if let Some(answer) = preflight_of(parts, &self.config) {
                 return Ok(answer);
             }
             check_page(parts, host.as_ref(), &self.config)?;
@@ -231,7 +216,7 @@ impl Api {
             (Resource::OpenApi, _) => description(headers),
             (Resource::Health, _) => "ok\n".into_response(),
             (Resource::Ready, _) => self.ready(query),
-            (Resource::Metrics, _) => self.metrics(headers),
+            (Resource::Metrics, _) => metrics_response(self.site.metrics(), headers),
             (Resource::Ui(resource), _) => self.ui(resource, caller, query),
             (Resource::Key(tree, key), &Method::PUT) => {
                 self.put(&self.tree(&tree)?, key, special, body).await?
@@ -283,12 +268,11 @@ impl Api {
         path: &str,
         headers: &HeaderMap,
     ) -> Result<Caller<'a>, Error> {
-        let is_guarded = path.starts_with("/v1") || path == "/metrics" && self.config.metrics_token;
         let holds_lease = || match Resource::parse(path) {
             Ok(Resource::Stream(tree, path)) => self.shows_a_claim(&tree, &path, headers),
             _ => false,
         };
-        if !is_guarded || self.config.asks_for_token() && holds_lease() {
+        if !self.config.guards(path) || self.config.asks_for_token() && holds_lease() {
             return Ok(Caller::Unrestricted);
         }
         self.config.caller(tokens, headers)
@@ -300,20 +284,6 @@ impl Api {
             Resource::Stream(tree, path) if tree.is_empty() => Resource::Stream(self.streams_tree()?, path),
             Resource::Streams(tree) if tree.is_empty() => Resource::Streams(self.streams_tree()?),
             other => other,
-        })
-    }
-
-    /// Returns the response to a CORS preflight, or `None` if the request should be handled normally.
-    fn preflight_of(&self, parts: &Parts) -> Option<Response> {
-        if parts.method != Method::OPTIONS {
-            return None;
-        }
-        cors::preflight(parts, &self.config).or_else(|| {
-            let resource = Resource::parse(parts.uri.path()).ok();
-            let methods = resource.filter(|resource| matches!(resource, Resource::Stream(..)))?.methods();
-            let mut answer = Self::preflight();
-            answer.headers_mut().insert(ALLOW, allowed(methods));
-            Some(answer)
         })
     }
 
@@ -344,6 +314,48 @@ impl Api {
             Error::new(ErrorKind::NotFound, format!("no tree {name:?} on {}; {said}", self.site.id()))
         })
     }
+}
+
+/// Adds the headers for browsers and proxies to a response. Returns `true` if the response has no content.
+pub(super) fn add_common_headers(response: &mut Response, parts: &Parts, config: &HttpConfig) -> bool {
+    // A successful write without a body has nothing that a browser could keep or show.
+    let says_nothing =
+        !parts.method.is_safe() && response.status().is_success() && response.body().is_end_stream();
+    let is_live = response.body().size_hint().exact().is_none();
+    let headers = response.headers_mut();
+    if is_live {
+        headers.insert(PROXY_BUFFERING, HeaderValue::from_static("no"));
+    }
+    if !says_nothing {
+        headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+        headers.insert(RESOURCE_POLICY, HeaderValue::from_static("same-origin"));
+        headers.entry(CONTENT_SECURITY_POLICY).or_insert(INERT);
+    }
+    headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    cors::show(response, &parts.headers, config);
+    says_nothing
+}
+
+/// Refuses a request whose URL the parser has truncated.
+pub(super) fn check_target(parts: &Parts) -> Result<(), Error> {
+    if parts.extensions.get::<TruncatedTarget>().is_some() {
+        return Err(invalid("the URL contains a '#', which ends it; encode a '#' in a key as %23"));
+    }
+    Ok(())
+}
+
+/// Returns the response to a CORS preflight, or `None` if the request should be handled normally.
+pub(super) fn preflight_of(parts: &Parts, config: &HttpConfig) -> Option<Response> {
+    if parts.method != Method::OPTIONS {
+        return None;
+    }
+    cors::preflight(parts, config).or_else(|| {
+        let resource = Resource::parse(parts.uri.path()).ok();
+        let methods = resource.filter(|resource| matches!(resource, Resource::Stream(..)))?.methods();
+        let mut answer = Api::preflight();
+        answer.headers_mut().insert(ALLOW, allowed(methods));
+        Some(answer)
+    })
 }
 
 /// Whether a list with commas names a method.

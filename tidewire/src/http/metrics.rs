@@ -6,23 +6,21 @@
 use axum::http::header::{ACCEPT, CONTENT_TYPE, VARY};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::{IntoResponse, Response};
-
-use super::api::Api;
+use tidewire_core::metrics::Metrics;
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-impl Api {
-    pub(super) fn metrics(&self, headers: &HeaderMap) -> Response {
-        let openmetrics = self.site.metrics().render();
-        let (content_type, text) = if asks_for_openmetrics(headers) {
-            (OPENMETRICS, openmetrics)
-        } else {
-            (TEXT, plain_text(&openmetrics))
-        };
-        let headers = [(CONTENT_TYPE, content_type), (VARY, "accept")];
-        (headers.map(|(name, value)| (name, HeaderValue::from_static(value))), text).into_response()
-    }
+/// Renders the metrics in the format that a request asks for.
+pub(super) fn metrics_response(metrics: &Metrics, headers: &HeaderMap) -> Response {
+    let openmetrics = metrics.render();
+    let (content_type, text) = if asks_for_openmetrics(headers) {
+        (OPENMETRICS, openmetrics)
+    } else {
+        (TEXT, plain_text(&openmetrics))
+    };
+    let headers = [(CONTENT_TYPE, content_type), (VARY, "accept")];
+    (headers.map(|(name, value)| (name, HeaderValue::from_static(value))), text).into_response()
 }
 
 /// Whether `Accept` names OpenMetrics, and does not prefer plain text.
@@ -69,8 +67,6 @@ fn plain_text(openmetrics: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tidewire_core::metrics::Metrics;
-
     use super::*;
 
     #[test]

@@ -22,6 +22,9 @@ mod failure;
 mod json;
 mod keys;
 mod metrics;
+// Only `serve` runs nodes, and it needs the feature.
+#[cfg(feature = "grpc")]
+mod nodes;
 mod openapi;
 mod path;
 mod preconditions;
@@ -41,6 +44,8 @@ pub use crate::frontend::site::Site;
 #[doc(hidden)]
 pub use AdminCommand as Order;
 pub use config::HttpConfig;
+#[cfg(feature = "grpc")]
+pub(crate) use nodes::{NodeApi, NodeContext};
 pub use server::HttpServer;
 pub(crate) use server::startup::StartupListener;
 #[cfg(feature = "grpc")]

@@ -11,7 +11,7 @@ use tidewire_connectors::tls::keep_current;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_core::wal::EventLoop;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Handle};
 
 use super::config::RedisConfig;
@@ -28,7 +28,7 @@ use crate::frontend::tls::handshake;
 use crate::frontend::write_timeout::WriteTimeout;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
-const PROTOCOL: &str = "redis";
+pub(super) const PROTOCOL: &str = "redis";
 /// The reply to a client that does not use TLS on a TLS port.
 const TLS_REQUIRED: &[u8] = b"-ERR this port requires TLS; use rediss:// in URLs, or redis-cli --tls\r\n";
 /// Connections that are accepted beyond the client limit, so that they get an error instead of waiting.
@@ -114,32 +114,17 @@ impl RedisServer {
         mut config: RedisConfig,
         event_loop: Option<EventLoop>,
     ) -> Result<Self, Error> {
-        if config.tokens.iter().flat_map(|token| &token.secrets).any(|secret| secret.trim().is_empty()) {
-            let message = "a token for redis is empty, so anyone could authenticate with it";
-            return Err(Error::new(ErrorKind::Invalid, message));
-        }
-        let socket = bind(PROTOCOL, config.address).await?;
-        config.address = socket.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
-        let connections = connection_limit(config.max_clients.saturating_add(SPARE_CONNECTIONS), 4);
-        config.max_clients = config.max_clients.min(connections - SPARE_CONNECTIONS.min(connections / 8));
-
+        let (socket, connections) = bind_port(&mut config).await?;
         let server =
             Self { state: Arc::new(ServerState::new(config)), own_tasks: Tasks::new(Threads::Spawn) };
         let drain = Drain::new(server.own_tasks.stop_token());
         let listener = ClientListener::new(PROTOCOL, socket, connections, drain.clone());
         let Self { state, own_tasks } = server.clone();
-        let spawn_connection = move |stream: TcpStream, slot: ConnectionSlot| {
+        let accept = move |stream: TcpStream, slot: ConnectionSlot| {
             let tasks = state.open.get().map_or(&own_tasks, |open| &open.tasks);
-            let connection = |stream| serve(stream, Arc::new(slot), state.clone(), drain.clone());
-            match &event_loop {
-                None => tasks.spawn("redis connection", connection(stream)),
-                Some(event_loop) => match move_socket(stream, event_loop.handle()) {
-                    Ok(stream) => event_loop.spawn(tasks, "redis connection", connection(stream)),
-                    Err(error) => log_failure(Err(error)),
-                },
-            }
+            spawn_connection(event_loop.as_ref(), tasks, (stream, slot), state.clone(), drain.clone());
         };
-        server.own_tasks.spawn("redis", listener.run(Vec::new(), spawn_connection));
+        server.own_tasks.spawn("redis", listener.run(Vec::new(), accept));
         Ok(server)
     }
 
@@ -177,6 +162,38 @@ impl RedisServer {
     }
 }
 
+/// Binds the port, and stores its address and the effective client limit in `config`. Returns the socket and the number
+/// of connections to accept.
+pub(super) async fn bind_port(config: &mut RedisConfig) -> Result<(TcpListener, usize), Error> {
+    if config.tokens.iter().flat_map(|token| &token.secrets).any(|secret| secret.trim().is_empty()) {
+        let message = "a token for redis is empty, so anyone could authenticate with it";
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
+    let socket = bind(PROTOCOL, config.address).await?;
+    config.address = socket.local_addr().map_err(|error| bind_error(PROTOCOL, config.address, error))?;
+    let connections = connection_limit(config.max_clients.saturating_add(SPARE_CONNECTIONS), 4);
+    config.max_clients = config.max_clients.min(connections - SPARE_CONNECTIONS.min(connections / 8));
+    Ok((socket, connections))
+}
+
+/// Serves a connection as a member of `tasks`, on the event loop if there is one.
+pub(super) fn spawn_connection(
+    event_loop: Option<&EventLoop>,
+    tasks: &Tasks,
+    (stream, slot): (TcpStream, ConnectionSlot),
+    state: Arc<ServerState>,
+    drain: Drain,
+) {
+    let connection = |stream| serve(stream, Arc::new(slot), state, drain);
+    match event_loop {
+        None => tasks.spawn("redis connection", connection(stream)),
+        Some(event_loop) => match move_socket(stream, event_loop.handle()) {
+            Ok(stream) => event_loop.spawn(tasks, "redis connection", connection(stream)),
+            Err(error) => log_failure(Err(error)),
+        },
+    }
+}
+
 /// The reason why the server closes a connection that the client would keep open.
 enum CloseReason {
     Stop,
@@ -188,7 +205,7 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
     let _counted = Counted::new(&state.connections);
     let (open_request, close) = (Arc::new(OpenRequest::default()), CloseRequest::default());
     let mut connection = pin!(async {
-        let socket = open_socket(stream, &slot, &state).await?;
+        let socket = open_socket(stream, &slot, &state.config).await?;
         let session = Session::new(state.clone(), slot.clone(), open_request.clone());
         Connection::new(socket, session).run(&close).await
     });
@@ -220,16 +237,16 @@ async fn serve(stream: TcpStream, slot: Arc<ConnectionSlot>, state: Arc<ServerSt
     }
 }
 
-async fn open_socket(
+pub(super) async fn open_socket(
     stream: TcpStream,
     slot: &ConnectionSlot,
-    state: &ServerState,
+    config: &RedisConfig,
 ) -> io::Result<Box<dyn Socket>> {
     set_options(&stream)?;
     let unsent = slot.unsent();
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = move |stream: TcpStream| WriteTimeout::new(stream, WRITE_TIMEOUT, unsent);
-    let Some(certificate) = &state.config.certificate else { return Ok(Box::new(with_timeout(stream))) };
+    let Some(certificate) = &config.certificate else { return Ok(Box::new(with_timeout(stream))) };
     // Boxed, because the handshake's state would otherwise enlarge the task of every connection.
     let secured = Box::pin(handshake(stream, certificate, TLS_REQUIRED, with_timeout)).await?;
     Ok(Box::new(secured))
@@ -246,7 +263,7 @@ fn set_options(stream: &TcpStream) -> io::Result<()> {
     SockRef::from(stream).set_tcp_keepalive(&KEEPALIVE)
 }
 
-fn log_failure(ended: io::Result<()>) {
+pub(super) fn log_failure(ended: io::Result<()>) {
     if let Err(error) = ended {
         tracing::debug!(%error, "redis connection failed");
     }

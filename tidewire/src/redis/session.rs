@@ -156,6 +156,11 @@ impl Session {
         Ok(self.client.insert(client))
     }
 
+    /// Returns the tree that the commands of this batch have used, if any.
+    pub(crate) fn current_tree(&self) -> Option<&Tree> {
+        self.client.as_ref().map(|client| &client.tree)
+    }
+
     /// Like [`client`](Self::client), for a caller that needs to own it. All connections share its reference counts, so
     /// this is cheaper than a clone. The caller must [return](Self::return_client) it before the next command runs.
     pub(crate) fn take_client(&mut self) -> Result<Client, CommandError> {

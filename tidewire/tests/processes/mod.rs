@@ -41,6 +41,7 @@ mod merged_values;
 mod mistakes;
 mod nginx;
 mod node_commands;
+mod nodes;
 mod paths;
 mod peers;
 mod proxies;

@@ -28,7 +28,7 @@ use crate::frontend::admin_command::{AdminCommand, LetterAction, PeerAction, Sin
 use crate::retirement::RetireOptions;
 
 /// The maximum size of an admin command's body.
-const COMMAND_BYTES: usize = 64 * 1024;
+pub(super) const COMMAND_BYTES: usize = 64 * 1024;
 
 /// A resource below `/v1/admin/`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,8 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::http::header::CONNECTION;
+use axum::response::Response;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use hyper::body::Incoming;
@@ -40,7 +42,7 @@ use crate::frontend::tls::handshake;
 use crate::frontend::write_timeout::WriteTimeout;
 
 /// The name of the protocol in messages and in the `[listen]` settings.
-const PROTOCOL: &str = "http";
+pub(super) const PROTOCOL: &str = "http";
 /// The response to a client that sends plain HTTP to a TLS port.
 const HTTPS_REQUIRED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\ncontent-length: 52\r\nconnection: close\r\n\r\n\
     this address takes https alone: use https:// in URLs";
@@ -119,14 +121,10 @@ impl HttpServer {
             site.watch_certificate(certificate.clone());
             tasks.spawn("http certificate", keep_current(certificate, tasks.clone()));
         }
-        let (drain, limit) = (Drain::new(site.stop_token()), connection_limit(MAX_CONNECTIONS, 2));
-        let api = Arc::new(Api::new(site, config, tasks.clone(), limit));
+        let drain = Drain::new(site.stop_token());
+        let api = Arc::new(Api::new(site, config, tasks.clone(), max_connections()));
         let tokens = api.tokens.clone();
-        let listener = ClientListener::new(PROTOCOL, listener, limit, drain.clone());
-        let spawn_connection = move |stream, slot| {
-            api.tasks.spawn("http connection", serve(stream, slot, api.clone(), drain.clone()));
-        };
-        tasks.spawn("http", listener.run(accepted, spawn_connection));
+        accept_connections((listener, accepted), api, drain, tasks);
         Ok(Self { address, tokens })
     }
 
@@ -136,13 +134,54 @@ impl HttpServer {
     }
 }
 
-async fn serve(stream: TcpStream, slot: ConnectionSlot, api: Arc<Api>, drain: Drain) {
+/// Answers the requests of a server. It is a type parameter, so a site without nodes pays nothing for them.
+pub(super) trait Responder: Send + Sync + 'static {
+    fn config(&self) -> &HttpConfig;
+    fn tokens(&self) -> &AcceptedTokens;
+    fn answer(&self, request: Request) -> impl Future<Output = Response> + Send;
+}
+
+impl Responder for Api {
+    fn config(&self) -> &HttpConfig {
+        &self.config
+    }
+
+    fn tokens(&self) -> &AcceptedTokens {
+        &self.tokens
+    }
+
+    fn answer(&self, request: Request) -> impl Future<Output = Response> + Send {
+        Self::answer(self, request)
+    }
+}
+
+/// Returns the number of connections that a server keeps open.
+pub(super) fn max_connections() -> usize {
+    connection_limit(MAX_CONNECTIONS, 2)
+}
+
+/// Serves the connections already accepted on a socket and all further ones, until the drain is over.
+pub(super) fn accept_connections<R: Responder>(
+    (listener, accepted): (TcpListener, Vec<TcpStream>),
+    api: Arc<R>,
+    drain: Drain,
+    tasks: &Tasks,
+) {
+    let listener = ClientListener::new(PROTOCOL, listener, max_connections(), drain.clone());
+    let connection_tasks = tasks.clone();
+    let spawn_connection = move |stream, slot| {
+        connection_tasks.spawn("http connection", serve(stream, slot, api.clone(), drain.clone()));
+    };
+    tasks.spawn("http", listener.run(accepted, spawn_connection));
+}
+
+async fn serve<R: Responder>(stream: TcpStream, slot: ConnectionSlot, api: Arc<R>, drain: Drain) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set nodelay on an http connection");
     }
     // Below TLS, so that it counts what the client really takes.
     let with_timeout = |stream| WriteTimeout::new(stream, WRITE_TIMEOUT, slot.unsent());
-    let Some(certificate) = api.config.certificate.clone() else {
+    let Some(certificate) = api.config().certificate.clone() else {
         return serve_requests(with_timeout(stream), &slot, api, drain).await;
     };
     let secured = tokio::select! {
@@ -165,7 +204,7 @@ enum CloseReason {
 }
 
 /// Answers the requests of a connection, until it ends.
-async fn serve_requests<S>(stream: S, slot: &ConnectionSlot, api: Arc<Api>, drain: Drain)
+async fn serve_requests<S, R: Responder>(stream: S, slot: &ConnectionSlot, api: Arc<R>, drain: Drain)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -203,7 +242,7 @@ where
     let mut reasons = FuturesUnordered::from_iter([
         drain.grace_period_over().map(|()| CloseReason::Stop).boxed(),
         slot.evicted().map(|()| CloseReason::OtherConnection).boxed(),
-        open.revoked(&api.tokens).map(|()| CloseReason::TokenRevoked).boxed(),
+        open.revoked(api.tokens()).map(|()| CloseReason::TokenRevoked).boxed(),
     ]);
     let ended = tokio::select! {
         biased;

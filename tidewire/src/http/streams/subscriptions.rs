@@ -149,14 +149,24 @@ fn parts_of(path: &str) -> Option<(&str, &str, &str)> {
     (!id.is_empty()).then_some((id, action, rest))
 }
 
+/// The calls that the holder of a lease may make with its claim token alone.
+const HOLDER_ACTIONS: [&str; 4] = ["ack", "release", "retry", "dead-letter"];
+
+/// Like [`Api::shows_a_claim`], without checking the signature.
+#[cfg(feature = "grpc")]
+pub(in crate::http) fn may_show_a_claim(path: &str, headers: &HeaderMap) -> bool {
+    parts_of(path).is_some_and(|(_, action, _)| HOLDER_ACTIONS.contains(&action))
+        && claim_tokens::sent(headers).is_some()
+}
+
 impl Api {
     /// Returns whether a request carries a valid claim token for this consumer, which replaces an access token.
     pub(in crate::http) fn shows_a_claim(&self, tree: &str, path: &str, headers: &HeaderMap) -> bool {
-        let of_holder = ["ack", "release", "retry", "dead-letter"];
         let Some((id, action, _)) = parts_of(path) else { return false };
         let (token, default) = (claim_tokens::sent(headers), self.streams_tree());
         let tree = if tree.is_empty() { default.as_deref().unwrap_or_default() } else { tree };
-        of_holder.contains(&action) && token.is_some_and(|token| self.claim_key().opens(&token, (tree, id)))
+        HOLDER_ACTIONS.contains(&action)
+            && token.is_some_and(|token| self.claim_key().opens(&token, (tree, id)))
     }
 
     pub(super) async fn subscription(

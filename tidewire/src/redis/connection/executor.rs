@@ -5,6 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
+use tidewire_core::tree::Tree;
 use tokio_util::sync::CancellationToken;
 
 use super::multi::{self, QueuedCommands};
@@ -85,6 +86,10 @@ impl Executor {
                     Err(error) => Err(error),
                 },
                 Handler::Exec => Box::pin(multi::exec(&mut self.session, &mut self.reply)).await,
+                Handler::Data(_) => {
+                    let answered = self.answer(command, args);
+                    if self.has_lease() { answered } else { Box::pin(self.check_lease()).await.and(answered) }
+                }
                 _ => self.answer(command, args),
             },
             Err(error) => Err(multi::refuse(&mut self.session, found, error)),
@@ -136,6 +141,18 @@ impl Executor {
             _ => return Err(commands::unknown(args)),
         }
         self.check_reply_memory(command)
+    }
+
+    /// Whether the read that has just been made is known to be current. Always `true` on a site without nodes.
+    fn has_lease(&self) -> bool {
+        self.session.current_tree().is_none_or(Tree::has_lease)
+    }
+
+    /// Waits until the read that has just been made is known to be current, and fails if another node may have taken
+    /// over.
+    pub(super) async fn check_lease(&mut self) -> Result<(), CommandError> {
+        let tree = self.session.client()?.tree.clone();
+        Ok(tree.check_lease().await?)
     }
 
     fn start(&mut self, command: &'static Command, args: Args<'_>) -> Result<BlockedCommand, CommandError> {

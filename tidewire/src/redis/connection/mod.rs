@@ -184,21 +184,30 @@ impl Connection {
             blocked.reply.as_mut().poll(cx)
         })
         .await;
+        let result = match blocked.command.has(flags::WRITE) || is_blocked {
+            true => result,
+            false => self.executor.check_lease().await.and(result),
+        };
         self.executor.session.is_closing |= blocked.give_up.is_cancelled();
         self.executor.finish_blocked(blocked.command, result);
     }
 
     async fn linger(self) -> io::Result<()> {
-        let Self { mut socket, input, parser, executor } = self;
+        let Self { socket, input, parser, executor } = self;
         drop((input, parser, executor));
-        socket.shutdown().await?;
-        let discard = async {
-            let mut rest = vec![0; 8 * 1024];
-            while socket.read(&mut rest).await.is_ok_and(|length| length > 0) {}
-        };
-        let _timed_out = timeout(LINGER, discard).await;
-        Ok(())
+        close_gently(socket).await
     }
+}
+
+/// Closes a connection so that the client sees the last reply, even if it has sent more commands.
+pub(super) async fn close_gently(mut socket: Box<dyn Socket>) -> io::Result<()> {
+    socket.shutdown().await?;
+    let discard = async {
+        let mut rest = vec![0; 8 * 1024];
+        while socket.read(&mut rest).await.is_ok_and(|length| length > 0) {}
+    };
+    let _timed_out = timeout(LINGER, discard).await;
+    Ok(())
 }
 
 fn poll_send(

@@ -211,6 +211,7 @@ pub(super) async fn exec(session: &mut Session, reply: &mut ReplyWriter) -> Resu
         execution = finished.pipeline;
     } else {
         execution.has_run = tree.view(|view| execution.run(view));
+        tree.check_lease().await?;
     }
     if !execution.has_run.clone()? {
         reply.null_array();

@@ -70,6 +70,15 @@ impl RespClient {
         parts.join(" ")
     }
 
+    /// Reads everything until the server closes or resets the connection.
+    pub(crate) fn rest(&mut self) -> String {
+        let mut bytes = Vec::new();
+        if let Err(error) = self.0.read_to_end(&mut bytes) {
+            assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset, "the connection stays open");
+        }
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
     /// Checks that the reply to each command starts with the given text.
     #[track_caller]
     pub(crate) fn check(&mut self, script: &[(&str, &str)]) {

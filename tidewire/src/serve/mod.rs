@@ -1,0 +1,110 @@
+//! The `serve` command: runs one site, or one node of a site, in this process until a signal stops it.
+
+mod node;
+mod ports;
+mod reload;
+mod settings;
+mod signals;
+mod standalone;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use tidewire_core::error::Error;
+
+use self::signals::Signals;
+use crate::cli::CommandFailure;
+use crate::cluster::Cluster;
+use crate::config::{self, ClusterConfig, Types};
+use crate::local::runtime;
+use crate::log_lines;
+
+/// The arguments of `serve`.
+#[derive(Debug, Args)]
+pub(crate) struct ServeArgs {
+    /// The configuration file
+    #[arg(short, long, value_name = "FILE")]
+    pub(crate) config: PathBuf,
+
+    /// Confirm that the clock is correct, and accept writes that were made while a clock was ahead. Use it for a single
+    /// start, not in scripts
+    #[arg(long)]
+    pub(crate) accept_clock: bool,
+}
+
+/// Runs the server and returns its exit code.
+pub(crate) fn run(args: &ServeArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
+    let config = config::load_with(&args.config, types)?;
+    log_lines::init();
+    raise_open_files();
+    let runtime = runtime()?;
+    let stopped = runtime.block_on(serve(config, args, types));
+    runtime.shutdown_background();
+    Ok(stopped?)
+}
+
+/// Raises the open file limit to the maximum, since every segment and connection uses a file descriptor.
+fn raise_open_files() {
+    let mut limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
+    limit.current = limit.maximum;
+    if rustix::process::setrlimit(rustix::process::Resource::Nofile, limit).is_err() {
+        tracing::warn!("cannot raise the limit on open files; many trees or connections may need more");
+    }
+}
+
+async fn serve(config: ClusterConfig, args: &ServeArgs, types: &Types) -> Result<ExitCode, Error> {
+    let signals = Signals::new()?;
+    let http = settings::http_config(&config)?;
+    let data_dir = &config.cluster.data_dir;
+    tracing::info!(
+        version = env!("CARGO_PKG_VERSION"),
+        cluster = config.cluster.id,
+        node = config.site.as_ref().map(|site| site.node.as_str()),
+        data_dir = %std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.clone()).display(),
+        is_new = !data_dir.join("VERSION").exists(),
+        "starting"
+    );
+    match config.site.clone() {
+        Some(site) => node::serve((config, site), http, args, types, signals).await,
+        None => standalone::serve(config, http, args, types, signals).await,
+    }
+}
+
+/// Logs the trees and peers of a cluster that has just opened, and releases the log of former peers.
+async fn finish_opening(cluster: &Cluster, config: &ClusterConfig) {
+    for tree in cluster.trees() {
+        let size = tree.size();
+        tracing::info!(tree = %tree.identity().tree, entries = size.entries, next = %size.log.next, "tree open");
+    }
+    for peer in &config.peers {
+        tracing::info!(peer = peer.id, url = peer.url.as_deref().unwrap_or("-"), send = peer.send, "peer");
+    }
+    if let Err(error) = cluster.release_unlisted_peers().await {
+        tracing::warn!(%error, "cannot release the log retained for unlisted peers; the next start will retry");
+    }
+}
+
+/// Waits for the end of `stopping`, unless a second signal arrives first.
+async fn stop(
+    stopping: impl Future<Output = Result<(), Error>>,
+    signals: &mut Signals,
+) -> Result<ExitCode, Error> {
+    tracing::info!(
+        "stopping: refusing new writes and finishing pending ones; a second signal exits immediately"
+    );
+    tokio::select! {
+        biased;
+        stopped = stopping => {
+            stopped?;
+            tracing::info!("stopped");
+            Ok(ExitCode::SUCCESS)
+        }
+        () = signals.stop() => Ok(exit_immediately()),
+    }
+}
+
+fn exit_immediately() -> ExitCode {
+    tracing::warn!("exiting immediately after a second signal");
+    ExitCode::FAILURE
+}

@@ -1,0 +1,89 @@
+//! Derives the limits and the settings of the client ports from the configuration.
+
+use std::sync::Arc;
+
+use tidewire_core::error::Error;
+use tidewire_core::limits::Limits;
+
+use crate::config::ClusterConfig;
+use crate::frontend::tls::read_certificate;
+use crate::frontend::token_files::read_tokens;
+use crate::http::HttpConfig;
+use crate::memory::{process_bound, share_of_what_there_is};
+use crate::redis::RedisConfig;
+
+/// Returns the configured limits. Unlike the library, the server limits its memory by default.
+pub(super) fn server_limits(config: &ClusterConfig) -> Limits {
+    let mut limits = config.limits();
+    if config.limits.max_memory_bytes.is_none() {
+        let most = share_of_what_there_is().unwrap_or_default();
+        limits.memory = Arc::new(process_bound(most, config.listen.redis.is_some()));
+    }
+    limits
+}
+
+pub(super) fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {
+    let mut http = HttpConfig::new(config.listen.http, &config.limits());
+    http.tokens = read_tokens(config)?;
+    http.metrics_token = config.listen.metrics_token;
+    http.names.clone_from(&config.listen.names);
+    http.cors_origins.clone_from(&config.listen.cors_origins);
+    apply_cluster_settings(&mut http, config);
+    if config.listen.http_tls {
+        http.certificate = read_certificate(config)?.map(Arc::new);
+    }
+    Ok(http)
+}
+
+/// Applies the settings that belong to the cluster and not to the port. A node applies them again at each takeover.
+pub(super) fn apply_cluster_settings(http: &mut HttpConfig, config: &ClusterConfig) {
+    let sized = HttpConfig::new(http.address, &config.limits());
+    (http.max_record_bytes, http.max_batch_bytes) = (sized.max_record_bytes, sized.max_batch_bytes);
+    // The only tree of the file stays the default when others are created later.
+    let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
+    http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
+    http.long_poll = config.streams.long_poll.get();
+}
+
+/// Returns the configuration of the Redis port if it is on. It accepts the same tokens as the HTTP API.
+pub(super) fn redis_config(
+    config: &ClusterConfig,
+    limits: &Limits,
+    http: &HttpConfig,
+) -> Result<Option<RedisConfig>, Error> {
+    let Some(address) = config.listen.redis else { return Ok(None) };
+    let mut redis = RedisConfig::new(address, limits);
+    redis.tokens.clone_from(&http.tokens);
+    redis.databases = redis_databases(config);
+    if config.listen.redis_tls {
+        redis.certificate = read_certificate(config)?.map(Arc::new);
+    }
+    Ok(Some(redis))
+}
+
+pub(super) fn redis_databases(config: &ClusterConfig) -> Vec<String> {
+    match (config.redis.databases.as_slice(), config.trees.as_slice()) {
+        // The only tree of the file stays database 0 when others are created later.
+        ([], [tree]) => vec![tree.name.clone()],
+        (databases, _) => databases.to_vec(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::ByteSize;
+
+    #[test]
+    fn only_a_redis_port_extends_the_memory_allowance_to_plain_trees() {
+        for max_memory_bytes in [None, Some(ByteSize::new(1 << 30))] {
+            for redis in [None, Some(([127, 0, 0, 1], 0).into())] {
+                let mut config = ClusterConfig::new("a", "data");
+                (config.limits.max_memory_bytes, config.listen.redis) = (max_memory_bytes, redis);
+                let memory = server_limits(&config).memory;
+                assert!(memory.most() > 0);
+                assert_eq!(memory.covers_plain_trees(), redis.is_some(), "{max_memory_bytes:?}, {redis:?}");
+            }
+        }
+    }
+}

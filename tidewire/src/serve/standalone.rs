@@ -1,0 +1,62 @@
+//! Runs a site that has no `[site]` section, and so consists of this process alone.
+
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use tidewire_core::error::Error;
+
+use super::reload::Reloader;
+use super::settings::{redis_config, server_limits};
+use super::signals::{Signals, Wish};
+use super::{ServeArgs, finish_opening, stop};
+use crate::cluster::Cluster;
+use crate::config::{ClusterConfig, Types};
+use crate::http::{HttpConfig, HttpServer, StartupListener};
+use crate::redis::RedisServer;
+
+pub(super) async fn serve(
+    config: ClusterConfig,
+    http: HttpConfig,
+    args: &ServeArgs,
+    types: &Types,
+    mut signals: Signals,
+) -> Result<ExitCode, Error> {
+    let opening = StartupListener::bind(http.address, http.certificate.clone()).await?;
+    let limits = server_limits(&config);
+    let redis = match redis_config(&config, &limits, &http)? {
+        Some(redis) => Some(RedisServer::start_loading(redis, RedisServer::event_loop()?).await?),
+        None => None,
+    };
+    let builder =
+        Cluster::builder(config.clone()).limits(limits).accept_clock(args.accept_clock).types(types.clone());
+    let cluster = opening.during(builder.open()).await?;
+    let site = Arc::new(cluster.clone());
+    let server = match HttpServer::start_on(opening.into_parts(), http, site.clone(), cluster.tasks()) {
+        Ok(server) => server,
+        Err(error) => {
+            cluster.shutdown().await?;
+            return Err(error);
+        }
+    };
+    let mut tokens = vec![server.tokens.clone()];
+    if let Some(redis) = &redis {
+        redis.attach(site, cluster.tasks());
+        tokens.push(redis.tokens());
+    }
+    tracing::info!(
+        http = %server.address(),
+        redis = redis.map(|redis| tracing::field::display(redis.address())),
+        replication = cluster.replication_address().unwrap_or_default(),
+        "listening"
+    );
+    finish_opening(&cluster, &config).await;
+    let mut reloader = Reloader::new(&args.config, types, config, tokens);
+    while signals.next().await == Wish::Reload {
+        tokio::select! {
+            biased;
+            () = signals.stop() => break,
+            () = reloader.reload_cluster(&cluster) => {}
+        }
+    }
+    stop(cluster.shutdown(), &mut signals).await
+}

@@ -1,0 +1,44 @@
+//! The Redis port of a standby passes connections on to the owner.
+
+use super::{SharedStore, await_takeovers, hand_over, start_cluster};
+use crate::processes::eventually;
+use crate::processes::redis_port::add_redis_port;
+use crate::processes::redis_port::client::RespClient;
+
+#[test]
+fn redis_connections_reach_the_owner_and_close_when_it_changes() {
+    let store = SharedStore::new();
+    let nodes = ["a", "b"].map(|name| store.node("eu", name, ""));
+    let [port_a, port_b] = nodes.each_ref().map(|node| add_redis_port(node, ""));
+    let [a, mut b] = start_cluster(nodes);
+    let [mut direct, mut passed_on, mut blocked] = [port_a, port_b, port_b].map(RespClient::connect);
+    passed_on.check(&[("SET k v", "+OK"), ("MULTI", "+OK"), ("INCR n", "+QUEUED"), ("EXEC", "*1 :1")]);
+    blocked.send(b"BLPOP jobs 0\r\n");
+    direct.check(&[("GET k", "$1 v"), ("RPUSH jobs first", ":1")]);
+    assert_eq!(blocked.reply(), "*2 $4 jobs $5 first");
+    assert_eq!(b.api().counter("tidewire_redis_forwarded_connections"), Some(2.0));
+
+    hand_over(&a);
+    assert_eq!([direct.reply(), passed_on.reply(), blocked.reply()], [""; 3]);
+    for (port, count) in [(port_a, ":2"), (port_b, ":3")] {
+        RespClient::connect(port).check(&[("GET k", "$1 v"), ("INCR n", count)]);
+    }
+    await_takeovers(&b, 1);
+    eventually("nothing is passed on", 10, || {
+        (b.api().counter("tidewire_redis_forwarded_connections")? == 0.0).then_some(())
+    });
+
+    // A client that connects while there is no owner waits for the takeover.
+    b.kill();
+    RespClient::connect(port_a).check(&[("INCR n", ":4")]);
+}
+
+#[test]
+fn a_redis_client_learns_that_the_owner_has_no_redis_port() {
+    let store = SharedStore::new();
+    let nodes = ["a", "b"].map(|name| store.node("eu", name, ""));
+    let port = add_redis_port(&nodes[1], "");
+    let _nodes = start_cluster(nodes);
+    let reply = RespClient::connect(port).call("PING");
+    assert!(reply.starts_with("-ERR") && reply.contains("listen.redis"), "{reply}");
+}
