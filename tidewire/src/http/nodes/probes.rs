@@ -3,75 +3,75 @@
 use std::time::Duration;
 
 use axum::http::header::ALLOW;
+use axum::http::request::Parts;
 use axum::http::{Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 
 use super::NodeApi;
 use super::gate::Admission;
 use super::local::LocalOwner;
-use super::request::RoutedRequest;
 use super::routing::misdirected;
 use crate::forwarding::OwnerReadiness;
 use crate::http::failure::{RequestFailure, allowed};
 use crate::http::json::json_answer;
 use crate::http::metrics::metrics_response;
-use crate::status::NodeRole;
+use crate::status::{HealthState, NodeRole};
 
 const METHODS: &str = "GET, HEAD";
 /// How long a standby waits for the owner's readiness. Kubernetes gives a probe one second by default.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(800);
 
-impl NodeApi {
-    /// Whether this is a probe that the cluster's own API does not answer.
-    pub(super) fn is_own_probe(request: &RoutedRequest, is_owner: bool) -> bool {
-        match request.parts.uri.path() {
-            "/readyz" => !is_owner || has_parameter(request, "owner"),
-            "/healthz" | "/metrics" => !is_owner,
-            _ => false,
-        }
+/// Whether a request is a probe that the node answers, and not the API of its cluster.
+pub(super) fn is_node_probe(parts: &Parts, is_owner: bool) -> bool {
+    match parts.uri.path() {
+        "/readyz" => !is_owner || has_parameter(parts, "owner"),
+        "/healthz" | "/metrics" => !is_owner,
+        _ => false,
     }
+}
 
+impl NodeApi {
     pub(super) async fn probe(
         &self,
-        request: &RoutedRequest,
+        parts: &Parts,
+        is_from_node: bool,
         local: Option<&LocalOwner>,
     ) -> Result<Response, RequestFailure> {
-        let parts = &request.parts;
-        let response = match (self.admit(parts)?, parts.uri.path()) {
-            (Admission::Preflight(response), _) => response,
-            _ if parts.method == Method::OPTIONS => {
-                (StatusCode::NO_CONTENT, [(ALLOW, allowed(METHODS))]).into_response()
-            }
-            _ if ![Method::GET, Method::HEAD].contains(&parts.method) => {
-                return Err(RequestFailure::Method(METHODS));
-            }
-            (_, "/healthz") => "ok\n".into_response(),
-            (_, "/metrics") => metrics_response(self.node.metrics(), &parts.headers),
-            _ => {
-                let readiness = self.readiness(request, local).await?;
-                let status = if readiness.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-                (status, json_answer(&readiness)).into_response()
-            }
-        };
-        Ok(self.own_response(response, request))
+        if let Admission::Preflight(response) = self.admit(parts)? {
+            return Ok(response);
+        }
+        if parts.method == Method::OPTIONS {
+            return Ok((StatusCode::NO_CONTENT, [(ALLOW, allowed(METHODS))]).into_response());
+        }
+        if ![Method::GET, Method::HEAD].contains(&parts.method) {
+            return Err(RequestFailure::Method(METHODS));
+        }
+        match parts.uri.path() {
+            "/healthz" => Ok("ok\n".into_response()),
+            "/metrics" => Ok(metrics_response(self.node.metrics(), &parts.headers)),
+            _ => self.readiness(parts, is_from_node, local).await,
+        }
     }
 
     async fn readiness(
         &self,
-        request: &RoutedRequest,
+        parts: &Parts,
+        is_from_node: bool,
         local: Option<&LocalOwner>,
-    ) -> Result<OwnerReadiness, RequestFailure> {
+    ) -> Result<Response, RequestFailure> {
         let reasons = match local {
             // Health does not count, because peers may have to reach the owner before it can become healthy.
             Some(local) if local.has_lease() => Vec::new(),
             Some(_) => vec!["this node has not been able to renew its lease".to_owned()],
             None if self.node.role() == NodeRole::TakingOver => vec!["this node is taking over".to_owned()],
-            None if request.forwarded.is_some() => return Err(misdirected()),
-            None if has_parameter(request, "owner") => vec!["this node is a standby".to_owned()],
-            None => self.standby_problems(has_parameter(request, "sinks=false")).await,
+            None if is_from_node => return Err(misdirected()),
+            None if has_parameter(parts, "owner") => vec!["this node is a standby".to_owned()],
+            None => self.standby_problems(has_parameter(parts, "sinks=false")).await,
         };
-        let redis = self.redis.filter(|_| reasons.is_empty() && request.forwarded.is_some());
-        Ok(OwnerReadiness { ready: reasons.is_empty(), reasons, redis })
+        let ready = reasons.is_empty();
+        let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        let redis = self.redis.filter(|_| ready && is_from_node);
+        Ok((status, json_answer(&OwnerReadiness { ready, reasons, redis })).into_response())
     }
 
     /// A standby is ready if it could take over, and if it can forward requests to an owner that is ready.
@@ -85,13 +85,17 @@ impl NodeApi {
             }
             Err(error) => vec![error.to_string()],
         };
-        reasons.extend(self.node.status().problems);
+        // Settings that differ from the owner's are only a warning. Otherwise a rolling change of them could not proceed.
+        let health = self.node.health();
+        if health.state == HealthState::Failing {
+            reasons.extend(health.reasons);
+        }
         reasons
     }
 }
 
-fn has_parameter(request: &RoutedRequest, parameter: &str) -> bool {
-    let mut parameters = request.parts.uri.query().unwrap_or_default().split('&');
+fn has_parameter(parts: &Parts, parameter: &str) -> bool {
+    let mut parameters = parts.uri.query().unwrap_or_default().split('&');
     // Generated clients cannot send a parameter without a value.
     parameters.any(|given| matches!(given.strip_prefix(parameter), Some("" | "=" | "=true")))
 }

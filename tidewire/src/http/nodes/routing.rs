@@ -8,6 +8,7 @@ use tidewire_core::error::{Error, ErrorKind};
 
 use super::NodeApi;
 use super::gate::Admission;
+use super::probes::is_node_probe;
 use super::request::{RoutedRequest, Setback};
 use crate::forwarding::{FORWARDED, Forwarded, OWNER, OwnerWait};
 use crate::http::api::add_common_headers;
@@ -31,7 +32,7 @@ impl NodeApi {
     }
 
     /// Completes a response that does not come from an owner.
-    pub(super) fn own_response(&self, mut response: Response, request: &RoutedRequest) -> Response {
+    fn own_response(&self, mut response: Response, request: &RoutedRequest) -> Response {
         add_common_headers(&mut response, &request.parts, &self.config);
         response
     }
@@ -71,8 +72,10 @@ impl NodeApi {
 
     async fn attempt(&self, request: &mut RoutedRequest) -> Result<Response, Setback> {
         let local = self.local();
-        if Self::is_own_probe(request, local.is_some()) {
-            return Ok(Box::pin(self.probe(request, local.as_deref())).await?);
+        if is_node_probe(&request.parts, local.is_some()) {
+            let probe = self.probe(&request.parts, request.forwarded.is_some(), local.as_deref());
+            let response = Box::pin(probe).await?;
+            return Ok(self.own_response(response, request));
         }
         // The futures are boxed so that they do not enlarge that of every request to an owner.
         let Some(local) = local else { return Box::pin(self.attempt_as_standby(request)).await };
