@@ -53,12 +53,16 @@ export class Site {
     return site;
   }
 
-  async start(more = '', listen = '') {
+  configure(more = '', listen = '') {
     if (more || !this.config) {
       this.config = join(this.dir, 'tidewire.toml');
       writeFileSync(this.config, `[cluster]\nid = "${this.id}"\ndata_dir = "${this.dir}/data"\n`
         + `[listen]\nhttp = "${HOST}:${this.http}"\nreplication = "${HOST}:${this.replication}"\n${listen}\n${more}\n`);
     }
+  }
+
+  async start(more = '', listen = '') {
+    this.configure(more, listen);
     const log = openSync(join(this.dir, 'log'), 'a');
     this.process = spawn(TIDEWIRE, ['serve', '-c', this.config], { stdio: ['ignore', 'ignore', log] });
     closeSync(log);

@@ -11,19 +11,23 @@ mod replicate;
 mod shipping;
 #[cfg(feature = "kafka")]
 mod sink;
+mod site;
 mod streams;
 mod two_syncs;
 mod wal;
 
 use std::fmt::Display;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
+use tokio::runtime::Runtime;
 
 use crate::cli::{CommandFailure, certificates};
+use crate::config::{self, Types};
 use crate::local::{Quartiles, runtime};
 
 /// The arguments of `bench`.
@@ -58,6 +62,12 @@ pub(crate) struct BenchArgs {
     /// For `wal`: write for this long before each row, so that the log reuses its files as it does in production
     #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3_600))]
     pub(crate) warm_up: u64,
+    /// For `site`: the store to measure, from the configuration file
+    #[arg(long, value_name = "NAME")]
+    pub(crate) store: Option<String>,
+    /// For `site`: the configuration file
+    #[arg(short, long, value_name = "FILE", default_value = "tidewire.toml")]
+    pub(crate) config: PathBuf,
     /// Run each comparison once and skip the longer phases, for scripts that alternate between two builds
     #[arg(long)]
     pub(crate) quick: bool,
@@ -81,13 +91,15 @@ pub(crate) enum Measurement {
     /// Time to open a tree of 1,000,000 entries by replay and from a snapshot, and the effect of a snapshot on
     /// concurrent writes
     Recover,
+    /// A site in a store: writes compared with the local disk, requests, and the time of a takeover and a handover
+    Site,
     /// Entries per second into Kafka, compared with a bare producer loop
     #[cfg(feature = "kafka")]
     Sink,
 }
 
 /// Runs the selected benchmark and prints its results.
-pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
+pub(crate) fn run(args: &BenchArgs, types: &Types) -> Result<ExitCode, CommandFailure> {
     let dir = tempfile::tempdir_in(".").map_err(|error| {
         Error::new(ErrorKind::Unavailable, "cannot write to the current directory").with_source(error)
     })?;
@@ -142,6 +154,7 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
             let rows = runtime.block_on(recover::measure(dir.path(), args.quick))?;
             print(args.json, "recover", json!({"rows": rows}), recover::table(&rows))
         }
+        Measurement::Site => measure_site(args, types, &runtime, dir.path()),
         #[cfg(feature = "kafka")]
         Measurement::Sink => {
             if args.brokers.is_none() && !args.mock {
@@ -155,6 +168,19 @@ pub(crate) fn run(args: &BenchArgs) -> Result<ExitCode, CommandFailure> {
             print(args.json, "sink", json!({"rows": figures}), sink::table(&figures))
         }
     }
+}
+
+fn measure_site(
+    args: &BenchArgs,
+    types: &Types,
+    runtime: &Runtime,
+    dir: &Path,
+) -> Result<ExitCode, CommandFailure> {
+    let usage = || CommandFailure::usage("bench site needs --store NAME, a store in the configuration file");
+    let store = args.store.as_deref().ok_or_else(usage)?;
+    let config = config::load_with(&args.config, types)?;
+    let rows = site::measure(runtime, dir, (&config, types), store, args.quick)?;
+    print(args.json, "site", json!({"rows": rows}), site::table(&rows))
 }
 
 #[expect(clippy::print_stdout, reason = "the results are the command's output")]

@@ -202,7 +202,7 @@ fn run(command: Command, types: &Types, out: &mut dyn Write) -> Result<ExitCode,
     match command {
         Command::Demo(args) => return crate::demo::run(&args),
         Command::Serve(args) => return crate::serve::run(&args, types),
-        Command::Bench(args) => return crate::bench::run(&args),
+        Command::Bench(args) => return crate::bench::run(&args, types),
         // These commands write raw bytes for other programs. `get` checks for a terminal itself.
         Command::Generate(command) => generate::run(command, CommandLine::command(), raw)?,
         Command::Get(args) => data::get(args, raw)?,

@@ -49,21 +49,26 @@ pub(crate) fn run(
     }
 }
 
-/// Exits with 0 if the store passes, 1 if it breaks a rule, 2 for wrong settings, and 3 if it cannot be reached.
+/// Exits with 0 if the store passes, 1 if it is unsafe or denies access, 2 for wrong settings, and 3 if it is down.
 fn check_store(args: &CheckArgs, types: &Types, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
     let config = config::load_with(&args.config, types)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (location, report) = runtime.block_on(async {
+    let report = runtime.block_on(async {
         let store = types.open_store(&config, &args.name)?.store;
-        let report = check(store.as_ref(), CheckDepth::Full, &Random::from_os()).await?;
-        Ok::<_, Error>((store.location(), report))
+        Ok::<_, Error>(check(store.as_ref(), CheckDepth::Full, &Random::from_os()).await?)
     })?;
     if args.json {
-        let shown =
-            json!({"store": args.name, "location": location, "passed": report.passed(), "report": report});
+        let mut shown = json!(report);
+        (shown["store"], shown["passed"]) = (json!(args.name), json!(report.passed()));
         writeln!(out, "{shown}")?;
+    } else if report.passed() {
+        writeln!(out, "{report}\n\nstore {} passed", args.name)?;
     } else {
-        writeln!(out, "{report}")?;
+        writeln!(
+            out,
+            "{report}\n\nstore {} is not safe: sites and backups refuse it; use another one",
+            args.name
+        )?;
     }
     Ok(if report.passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

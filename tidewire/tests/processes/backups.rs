@@ -201,3 +201,32 @@ fn a_full_disk_says_so_and_the_backup_before_stays_whole() {
     let (code, said) = tidewire(&["backup", "check", &seen]);
     assert_eq!(code, Some(0), "{said}");
 }
+
+#[test]
+fn a_backup_in_a_store_is_checked_and_restored_by_name() {
+    let mut server = Server::new("a");
+    let store = server.dir().join("store");
+    let settings =
+        format!("[stores.far]\ntype = \"dir\"\npath = \"{}\"\n[backup]\nstore = \"far\"", store.display());
+    server.configure(&[], &settings);
+    let config = server.config();
+    let (code, said) = tidewire(&["stores", "check", "far", "-c", text(&config), "--json"]);
+    assert!(code == Some(0) && said.contains("\"passed\":true"), "{said}");
+    let (code, said) = tidewire(&["stores", "check", "near", "-c", text(&config)]);
+    assert!(code == Some(2) && said.contains("allowed: \"far\""), "{said}");
+
+    server.start();
+    assert!(server.api().wrote("kept", "1"));
+    backup(&server);
+    server.kill();
+    let in_store = |args: &[&str]| tidewire(&[args, &["--store", "far", "-c", text(&config)]].concat());
+    let (code, said) = in_store(&["backup", "check", "weekly"]);
+    assert!(code == Some(1) && said.contains("no complete backup"), "{said}");
+    let (code, said) = in_store(&["backup", "check", "daily"]);
+    assert!(code == Some(0) && said.contains("_backups/a/daily is intact"), "{said}");
+    std::fs::remove_dir_all(server.data_dir()).expect("removed");
+    let (code, said) = in_store(&["restore", "daily", "--data-dir", text(&server.data_dir()), "--alone"]);
+    assert_eq!(code, Some(0), "{said}");
+    server.start();
+    assert_eq!(server.api().value("kept").as_deref(), Some("1"));
+}

@@ -26,3 +26,40 @@ fn the_sites_of_the_compose_file_are_valid_and_check_the_host_header() {
         assert_eq!(config.listen.names, [site]);
     }
 }
+
+/// Runs `config check` on the settings of a node, and returns its output.
+#[cfg(all(feature = "buckets", feature = "postgres"))]
+fn check_node(settings: &str, node: &str, url: &str) -> String {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("tidewire.toml");
+    std::fs::write(&path, settings).expect("written");
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_tidewire"));
+    command.env_clear().env("TIDEWIRE__SITE__NODE", node).env("TIDEWIRE__SITE__URL", url);
+    let output = command.args(["config", "check"]).arg(path).output().expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[cfg(all(feature = "buckets", feature = "postgres"))]
+#[test]
+fn the_settings_of_two_nodes_are_valid_in_compose_and_in_kubernetes() {
+    let read = |name: &str| std::fs::read_to_string(file(name)).expect(name);
+    let values = |text: &str, key: &str| -> Vec<String> {
+        text.lines().filter_map(|line| Some(line.trim().strip_prefix(key)?.trim().to_owned())).collect()
+    };
+    let compose = read("nodes/compose.yaml");
+    let (nodes, urls) = (values(&compose, "TIDEWIRE__SITE__NODE:"), values(&compose, "TIDEWIRE__SITE__URL:"));
+    assert_eq!((nodes.len(), urls.len()), (2, 2));
+    for (node, url) in nodes.iter().zip(&urls) {
+        assert_eq!(check_node(&read("nodes/tidewire.toml"), node, url), "ok\n");
+    }
+
+    let manifests = read("nodes/kubernetes.yaml");
+    let (_, rest) = manifests.split_once("tidewire.toml: |\n").expect("a ConfigMap");
+    let (settings, _) = rest.split_once("\n---").expect("more manifests");
+    let url =
+        values(&manifests, "value:").into_iter().find(|value| value.starts_with("http")).expect("a URL");
+    let output = check_node(settings, "tidewire-0", &url.replace("$(TIDEWIRE__SITE__NODE)", "tidewire-0"));
+    // Only the files of the Secret are missing here.
+    assert!(output.lines().all(|line| line == "ok" || line.contains("/etc/tidewire-secrets/")), "{output}");
+}

@@ -143,6 +143,11 @@ fn the_guide_to_two_sites_works() {
 }
 
 #[test]
+fn the_guide_to_two_nodes_works() {
+    follow("two-nodes.md", 60);
+}
+
+#[test]
 fn the_guide_to_orders_and_stock_works() {
     follow("../transactions.md#Orders and stock on two sites", 60);
 }

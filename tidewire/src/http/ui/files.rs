@@ -39,6 +39,7 @@ pub(in crate::http) const FILES: &[PageFile] = page_files![
     "orders.js",
     "dialog.js",
     "overview.js",
+    "nodes.js",
     "trees.js",
     "records.js",
     "elements.js",

@@ -265,6 +265,39 @@ function ofDisk(status, history, named) {
   return found;
 }
 
+/** How long after its start an owner may be without a standby, in seconds. Nodes rarely start at the same moment. */
+const STANDBY_EXPECTED_AFTER = 60;
+
+/**
+ * Returns the problems of a site's nodes. The node words each of them as a health reason, except for a missing standby,
+ * because a single node is a valid setup.
+ */
+function ofNodes({ node, uptime_seconds: uptime, health }) {
+  if (!node) return [];
+  const level = health.state === 'failing' ? 'bad' : 'warn';
+  const found = node.problems.map((problem, at) => ({
+    about: `node problem ${at}`,
+    level,
+    title: 'The nodes of this site need attention',
+    why: problem,
+    facts: [`Store: ${node.store} (${node.location}).`],
+    orders: [],
+    page: undefined,
+  }));
+  if (node.role === 'owner' && !node.standbys.length && uptime >= STANDBY_EXPECTED_AFTER) {
+    found.push({
+      about: 'standbys',
+      level: 'quiet',
+      title: `Node ${node.name} has no standby`,
+      why: 'The data is safe in the store, but if this node stops, the site is down until a node starts.',
+      facts: ['Start a second node with the same settings, and with its own site.node and site.url.'],
+      orders: [],
+      page: undefined,
+    });
+  }
+  return found;
+}
+
 /** Removes digits, because a duration in a message can advance between two parts of one status. */
 const withoutDigits = (text) => text.replace(/\d+/g, '');
 
@@ -275,11 +308,12 @@ const repeats = (healthReason, { name, tree, reason }) => healthReason.includes(
 /** Returns everything that needs attention, most severe first. */
 export function causes(status, history, consumers = []) {
   const found = [...byPeer(status.peers)].map(([id, links]) => ofPeer(status, id, links));
-  found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer));
+  found.push(...status.sinks.map((sink) => ofSink(status, sink)), ...letters(status), ...consumers.map(ofConsumer), ...ofNodes(status));
   const known = found.filter(Boolean);
   known.push(...ofDisk(status, history, new Set(known.map((cause) => cause.about))));
   // Add the node's health reasons, except those that already have a more detailed entry.
   const above = [
+    ...(status.node?.problems ?? []).map((reason) => ({ name: '', tree: '', reason })),
     ...status.sinks.filter((sink) => sink.state === 'paused' || ofSink(status, sink)?.level === 'bad'),
     ...status.peers.filter((link) => link.state === 'refused' || (link.state in GRAVE && link.reason && link.lag.entries))
       .map((link) => ({ ...link, name: link.id })),

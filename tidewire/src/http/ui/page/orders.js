@@ -54,6 +54,16 @@ export const retirePeer = (id) => ({
   outcome: ({ state, obstacles, warnings }) => [RETIREMENT_STATES[state] ?? state, ...obstacles, ...warnings],
 });
 
+export const handOver = (node) => ({
+  title: `Hand the site over to ${node}`,
+  button: 'Hand over',
+  effect: `The owner stops cleanly and becomes a standby, and ${node} takes over. Requests wait for a few seconds. No acknowledged write is lost.`,
+  words: ['nodes', 'handover', '--to', node],
+  method: 'POST',
+  path: `/v1/admin/nodes/handover?to=${part(node)}`,
+  outcome: () => [`The handover has started. The list of nodes shows when ${node} is the owner.`],
+});
+
 export const collect = (tree) => ({
   title: `Trim the log of ${tree}`,
   button: 'Trim log',

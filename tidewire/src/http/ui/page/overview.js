@@ -1,9 +1,10 @@
-// The Overview page: current problems, the lag of each peer and sink, and the trees.
+// The Overview page: current problems, the lag of each peer and sink, the trees and the nodes.
 
 import { behind, byPeer, causes, remoteLinks, together } from './causes.js';
 import { chart } from './chart.js';
 import { orderButton } from './dialog.js';
 import { badge, el, part, svg, table } from './dom.js';
+import { nodesPart } from './nodes.js';
 import { count, many, moment, millisOf, span, visible, withTimes } from './words.js';
 import { largest, treeTable } from './trees.js';
 
@@ -58,6 +59,7 @@ export function draw({ status, history, consumers, rates, again }) {
     causesPart(causes(status, history, consumers), status, again),
     el('div', { class: 'beside' }, map(status, history), part('trees', 'Trees', treeTable(status, history, rates, largest(status.trees, TREES)),
       status.trees.length > TREES && el('p', null, el('a', { href: '#/trees' }, `All ${count(status.trees.length)} trees`)))),
+    nodesPart(status.node, again),
     remoteLinkPart(status, REMOTE_LINKS),
   ];
 }

@@ -1,0 +1,60 @@
+// Tests how the dashboard shows the nodes of a site, and hands the site over.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { after, before, test } from 'node:test';
+import { Site, openBrowser, openPage, picture } from './servers.js';
+
+let browser;
+let a;
+let b;
+
+before(async () => {
+  [browser, a, b] = await Promise.all([openBrowser(), Site.new('eu-west'), Site.new('eu-west')]);
+  for (const [name, node] of Object.entries({ a, b })) {
+    node.configure(`[[trees]]\nname = "orders"\n[stores.shared]\ntype = "dir"\npath = "${a.dir}/store"\n`
+      + `[site]\nstore = "shared"\nnode = "${name}"\nurl = "${node.url}"\n`);
+  }
+  execFileSync(process.env.TIDEWIRE, ['site', 'init', '-c', a.config]);
+  await a.start();
+  await b.start();
+});
+after(async () => {
+  await browser?.close();
+  await Promise.all([a?.kill(), b?.kill()]);
+});
+
+test('a standby serves the dashboard, which lists the nodes and hands the site over', async () => {
+  const { page, context } = await openPage(browser, b.url);
+  await page.getByRole('row', { name: /^a owner serving/ }).waitFor();
+  const standby = page.getByRole('row', { name: /^b standby ready/ });
+  await standby.waitFor();
+  await picture(page, 'nodes');
+  await standby.getByRole('button', { name: /Hand/ }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Hand over' }).click();
+  await page.getByText('The handover has started').waitFor();
+  await page.keyboard.press('Escape');
+  await page.getByRole('row', { name: /^b owner serving/ }).waitFor();
+  await context.close();
+});
+
+test('each problem of a node is listed once, and a missing standby is pointed out', async () => {
+  // The server's own tests cover when it reports a problem, so this one is added to the real status.
+  const status = await b.status();
+  const problem = 'standby c cannot take over: the disk is full';
+  const standby = { name: 'c', version: status.version, missing_bytes: 9, settings_differ: false, age_seconds: 3, problem: 'the disk is full' };
+  Object.assign(status, { uptime_seconds: 600, health: { state: 'degraded', reasons: [problem] } });
+  Object.assign(status.node, { problems: [problem], standbys: [standby] });
+  const { page, context, complaints } = await openPage(browser, b.url);
+  await page.route((url) => url.pathname === '/v1/status', (route) => route.fulfill({ json: status }));
+  await page.getByRole('row', { name: /^c standby cannot take over/ }).waitFor();
+  assert.equal(await page.getByRole('listitem').filter({ hasText: problem }).count(), 1);
+  assert.equal(await page.getByRole('button', { name: /Hand/ }).count(), 0);
+  await picture(page, 'nodes-problem');
+
+  Object.assign(status.node, { problems: [], standbys: [] });
+  status.health = { state: 'ok', reasons: [] };
+  await page.getByRole('heading', { name: /has no standby/ }).waitFor();
+  assert.deepEqual(complaints, []);
+  await context.close();
+});

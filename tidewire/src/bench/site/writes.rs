@@ -1,0 +1,81 @@
+//! Compares the writes of a site in a store with those of a site on the local disk. The two take turns.
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use tidewire_core::error::Error;
+use tidewire_core::tasks::{Tasks, Threads};
+use tidewire_core::tree::Tree;
+use tokio::time::Instant;
+
+use super::{RequestTotals, Samples, TREE, VALUE};
+use crate::cluster::Cluster;
+use crate::local::{Latencies, millis};
+
+/// Long enough for about ten commits on a bucket.
+const TURN: Duration = Duration::from_secs(1);
+/// The number of keys that each writer overwrites.
+const KEYS: usize = 100;
+
+/// The result of one turn.
+struct Turn {
+    per_second: f64,
+    latencies: Latencies,
+}
+
+pub(super) async fn measure(
+    local: &Cluster,
+    shared: &Cluster,
+    rounds: usize,
+    samples: &mut Samples,
+) -> Result<(), Error> {
+    let (on_disk, in_store) = (local.tree(TREE).await?, shared.tree(TREE).await?);
+    let tasks = Tasks::new(Threads::Spawn);
+    let requests = || RequestTotals::parse(&shared.metrics().render());
+    for (writers, case) in [(1, "1 writer"), (64, "64 writers")] {
+        // The first round warms up.
+        for round in 0..=rounds {
+            let disk_first =
+                if round % 2 == 0 { Some(take_turn(&tasks, &on_disk, writers).await?) } else { None };
+            let (before, began) = (requests(), Instant::now());
+            let store = take_turn(&tasks, &in_store, writers).await?;
+            let (after, seconds) = (requests(), began.elapsed().as_secs_f64());
+            let disk = match disk_first {
+                Some(turn) => turn,
+                None => take_turn(&tasks, &on_disk, writers).await?,
+            };
+            if round == 0 {
+                continue;
+            }
+            let ratio = store.per_second / disk.per_second;
+            for (place, mut turn) in [("local disk", disk), ("store", store)] {
+                samples.add(format!("{case}, {place}"), "puts/s", turn.per_second);
+                samples.add(format!("{case}, {place}, p50"), "ms", millis(turn.latencies.quantile(0.5)));
+                samples.add(format!("{case}, {place}, p99"), "ms", millis(turn.latencies.quantile(0.99)));
+            }
+            samples.add(format!("{case}, store / local disk"), "ratio", ratio);
+            samples.add_requests(case, before, after, seconds);
+        }
+    }
+    tasks.join().await;
+    Ok(())
+}
+
+async fn take_turn(tasks: &Tasks, tree: &Tree, writers: usize) -> Result<Turn, Error> {
+    let began = Instant::now();
+    let running = (0..writers)
+        .map(|writer| tasks.finish("a writer of the benchmark", write(tree.clone(), writer, began)));
+    let mut latencies = Latencies::default();
+    try_join_all(running).await?.into_iter().for_each(|own| latencies.extend(own));
+    Ok(Turn { per_second: latencies.len() as f64 / began.elapsed().as_secs_f64(), latencies })
+}
+
+async fn write(tree: Tree, writer: usize, began: Instant) -> Result<Latencies, Error> {
+    let mut latencies = Latencies::default();
+    while began.elapsed() < TURN {
+        let called = Instant::now();
+        tree.put(format!("{writer}/{}", latencies.len() % KEYS), VALUE).await?;
+        latencies.record(called.elapsed());
+    }
+    Ok(latencies)
+}

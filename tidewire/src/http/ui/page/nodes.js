@@ -1,0 +1,49 @@
+// The nodes of a site that is kept in a store: its owner, its standbys, and the state of the store.
+
+import { orderButton } from './dialog.js';
+import { badge, el, part, table } from './dom.js';
+import { handOver } from './orders.js';
+import { bytes, count, many, span, visible } from './words.js';
+
+/**
+ * @typedef {{ name: string, url?: string, version: string, missing_bytes: number, settings_differ: boolean,
+ *   age_seconds: number, problem?: string }} Standby
+ * @typedef {{ owner?: { name: string, url?: string }, epoch: number, store: string, location: string,
+ *   lease_age_seconds?: number, journal_slots: number, journal_bytes: number, standbys: Standby[],
+ *   last_takeover: { name: string, seconds: number }[] }} NodeStatus
+ */
+
+/** @param {string | undefined} url */
+const address = (url) => (url ? el('code', null, visible(url)) : 'not set');
+
+/** @param {Standby} standby */
+function readiness({ problem, settings_differ: differs, missing_bytes: missing }) {
+  if (problem) return [badge('bad', 'cannot take over'), el('p', { class: 'why' }, visible(problem))];
+  if (differs) return badge('warn', 'different settings');
+  return missing ? [badge('busy', 'downloading'), ` ${bytes(missing)} left`] : badge('good', 'ready');
+}
+
+/**
+ * Returns the part of the overview that lists the nodes, or nothing for a site on a single machine.
+ * @param {NodeStatus | undefined} node
+ * @param {() => void} again Polls the status after an action.
+ */
+export function nodesPart(node, again) {
+  if (!node) return undefined;
+  const { owner, standbys, last_takeover: phases } = node;
+  const lease = `${span(node.lease_age_seconds ?? 0)} ago`;
+  const owners = owner ? [[visible(owner.name), 'owner', badge('good', 'serving'), address(owner.url), lease, '']] : [];
+  const others = standbys.map((standby) => [
+    visible(standby.name), 'standby', readiness(standby), address(standby.url), `${span(standby.age_seconds)} ago`,
+    standby.problem ? '' : orderButton(handOver(standby.name), again),
+  ]);
+  const rows = [...owners, ...others];
+  const total = phases.reduce((sum, { seconds }) => sum + seconds, 0);
+  return part('nodes', 'Nodes',
+    table('The owner serves the site, and standbys forward requests to it', ['Node', 'Role', 'State', 'URL', 'Last seen', 'Actions'],
+      rows, rows.map(([name]) => name)),
+    el('p', null, `The data is in store ${node.store} (`, el('code', null, visible(node.location)),
+      `), at epoch ${count(node.epoch)}. A takeover would replay ${many(node.journal_slots, 'journal slot')} (${bytes(node.journal_bytes)}).`),
+    phases.length > 0 && el('p', { class: 'quiet' },
+      `The last takeover took ${span(total)}: ${phases.map(({ name, seconds }) => `${name} ${span(seconds)}`).join(', ')}.`));
+}
