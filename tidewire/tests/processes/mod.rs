@@ -60,6 +60,8 @@ mod signals;
 #[cfg(feature = "kafka")]
 mod sink_commands;
 mod sinks;
+#[cfg(all(feature = "kafka", feature = "buckets", feature = "postgres"))]
+mod site;
 mod streams;
 mod tokens;
 mod transfers;

@@ -3,15 +3,15 @@
 use std::process::{Command, Stdio};
 
 /// The broker of this run.
-pub(super) struct Broker {
-    pub(super) address: String,
+pub(in crate::processes) struct Broker {
+    pub(in crate::processes) address: String,
     /// Where it keeps everything.
     pub(super) dir: String,
     script: String,
 }
 
 impl Broker {
-    pub(super) fn given() -> Self {
+    pub(in crate::processes) fn given() -> Self {
         let var = |name: &str| {
             std::env::var(name)
                 .map_err(|_| format!("{name} is not set: run this by `scripts/test services`"))

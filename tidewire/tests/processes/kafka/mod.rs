@@ -1,6 +1,6 @@
 //! Claims about the sink against a real Kafka: `scripts/test services` starts one.
 
-mod broker;
+pub(super) mod broker;
 mod merged_values;
 mod once;
 mod python;
@@ -22,7 +22,7 @@ use super::demo::{directory_with_long_path, plain_text, tidewire_demo};
 use super::server::Server;
 use super::{eventually, now, pause, random, sized};
 
-const PARTITIONS: i32 = 6;
+pub(super) const PARTITIONS: i32 = 6;
 const KEYS: u64 = 20_000;
 /// Changes of a batch.
 const BATCH: u64 = 500;
@@ -108,7 +108,12 @@ fn read(broker: &Broker, name: &str, wanted: &BTreeSet<&str>) -> Vec<Message> {
 }
 
 /// Like [`read`], but stops after `polls` polls of 100 ms without a message.
-fn read_until_quiet(broker: &Broker, name: &str, wanted: &BTreeSet<&str>, polls: u32) -> Vec<Message> {
+pub(super) fn read_until_quiet(
+    broker: &Broker,
+    name: &str,
+    wanted: &BTreeSet<&str>,
+    polls: u32,
+) -> Vec<Message> {
     let topic = Topic::open(&broker.address, name, PARTITIONS);
     let mut missing = wanted.clone();
     let mut messages: Vec<Message> = Vec::new();

@@ -14,11 +14,11 @@ use super::broker::Broker;
 
 /// One message as it was read.
 #[derive(Clone, Debug)]
-pub(super) struct Message {
+pub(in crate::processes) struct Message {
     pub(super) partition: i32,
-    pub(super) key: String,
-    pub(super) value: Option<String>,
-    pub(super) headers: BTreeMap<String, String>,
+    pub(in crate::processes) key: String,
+    pub(in crate::processes) value: Option<String>,
+    pub(in crate::processes) headers: BTreeMap<String, String>,
 }
 
 /// A consumer of every partition, from the beginning.
