@@ -99,6 +99,8 @@ impl Cluster {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
+        // A node that has lost the site may lack acknowledged writes.
+        self.check_lease().await?;
         let previous = destination.begin().await?;
         let mark = self.backup_mark().await?;
         if let Some(text) = &previous {
