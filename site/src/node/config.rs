@@ -1,17 +1,21 @@
 //! [`NodeConfig`] and [`SiteStores`], the settings of a node.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::clock::{SystemClock, WallClock};
 use tidewire_core::disk::{Disk, RealDisk};
+use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::limits::Limits;
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
 
+use crate::checkpoint::Tuning;
+use crate::journaled::LocalDir;
+use crate::protocol::{NodeInfo, Place, ProtocolConfig};
 use crate::store::NamedStore;
 
 /// The stores that a node can use. A cluster's objects are kept under `<cluster id>/` in each of them.
@@ -19,7 +23,7 @@ use crate::store::NamedStore;
 pub struct SiteStores {
     /// The store of the descriptor and the journal (`site.store`).
     pub journal: NamedStore,
-    /// The store of the pieces (`site.files`), if it is another one.
+    /// The store in which a new cluster keeps its pieces (`site.files`), if it is another one.
     pub files: Option<NamedStore>,
     /// The other configured stores. The node needs them to follow a move.
     pub others: Vec<NamedStore>,
@@ -29,6 +33,20 @@ impl SiteStores {
     /// Keeps everything in `store`.
     pub fn single(store: NamedStore) -> Self {
         Self { journal: store, files: None, others: Vec::new() }
+    }
+
+    pub(super) fn all(&self) -> Vec<NamedStore> {
+        [&self.journal].into_iter().chain(&self.files).chain(&self.others).cloned().collect()
+    }
+
+    /// Returns the place of `cluster` in the store called `name`.
+    pub(super) fn place(&self, name: &str, cluster: &ClusterId) -> Result<Place, Error> {
+        let store = self.all().into_iter().find(|store| store.name == name).ok_or_else(|| {
+            let message =
+                format!("this node has no store {name}; add [stores.{name}] on all nodes and restart them");
+            Error::new(ErrorKind::NotFound, message)
+        })?;
+        Ok(Place::new(store, cluster.clone()))
     }
 }
 
@@ -54,6 +72,8 @@ pub struct NodeConfig {
     pub settings_checksum: u64,
     /// The limits of the logs.
     pub limits: Limits,
+    /// The sizes and intervals of checkpoints and takeovers.
+    pub tuning: Tuning,
     /// The file system.
     pub disk: Arc<dyn Disk>,
     /// The wall clock.
@@ -79,11 +99,40 @@ impl NodeConfig {
             linger: None,
             settings_checksum: 0,
             limits: Limits::default(),
+            tuning: Tuning::default(),
             disk: Arc::new(RealDisk),
             wall: Arc::new(SystemClock),
             random: Random::from_os(),
             tasks: Tasks::new(Threads::Spawn),
             metrics: Metrics::default(),
+        }
+    }
+
+    /// Returns the configured place of the descriptor. The cluster may have moved on from there.
+    pub(super) fn journal_place(&self) -> Place {
+        Place::new(self.stores.journal.clone(), self.cluster.clone())
+    }
+
+    /// Returns the configured place of the pieces.
+    pub(super) fn files_place(&self) -> Place {
+        Place::new(self.stores.files.as_ref().unwrap_or(&self.stores.journal).clone(), self.cluster.clone())
+    }
+
+    pub(super) fn local_dir(&self, root: &Path) -> LocalDir {
+        let (disk, limits, tasks) = (self.disk.clone(), self.limits.clone(), self.tasks.clone());
+        LocalDir { disk, root: root.to_owned(), limits, tasks }
+    }
+
+    pub(super) fn protocol(&self) -> ProtocolConfig {
+        let lease_ms = u64::try_from(self.lease.as_millis()).unwrap_or(u64::MAX);
+        ProtocolConfig {
+            node: NodeInfo { node: self.name.clone(), url: self.url.clone(), redis: None, lease_ms },
+            linger: self.linger,
+            deadline: self.limits.commit_deadline,
+            stores: self.stores.all(),
+            wall: self.wall.clone(),
+            random: self.random.fork(),
+            tasks: self.tasks.clone(),
         }
     }
 }

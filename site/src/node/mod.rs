@@ -1,9 +1,36 @@
-//! [`Node`], one process of a site, which stands by until it can take over, and the commands that work on a store.
+//! [`Node`], one process of a site, and the commands that move a cluster into and out of a store.
+//!
+//! A node stands by and downloads the owner's checkpoints until it can claim the cluster. It then rebuilds the data
+//! directory from the checkpoint and the journal, and returns an [`Ownership`], on which the cluster is opened. When the
+//! ownership ends, the same node can stand by again.
 
+mod checkpointer;
+mod commands;
 mod config;
-mod outline;
+mod context;
+mod directory;
+mod handle;
+mod moving;
+mod notes;
+mod ownership;
+mod rebuild;
+mod revocable_disk;
+mod standby;
+mod sweeper;
+mod takeover;
+mod tenure;
+#[cfg(test)]
+mod tests;
 mod view;
 
+pub use commands::{MetaOpener, export, init, init_from_copy, prepare, read_cluster};
 pub use config::{NodeConfig, SiteStores};
-pub use outline::*;
-pub use view::{CheckpointStatus, ClusterSummary, NodeView, OwnerAddress, Role, StandbyNote, TakeoverPhases};
+pub use directory::NODE_LAYOUT;
+pub use handle::Node;
+pub use ownership::Ownership;
+pub use view::{
+    CheckpointStatus, ClusterSummary, NodeView, OwnerAddress, Role, StandbyNote, TakeoverPhases,
+    TransferSummary,
+};
+
+pub use crate::checkpoint::Tuning;

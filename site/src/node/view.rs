@@ -5,6 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use crate::checkpoint::CheckpointList;
+use crate::protocol::{Descriptor, NodeInfo, Place};
+
 /// What a node is doing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
@@ -35,6 +38,12 @@ pub struct OwnerAddress {
     pub name: String,
     /// The address at which other nodes reach it.
     pub url: String,
+}
+
+impl From<&NodeInfo> for OwnerAddress {
+    fn from(node: &NodeInfo) -> Self {
+        Self { name: node.node.clone(), url: node.url.clone() }
+    }
 }
 
 /// The note that a standby writes to the store. It is used for status only.
@@ -125,6 +134,17 @@ impl NodeView {
     pub fn lease_age(&self) -> Option<Duration> {
         self.renewed.map(|renewed| renewed.elapsed())
     }
+
+    /// Copies what the descriptor says about the cluster. `settings_checksum` is that of this node.
+    pub(super) fn describe(&mut self, place: &Place, descriptor: &Descriptor, settings_checksum: u64) {
+        self.owner = descriptor.owner.as_ref().map(OwnerAddress::from);
+        self.epoch = descriptor.epoch;
+        self.store = place.name().to_owned();
+        let files_store = descriptor.checkpoint.as_ref().map(|checkpoint| checkpoint.store.name.clone());
+        self.files_store = files_store.unwrap_or_else(|| self.store.clone());
+        self.trees.clone_from(&descriptor.trees);
+        self.settings_differ = ![0, settings_checksum].contains(&descriptor.settings);
+    }
 }
 
 /// A cluster as its descriptor describes it.
@@ -140,4 +160,21 @@ pub struct ClusterSummary {
     pub store: String,
     /// The checksum of the owner's shared settings.
     pub settings_checksum: u64,
+}
+
+/// What a command has copied between a data directory and a store.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TransferSummary {
+    /// The names of the trees.
+    pub trees: Vec<String>,
+    /// The total size of the files.
+    pub total_bytes: u64,
+    /// The bytes that had to be transferred. The rest was already there.
+    pub transferred_bytes: u64,
+}
+
+impl TransferSummary {
+    pub(super) fn new(list: &CheckpointList, transferred_bytes: u64) -> Self {
+        Self { trees: list.trees(), total_bytes: list.total_bytes(), transferred_bytes }
+    }
 }

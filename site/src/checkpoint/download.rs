@@ -1,0 +1,174 @@
+//! [`Download`], which makes a directory equal to a checkpoint, reusing the bytes that it already has.
+
+use std::io::{self, IoSlice};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use tidewire_core::disk::{DiskFile, OpenMode};
+use tidewire_core::error::{Error, ErrorKind};
+
+use super::layout::{is_append_only, remove_unlisted};
+use super::list::{CheckpointList, ListedFile, Piece};
+use super::local_file::{disk_error, fingerprint, read_piece};
+use super::pieces::{PARALLEL_PIECES, PieceStore};
+use super::stored_file::{forget_stored, load_stored, record_stored};
+use crate::journaled::LocalDir;
+
+/// The inputs of a download. It may be dropped at any point, and the next one continues from what it finds.
+pub(crate) struct Download<'a> {
+    pub(crate) dir: &'a LocalDir,
+    pub(crate) store: &'a PieceStore,
+    pub(crate) list: &'a Arc<CheckpointList>,
+    /// The disk space that must remain free.
+    pub(crate) reserve_bytes: u64,
+    /// Receives the number of bytes that are still missing.
+    pub(crate) progress: &'a (dyn Fn(u64) + Send + Sync),
+}
+
+/// The work that one file needs.
+struct FileWork {
+    path: String,
+    length: u64,
+    /// The number of bytes by which the file grows.
+    growth: u64,
+    /// The pieces that the file lacks, with their positions.
+    missing: Vec<(u64, Piece)>,
+}
+
+impl Download<'_> {
+    /// Runs the download, and returns the number of bytes fetched. All files are durable afterwards.
+    ///
+    /// Fails with `Corrupt` if a piece is missing or damaged, and with `Unavailable` if the store or the disk fails.
+    pub(crate) async fn run(&self) -> Result<u64, Error> {
+        let work = self.survey().await?;
+        let missing = work.iter().flat_map(|file| &file.missing);
+        let missing_bytes: u64 = missing.map(|(_, piece)| piece.length).sum();
+        (self.progress)(missing_bytes);
+        self.check_room(work.iter().map(|file| file.growth).sum()).await?;
+
+        let jobs = work.iter().enumerate();
+        let jobs: Vec<_> =
+            jobs.flat_map(|(file, work)| (0..work.missing.len()).map(move |at| (file, at))).collect();
+        let (work, mut left) = (&work, missing_bytes);
+        let mut fetched = stream::iter(jobs)
+            .map(|(file, at)| self.store.get_piece(&work[file].missing[at].1, &work[file].path))
+            .buffered(PARALLEL_PIECES);
+        for FileWork { path, length, missing, .. } in work {
+            let file = self.on_disk("create", path, open_or_create).await?;
+            for &(offset, ref piece) in missing {
+                let (file, bytes) = (file.clone(), fetched.try_next().await?.expect("each piece is fetched"));
+                let write =
+                    move |_: &LocalDir, _: &Path| file.write_all_at(&mut [IoSlice::new(&bytes)], offset);
+                self.on_disk("write", path, write).await?;
+                left -= piece.length;
+                (self.progress)(left);
+            }
+            let length = *length;
+            self.on_disk("sync", path, move |dir, path| finish(dir, path, file.as_ref(), length)).await?;
+        }
+        let list = self.list.clone();
+        self.on_disk("update STORED in", "", move |dir, _| record_stored(dir, &list)).await?;
+        Ok(missing_bytes)
+    }
+
+    /// Removes what does not belong to the checkpoint, and finds out what is missing.
+    async fn survey(&self) -> Result<Vec<FileWork>, Error> {
+        let list = self.list.clone();
+        let stored = self.on_disk("clean up", "", move |dir, _| {
+            let stored = load_stored(dir);
+            remove_unlisted(dir, &list)?;
+            Ok(stored)
+        });
+        let (mut stored, mut work, mut overwrites_stored) = (stored.await?, Vec::new(), false);
+        for (path, wanted) in &self.list.files {
+            let known = stored.files.remove(path).unwrap_or_default();
+            let (name, wanted, known_length) = (path.clone(), wanted.clone(), known.length());
+            let file = self.on_disk("read", path, move |dir, _| compare(dir, name, &wanted, &known)).await?;
+            let first_missing = file.as_ref().and_then(|file| file.missing.first());
+            overwrites_stored |= first_missing.is_some_and(|(offset, _)| *offset < known_length);
+            work.extend(file);
+        }
+        if overwrites_stored {
+            self.on_disk("update STORED in", "", |dir, _| forget_stored(dir)).await?;
+        }
+        Ok(work)
+    }
+
+    async fn check_room(&self, growth: u64) -> Result<(), Error> {
+        let needed = growth.saturating_add(self.reserve_bytes);
+        let free =
+            self.on_disk("check the free space in", "", |dir, _| dir.disk.available(&dir.root)).await?;
+        let Some(free) = free.filter(|free| *free < needed) else { return Ok(()) };
+        let message = format!(
+            "not enough disk space in {}: {needed} bytes are needed and {free} are free; free some space or \
+             enlarge the disk",
+            self.dir.root.display()
+        );
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Runs blocking `work` on the file at the relative `path`.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        action: &'static str,
+        path: &str,
+        work: impl FnOnce(&LocalDir, &Path) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Error> {
+        let dir = self.dir.clone();
+        let path: PathBuf = if path.is_empty() { dir.root.clone() } else { dir.root.join(path) };
+        let work = move || work(&dir, &path).map_err(|error| disk_error(action, &path, error));
+        self.dir.tasks.blocking(work).await?
+    }
+}
+
+/// Compares a local file with the one in the checkpoint. `known` is its entry in `STORED`. Returns `None` if the file is
+/// equal and known to be durable.
+fn compare(
+    dir: &LocalDir,
+    path: String,
+    wanted: &ListedFile,
+    known: &ListedFile,
+) -> io::Result<Option<FileWork>> {
+    let length = wanted.length();
+    let mut missing: Vec<_> = wanted.placed_pieces().map(|(at, piece)| (at, piece.clone())).collect();
+    let file = match dir.disk.open(&dir.root.join(&path), OpenMode::Read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            return Ok(Some(FileWork { path, length, growth: length, missing }));
+        }
+        opened => opened?,
+    };
+    // An owner may have replaced the file since `STORED` was written, by removing a tree and creating it again.
+    let is_known = !known.pieces.is_empty()
+        && fingerprint(file.as_ref(), known.length()).is_ok_and(|found| found == Some(known.fingerprint));
+    let is_same = |(ours, theirs): &(&Piece, &Piece)| ours.checksum == theirs.checksum;
+    let synced =
+        if is_known { known.pieces.iter().zip(&wanted.pieces).take_while(is_same).count() } else { 0 };
+    let local_length = file.len()?;
+    let needs_sync = is_append_only(&path) && synced < missing.len();
+    missing.drain(..synced);
+    // A part that cannot be read is fetched again, like one that is damaged.
+    missing.retain(|(offset, piece)| {
+        offset + piece.length > local_length
+            || !matches!(read_piece(file.as_ref(), *offset, piece), Ok(Some(_)))
+    });
+    let is_done = missing.is_empty() && local_length == length && !needs_sync;
+    Ok((!is_done).then(|| FileWork { path, length, growth: length.saturating_sub(local_length), missing }))
+}
+
+fn open_or_create(dir: &LocalDir, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+    if dir.disk.exists(path)? {
+        return dir.disk.open(path, OpenMode::Write);
+    }
+    dir.disk.create_dir_all(path.parent().unwrap_or(&dir.root))?;
+    dir.disk.open(path, OpenMode::CreateNew)
+}
+
+/// Cuts off what a former owner wrote after the checkpoint, and makes the file durable.
+fn finish(dir: &LocalDir, path: &Path, file: &dyn DiskFile, length: u64) -> io::Result<()> {
+    if file.len()? != length {
+        file.set_len(length)?;
+    }
+    file.sync_data()?;
+    dir.disk.sync_dir(path.parent().unwrap_or(&dir.root))
+}

@@ -1,0 +1,68 @@
+//! The commands that work on a store directly, without owning the cluster.
+
+mod copies;
+mod exporting;
+mod initializing;
+mod reclaiming;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::id::ClusterId;
+use tidewire_core::meta::MetaStore;
+
+pub use self::copies::init_from_copy;
+pub use self::exporting::export;
+pub use self::initializing::{init, prepare};
+pub(super) use self::reclaiming::reclaim;
+use super::config::SiteStores;
+use super::view::{ClusterSummary, OwnerAddress};
+use crate::checkpoint::retry;
+use crate::protocol::{Folder, Place};
+
+/// Opens the metadata of the ordinary data directory at the given path. The directory is locked at that time.
+pub type MetaOpener<'a> = &'a (dyn Fn(&Path) -> Result<Arc<dyn MetaStore>, Error> + Send + Sync);
+
+/// The metadata keys under which an ordinary directory keeps what a site keeps in its descriptor.
+const CLOCK_KEYS: [&str; 2] = ["clock/ceiling", "clock/accepted"];
+
+/// Reads a cluster's descriptor, following moves. The clusters of a site move separately, so one that is not in the
+/// main store is looked for in the others.
+///
+/// # Errors
+/// Returns `NotFound` if no store holds the cluster. Otherwise fails like [`Place::read_live`].
+pub async fn read_cluster(stores: &SiteStores, cluster: &ClusterId) -> Result<ClusterSummary, Error> {
+    let all = stores.all();
+    let mut found = Place::new(stores.journal.clone(), cluster.clone()).read_live(&all).await;
+    for store in all.iter().filter(|store| store.name != stores.journal.name) {
+        if found.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+            found = Place::new(store.clone(), cluster.clone()).read_live(&all).await.or(found);
+        }
+    }
+    let (place, stored) = found?;
+    let descriptor = stored.descriptor;
+    Ok(ClusterSummary {
+        owner: descriptor.owner.as_ref().map(OwnerAddress::from),
+        epoch: descriptor.epoch,
+        trees: descriptor.trees,
+        store: place.name().to_owned(),
+        settings_checksum: descriptor.settings,
+    })
+}
+
+/// Lists the slots, lists and pieces in a place, with their epochs.
+async fn list_objects(place: &Place) -> Result<Vec<(String, u64)>, Error> {
+    let mut objects = Vec::new();
+    for folder in [Folder::Journal, Folder::Checkpoints, Folder::Pieces] {
+        let prefix = place.prefix(folder);
+        let names = retry(|| place.store().list(&prefix, "")).await?;
+        objects.extend(names.into_iter().filter_map(|name| place.epoch_of(&name).map(|epoch| (name, epoch))));
+    }
+    Ok(objects)
+}
+
+fn still_running(place: &Place, node: &str) -> Error {
+    let message = format!("node {node} is serving the site in {}; stop all nodes first", place.location());
+    Error::new(ErrorKind::Conflict, message)
+}

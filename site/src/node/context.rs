@@ -1,0 +1,86 @@
+//! [`NodeContext`], the state that all parts of a node share.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::latest::Latest;
+use tokio::time::Instant;
+
+use super::config::{NodeConfig, SiteStores};
+use super::view::NodeView;
+use crate::protocol::Place;
+use crate::store::NamedStore;
+
+/// The state that all parts of a node share.
+pub(super) struct NodeContext {
+    /// The settings at the start. The stores and the checksum may have changed since.
+    pub(super) config: NodeConfig,
+    pub(super) view: Latest<NodeView>,
+    /// Whether the cluster has failed to open because of damage, and has not opened since.
+    pub(super) found_damage: AtomicBool,
+    stores: Mutex<SiteStores>,
+    settings_checksum: AtomicU64,
+    /// Where the descriptor was last found. Starting there lets the node work without a store that it has left.
+    place: Mutex<Place>,
+    /// The time until which the node leaves the cluster to others.
+    no_claim_before: Mutex<Instant>,
+}
+
+impl NodeContext {
+    pub(super) fn new(config: NodeConfig) -> Self {
+        let (store, files_store) =
+            (config.stores.journal.name.clone(), config.files_place().name().to_owned());
+        Self {
+            view: Latest::new(NodeView { store, files_store, ..NodeView::default() }),
+            found_damage: AtomicBool::new(false),
+            stores: Mutex::new(config.stores.clone()),
+            settings_checksum: AtomicU64::new(config.settings_checksum),
+            place: Mutex::new(config.journal_place()),
+            no_claim_before: Mutex::new(Instant::now()),
+            config,
+        }
+    }
+
+    /// Changes the view, and wakes its followers only if that made a difference.
+    pub(super) fn update(&self, change: impl Fn(&mut NodeView)) {
+        let before = self.view.get();
+        let mut after = before.clone();
+        change(&mut after);
+        if after != before {
+            self.view.modify(change);
+        }
+    }
+
+    pub(super) fn stores(&self) -> SiteStores {
+        self.stores.lock().clone()
+    }
+
+    pub(super) fn set_other_stores(&self, others: Vec<NamedStore>) {
+        self.stores.lock().others = others;
+    }
+
+    pub(super) fn settings_checksum(&self) -> u64 {
+        self.settings_checksum.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_settings_checksum(&self, checksum: u64) {
+        self.settings_checksum.store(checksum, Ordering::Relaxed);
+    }
+
+    pub(super) fn place(&self) -> Place {
+        self.place.lock().clone()
+    }
+
+    pub(super) fn set_place(&self, place: Place) {
+        *self.place.lock() = place;
+    }
+
+    pub(super) fn may_claim(&self) -> bool {
+        Instant::now() >= *self.no_claim_before.lock()
+    }
+
+    pub(super) fn delay_claims(&self, delay: Duration) {
+        *self.no_claim_before.lock() = Instant::now() + delay;
+    }
+}

@@ -1,0 +1,255 @@
+//! The loop of a standby, which watches the descriptor, downloads checkpoints and writes its note.
+//!
+//! A standby claims the cluster only once it has the current checkpoint. A node that has the files therefore wins against
+//! one that does not, and a node that cannot get them never blocks the others.
+
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tidewire_core::error::{Error, ErrorKind};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::context::NodeContext;
+use super::directory::NodeDirectory;
+use super::notes::write_note;
+use super::rebuild::Checkpoint;
+use super::view::{OwnerAddress, Role};
+use crate::checkpoint::Download;
+use crate::protocol::{CheckpointRef, Claim, Observation, Standby};
+
+/// The shortest time between two notes, because a bucket may limit how often an object is replaced.
+const NOTE_GAP: Duration = Duration::from_secs(1);
+
+/// A claim, with the checkpoint that the directory equals.
+pub(super) struct Claimed {
+    pub(super) claim: Claim,
+    pub(super) checkpoint: Checkpoint,
+    /// The time since the former owner's last sign of life.
+    pub(super) waited: Duration,
+}
+
+/// A download that has failed.
+struct Failure {
+    reference: Option<CheckpointRef>,
+    error: Error,
+    at: Instant,
+    /// Whether the descriptor still named the checkpoint afterwards. If not, the owner had deleted it legitimately.
+    is_confirmed: bool,
+}
+
+type Downloaded = (Option<CheckpointRef>, Result<Checkpoint, Error>);
+
+/// The state of a standby.
+struct Watch<'a> {
+    context: &'a NodeContext,
+    directory: &'a NodeDirectory,
+    /// Asks for a new note before the next one is due.
+    note_wanted: &'a Notify,
+    /// The result of the last poll, if it succeeded.
+    latest: Option<Observation>,
+    /// The revision that was last seen, and when it first was.
+    renewed: Option<(u64, Instant)>,
+    download: Option<BoxFuture<'a, Downloaded>>,
+    /// The checkpoint that the directory equals.
+    ready: Option<Checkpoint>,
+    failure: Option<Failure>,
+}
+
+/// Stands by until this node has claimed the cluster.
+pub(super) async fn stand_by(
+    context: &NodeContext,
+    directory: &NodeDirectory,
+    standby: &mut Standby,
+) -> Result<Claimed, Error> {
+    context.update(|view| view.role = Role::Standby);
+    let note_wanted = Notify::new();
+    let watch = Watch {
+        context,
+        directory,
+        note_wanted: &note_wanted,
+        latest: None,
+        renewed: None,
+        download: None,
+        ready: None,
+        failure: None,
+    };
+    tokio::select! {
+        biased;
+        claimed = watch.run(standby) => claimed,
+        never = write_notes(context, &note_wanted) => match never {},
+    }
+}
+
+async fn write_notes(context: &NodeContext, wanted: &Notify) -> std::convert::Infallible {
+    // The first note waits until the store is known to hold the cluster.
+    wanted.notified().await;
+    let interval = context.config.tuning.note_every;
+    loop {
+        if let Ok(Err(error)) = timeout(interval, write_note(context)).await {
+            tracing::debug!(%error, "cannot write the standby's note");
+        }
+        sleep(NOTE_GAP.min(interval)).await;
+        let _is_due = timeout(interval.saturating_sub(NOTE_GAP), wanted.notified()).await;
+    }
+}
+
+impl<'a> Watch<'a> {
+    async fn run(mut self, standby: &mut Standby) -> Result<Claimed, Error> {
+        let mut remembered: Option<Instant> = None;
+        loop {
+            let download = async {
+                match &mut self.download {
+                    Some(download) => download.await,
+                    None => std::future::pending().await,
+                }
+            };
+            let event = tokio::select! {
+                biased;
+                downloaded = download => Event::Downloaded(downloaded),
+                polled = standby.poll() => Event::Polled(polled),
+            };
+            match event {
+                Event::Downloaded(downloaded) => self.finish_download(downloaded),
+                Event::Polled(Ok(observation)) => self.observe(observation)?,
+                Event::Polled(Err(error)) => self.lose_contact(error)?,
+            }
+            if let Some(claimed) = self.try_claim(standby).await? {
+                return Ok(claimed);
+            }
+            self.start_download();
+            if let Some(latest) = self.latest.clone()
+                && self.download.is_none()
+                && remembered.is_none_or(|at| at.elapsed() >= self.context.config.tuning.note_every)
+            {
+                self.directory.remember(&latest.descriptor).await;
+                remembered = Some(Instant::now());
+            }
+        }
+    }
+
+    fn observe(&mut self, observation: Observation) -> Result<(), Error> {
+        let (context, descriptor) = (self.context, &observation.descriptor);
+        self.directory.check(&observation.place, descriptor)?;
+        context.set_place(observation.place.clone());
+        if self.renewed.is_none() {
+            self.note_wanted.notify_one();
+        }
+        let unchanged = self.renewed.filter(|(revision, _)| *revision == descriptor.revision);
+        let (_, renewed) = *self.renewed.insert(unchanged.unwrap_or((descriptor.revision, Instant::now())));
+        let own_address = OwnerAddress { name: context.config.name.clone(), url: context.config.url.clone() };
+        context.update(|view| {
+            view.describe(&observation.place, descriptor, context.settings_checksum());
+            // After a crash or a resignation, the descriptor still names this node.
+            view.owner.take_if(|owner| *owner == own_address);
+            view.renewed = Some(renewed);
+        });
+
+        self.failure.take_if(|failure| failure.reference != descriptor.checkpoint && !failure.is_confirmed);
+        if let Some(failure) = &mut self.failure {
+            failure.is_confirmed = true;
+            // While there is an owner, it may still repair the checkpoint or replace it.
+            let is_final = observation.claimable && failure.reference == descriptor.checkpoint;
+            match failure.error.kind() {
+                ErrorKind::Unavailable => {}
+                ErrorKind::Corrupt if !is_final => {}
+                _ => return Err(failure.error.clone()),
+            }
+        }
+        self.report(self.failure.as_ref().map(|failure| failure.error.to_string()));
+        self.latest = Some(observation);
+        Ok(())
+    }
+
+    fn lose_contact(&mut self, error: Error) -> Result<(), Error> {
+        if error.kind() != ErrorKind::Unavailable {
+            return Err(error);
+        }
+        self.latest = None;
+        self.report(Some(error.to_string()));
+        Ok(())
+    }
+
+    fn report(&self, problem: Option<String>) {
+        if self.context.view.get().problem.is_some() != problem.is_some() {
+            self.note_wanted.notify_one();
+            if let Some(problem) = &problem {
+                tracing::warn!(problem, "this standby cannot take over at the moment");
+            }
+        }
+        self.context.update(|view| view.problem.clone_from(&problem));
+    }
+
+    fn start_download(&mut self) {
+        let Some(latest) = self.latest.clone().filter(|_| self.download.is_none()) else { return };
+        let wanted = latest.descriptor.checkpoint.clone();
+        let is_too_early = |failure: &Failure| {
+            let pause = self.context.config.lease;
+            !failure.is_confirmed || failure.reference == wanted && failure.at.elapsed() < pause
+        };
+        if self.ready.as_ref().is_some_and(|ready| ready.reference == wanted)
+            || self.failure.as_ref().is_some_and(is_too_early)
+        {
+            return;
+        }
+        self.ready = None;
+        let (context, directory) = (self.context, self.directory);
+        self.download = Some(async move { (wanted, download(context, directory, &latest).await) }.boxed());
+    }
+
+    fn finish_download(&mut self, (reference, result): Downloaded) {
+        self.download = None;
+        match result {
+            Ok(checkpoint) => {
+                self.ready = Some(checkpoint);
+                self.failure = None;
+                self.report(None);
+            }
+            Err(error) => {
+                self.failure = Some(Failure { reference, error, at: Instant::now(), is_confirmed: false });
+            }
+        }
+    }
+
+    async fn try_claim(&mut self, standby: &mut Standby) -> Result<Option<Claimed>, Error> {
+        let (Some(latest), Some(ready)) = (&self.latest, &self.ready) else { return Ok(None) };
+        if !latest.claimable || ready.reference != latest.descriptor.checkpoint || !self.context.may_claim() {
+            return Ok(None);
+        }
+        let checkpoint = ready.clone();
+        self.latest = None;
+        match standby.claim().await {
+            Ok(claim) => {
+                let waited = self.renewed.map(|(_, renewed)| renewed.elapsed()).unwrap_or_default();
+                Ok(claim.map(|claim| Claimed { claim, checkpoint, waited }))
+            }
+            Err(error) => self.lose_contact(error).map(|()| None),
+        }
+    }
+}
+
+enum Event {
+    Downloaded(Downloaded),
+    Polled(Result<Observation, Error>),
+}
+
+/// Makes the directory equal to the checkpoint that `seen` names.
+async fn download(
+    context: &NodeContext,
+    directory: &NodeDirectory,
+    seen: &Observation,
+) -> Result<Checkpoint, Error> {
+    let (config, stores) = (&context.config, context.stores().all());
+    let checkpoint = Checkpoint::find(&seen.place, &seen.descriptor, &stores, &config.random).await?;
+    directory.adopt(&seen.place, &seen.descriptor).await?;
+    let download = Download {
+        dir: &directory.access().await?,
+        store: &checkpoint.store,
+        list: &checkpoint.list,
+        reserve_bytes: config.tuning.disk_reserve_bytes,
+        progress: &|missing_bytes| context.update(|view| view.missing_bytes = missing_bytes),
+    };
+    download.run().await?;
+    Ok(checkpoint)
+}

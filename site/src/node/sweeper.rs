@@ -1,0 +1,108 @@
+//! [`Sweeper`], which deletes objects in the background, and [`collect`], which finds those that former owners left.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use futures::future::join_all;
+use parking_lot::Mutex;
+use tidewire_core::error::Error;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use super::checkpointer::NamedObjects;
+use crate::checkpoint::retry;
+use crate::protocol::{Folder, Place};
+
+/// The number of deletes that are sent at once.
+pub(super) const PARALLEL_DELETES: usize = 16;
+/// The number of names that may wait, which take about 20 MiB. Others are left to the owner of a later epoch.
+const MAX_QUEUED: usize = 200_000;
+/// The pause after a delete has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// The number of needed objects that one pass reads because the listing lacks them.
+const MAX_PROBES: usize = 16;
+
+/// A queue of objects that no descriptor will ever name again.
+#[derive(Debug, Default)]
+pub(super) struct Sweeper {
+    queue: Mutex<VecDeque<(Place, String)>>,
+    queued: Notify,
+}
+
+impl Sweeper {
+    /// Queues objects for deletion.
+    pub(super) fn delete(&self, place: &Place, names: impl IntoIterator<Item = String>) {
+        let mut queue = self.queue.lock();
+        let room = MAX_QUEUED.saturating_sub(queue.len());
+        queue.extend(names.into_iter().take(room).map(|name| (place.clone(), name)));
+        self.queued.notify_one();
+    }
+
+    /// Deletes queued objects. Never returns.
+    pub(super) async fn run(&self) {
+        loop {
+            self.queued.notified().await;
+            self.drain().await;
+        }
+    }
+
+    /// Deletes objects until the queue is empty.
+    pub(super) async fn drain(&self) {
+        loop {
+            let batch: Vec<_> = {
+                let mut queue = self.queue.lock();
+                let count = queue.len().min(PARALLEL_DELETES);
+                queue.drain(..count).collect()
+            };
+            if batch.is_empty() {
+                return;
+            }
+            let deletes = batch.into_iter().map(|(place, name)| async move {
+                let error = retry(|| place.store().delete(&name)).await.err()?;
+                tracing::debug!(name, %error, "cannot delete an unused object");
+                Some((place, name))
+            });
+            let failed: Vec<_> = join_all(deletes).await.into_iter().flatten().collect();
+            if !failed.is_empty() {
+                self.queue.lock().extend(failed);
+                sleep(RETRY_PAUSE).await;
+            }
+        }
+    }
+}
+
+/// Queues the unnamed objects of lower epochs for deletion, and returns the named objects that do not exist.
+///
+/// The listing only suggests names. An object of the current epoch may be about to be named, and one of a higher epoch
+/// belongs to a successor of which this node does not know yet, so both stay.
+pub(super) async fn collect(named: &NamedObjects, sweeper: &Sweeper) -> Result<Vec<String>, Error> {
+    let (descriptor, checkpoint) = (&named.descriptor, &named.checkpoint);
+    let mut needed: BTreeSet<&str> = checkpoint.list.objects().collect();
+    needed.extend(checkpoint.reference.iter().map(|reference| reference.object.as_str()));
+    let mut unlisted = needed.clone();
+    let files = &checkpoint.store.place;
+    for (place, folder) in
+        [(&named.place, Folder::Journal), (files, Folder::Checkpoints), (files, Folder::Pieces)]
+    {
+        let prefix = place.prefix(folder);
+        let mut names = retry(|| place.store().list(&prefix, "")).await?;
+        names.retain(|name| {
+            unlisted.remove(name.as_str());
+            let Some(epoch) = place.epoch_of(name) else { return false };
+            let is_named = if folder == Folder::Journal {
+                descriptor.names_journal(epoch)
+            } else {
+                needed.contains(name.as_str())
+            };
+            !is_named && epoch < descriptor.epoch
+        });
+        sweeper.delete(place, names);
+    }
+    let mut missing = Vec::new();
+    for name in unlisted.into_iter().take(MAX_PROBES) {
+        if checkpoint.store.get(name).await?.is_none() {
+            missing.push(name.to_owned());
+        }
+    }
+    Ok(missing)
+}

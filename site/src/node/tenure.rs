@@ -1,0 +1,135 @@
+//! [`Tenure`], the state and the background tasks of one ownership.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tidewire_core::error::{Error, ErrorKind};
+use tidewire_core::tasks::Tasks;
+use tokio::time::{Instant, sleep};
+
+use super::checkpointer::Checkpointer;
+use super::context::NodeContext;
+use super::directory::NodeDirectory;
+use super::notes::{delete_note, refresh_standbys};
+use super::rebuild::Checkpoint;
+use super::view::{NodeView, Role};
+use crate::checkpoint::forget_stored;
+use crate::journaled::{Journaled, LocalDir};
+use crate::protocol::Owner;
+
+/// The state of one ownership, from the seal until the node has cleaned up after it.
+pub(super) struct Tenure {
+    pub(super) context: Arc<NodeContext>,
+    pub(super) owner: Owner,
+    pub(super) journaled: Journaled,
+    pub(super) checkpointer: Arc<Checkpointer>,
+    /// The directory, through the view that is revoked at the end.
+    pub(super) dir: LocalDir,
+    pub(super) tasks: Tasks,
+    pub(super) started: Instant,
+    /// Whether all local files must be verified before they are used again.
+    pub(super) distrusts_files: AtomicBool,
+    directory: NodeDirectory,
+    has_ended: tokio::sync::Mutex<bool>,
+}
+
+impl Tenure {
+    pub(super) fn start(
+        context: Arc<NodeContext>,
+        directory: NodeDirectory,
+        dir: LocalDir,
+        owner: Owner,
+        journaled: Journaled,
+        checkpoint: Checkpoint,
+    ) -> Arc<Self> {
+        let checkpointer =
+            Checkpointer::new(context.clone(), dir.clone(), owner.clone(), journaled.clone(), checkpoint);
+        let tenure = Arc::new(Self {
+            tasks: context.config.tasks.part(),
+            checkpointer: Arc::new(checkpointer),
+            started: Instant::now(),
+            distrusts_files: AtomicBool::new(false),
+            has_ended: tokio::sync::Mutex::new(false),
+            context,
+            owner,
+            journaled,
+            dir,
+            directory,
+        });
+        let running = tenure.clone();
+        tenure.tasks.spawn("site checkpoints", async move {
+            let _resigns_on_panic = ResignOnDrop(running.owner.clone());
+            tokio::select! {
+                biased;
+                _ = running.owner.resigned() => running.context.update(|view| running.show_resignation(view)),
+                () = running.checkpointer.run() => {}
+                () = running.follow_standbys() => {}
+            }
+        });
+        tenure
+    }
+
+    /// Writes the state of the ownership into a view.
+    pub(super) fn show(&self, view: &mut NodeView) {
+        view.role = Role::Owner;
+        view.describe(&self.owner.place(), &self.owner.descriptor(), self.context.settings_checksum());
+        view.settings_differ = false;
+    }
+
+    /// Removes the state of the ownership from a view.
+    pub(super) fn show_resignation(&self, view: &mut NodeView) {
+        view.role = Role::Standby;
+        view.owner = None;
+        view.renewed = None;
+        view.standbys.clear();
+        view.checkpoints.failing = None;
+    }
+
+    async fn follow_standbys(&self) {
+        let _best_effort = delete_note(&self.context).await;
+        loop {
+            let (place, descriptor) = (self.owner.place(), self.owner.descriptor());
+            self.directory.remember(&descriptor).await;
+            if let Err(error) = refresh_standbys(&self.context, &place, &descriptor).await {
+                tracing::debug!(%error, "cannot read the notes of the standbys");
+            }
+            sleep(self.context.config.tuning.note_every.max(Duration::from_millis(1))).await;
+        }
+    }
+
+    /// Records the last revision of the descriptor that this owner has written.
+    pub(super) async fn remember_revision(&self) {
+        self.directory.remember(&self.owner.descriptor()).await;
+    }
+
+    /// Resigns if necessary, and waits until nothing of this ownership can change the directory. Can be repeated.
+    pub(super) async fn end(&self) -> Result<(), Error> {
+        let mut has_ended = self.has_ended.lock().await;
+        if *has_ended {
+            return Ok(());
+        }
+        self.owner.resign(Error::shutting_down());
+        self.tasks.abort_and_join().await;
+        self.context.update(|view| self.show_resignation(view));
+        self.context.set_place(self.owner.place());
+        self.journaled.close().await;
+        self.directory.revoke().await?;
+        let found_damage = self.owner.resignation().is_some_and(|end| end.cause.kind() == ErrorKind::Corrupt);
+        if found_damage || self.distrusts_files.load(Ordering::Relaxed) {
+            self.directory.change(forget_stored).await?;
+        }
+        self.remember_revision().await;
+        *has_ended = true;
+        Ok(())
+    }
+}
+
+/// Ends an ownership when it is dropped.
+pub(super) struct ResignOnDrop(pub(super) Owner);
+
+impl Drop for ResignOnDrop {
+    fn drop(&mut self) {
+        self.0.resign(Error::shutting_down());
+    }
+}
