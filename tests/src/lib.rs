@@ -13,6 +13,7 @@ mod demands;
 mod history;
 mod interests;
 mod movable_work;
+pub mod nodes;
 mod owned_sink;
 mod pending_work;
 mod promises;

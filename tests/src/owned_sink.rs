@@ -136,6 +136,11 @@ impl SharedSink {
         latest.into_values().filter(|set| set.deadline_ms.is_none()).map(|set| (set.key, set.value)).collect()
     }
 
+    /// Returns whether the destination has the contents of `tree`.
+    pub fn equals(&self, tree: &Tree) -> bool {
+        self.contents() == lasting_values(tree)
+    }
+
     /// Waits until the owner has caught up and the destination equals its tree. Writers must have stopped.
     pub async fn demand_equal(&self, world: &World) {
         let deadline = Instant::now() + Duration::from_secs(180);

@@ -6,6 +6,7 @@ mod health;
 mod hours;
 mod merged;
 mod minutes;
+mod nodes;
 mod operators;
 mod replication;
 mod retirement;
