@@ -56,7 +56,7 @@ impl Cluster {
 
     /// Moves the site to the store called `to` while it is serving. Writes wait for a few seconds at the end.
     ///
-    /// Every node needs the settings of that store. The move continues if the future is dropped.
+    /// Every node needs the settings of that store. Checkpoints that have a store of their own stay there. The move continues if the future is dropped.
     ///
     /// # Errors
     /// - `Invalid` without `[site]`, or if there is no such store.
@@ -66,7 +66,7 @@ impl Cluster {
         self.move_stores(to, None).await
     }
 
-    /// Like [`move_store`](Self::move_store), but keeps the checkpoints in the store `files` if one is given.
+    /// Like [`move_store`](Self::move_store), but moves the checkpoints to the store `files` if one is given.
     ///
     /// # Errors
     /// Fails like [`move_store`](Self::move_store).
@@ -74,9 +74,14 @@ impl Cluster {
         let tenure = self.tenure()?;
         let target = tenure.node.named_store(to)?;
         let files = files.map(|name| tenure.node.named_store(name)).transpose()?.map(|store| store.name);
-        let files_name = files.clone().unwrap_or_else(|| to.to_owned());
-        let job = format!("moving the site to store {to}, with its checkpoints in {files_name}");
-        let (ownership, view, random) = (tenure.ownership.clone(), tenure.node.view(), self.0.random.fork());
+        let view = tenure.node.view();
+        let separate = Some(view.files_store.clone()).filter(|current| *current != view.store);
+        let files_name = files.clone().or(separate).unwrap_or_else(|| to.to_owned());
+        let job = match &files {
+            Some(files) => format!("moving the site to stores {to} and {files}"),
+            None => format!("moving the site to store {to}"),
+        };
+        let (ownership, random) = (tenure.ownership.clone(), self.0.random.fork());
         let work = async move {
             if view.store != target.name || view.files_store != files_name {
                 check_store(&target, &random).await?;

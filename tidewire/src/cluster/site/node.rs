@@ -6,6 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::latest::Latest;
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::Tasks;
@@ -18,6 +19,7 @@ use super::gauges::NodeGauges;
 use super::tenure::{Lifecycle, Tenure};
 use crate::cluster::handle::Inner;
 use crate::cluster::{Cluster, ClusterBuilder};
+use crate::status::NodeRole;
 
 /// The pause before a store is checked again after a failure.
 const RECHECK_AFTER: Duration = Duration::from_secs(1);
@@ -35,7 +37,7 @@ pub(super) struct NodeInner {
     /// The settings and components with which the next cluster opens.
     pub(super) template: Mutex<ClusterBuilder>,
     /// All configured stores, with metrics.
-    pub(super) stores: Mutex<Vec<NamedStore>>,
+    pub(super) stores: Latest<Vec<NamedStore>>,
     /// The store that `site.store` names.
     pub(super) first_store: NamedStore,
     pub(super) store_metrics: StoreMetrics,
@@ -121,9 +123,14 @@ impl SiteNode {
         if self.0.tasks.stop_token().is_cancelled() {
             return Err(Error::new(ErrorKind::Conflict, format!("node {} is closed", self.0.name)));
         }
+        self.0.node.lock_directory().await?;
         self.check_store_once().await?;
         loop {
-            let ownership = self.0.node.acquire().await?;
+            let ownership = tokio::select! { biased;
+                acquired = self.0.node.acquire() => acquired?,
+                // A standby can follow a move only to the stores that it knew when it started to stand by.
+                () = self.stores_added_on_standby() => continue,
+            };
             let mut guard = ResignOnDrop(Some(ownership.clone()));
             let error = match self.open(&ownership).await {
                 Ok(cluster) => {
@@ -134,10 +141,18 @@ impl SiteNode {
             };
             // If another node has taken over in the meantime, nothing is wrong with this one.
             let resignation = ownership.owner().resignation();
-            if !resignation.is_some_and(|ended| matches!(ended.kind, ResignationKind::Deposed)) {
-                ownership.open_failed(&error).await;
+            let is_deposed = resignation.is_some_and(|ended| matches!(ended.kind, ResignationKind::Deposed));
+            let may_recover = is_deposed || ownership.open_failed(&error).await;
+            if !may_recover {
                 return Err(error);
             }
+        }
+    }
+
+    async fn stores_added_on_standby(&self) {
+        self.0.stores.follow().changed().await;
+        if self.role() != NodeRole::Standby {
+            std::future::pending::<()>().await;
         }
     }
 

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
+use tidewire_core::latest::Latest;
 use tidewire_core::meta::{MetaStore, RedbMeta};
 use tidewire_core::metrics::Metrics;
 use tidewire_core::random::Random;
@@ -132,7 +133,7 @@ impl ClusterBuilder {
         Ok(SiteNode(Arc::new(NodeInner {
             name: config.name.clone(),
             template: Mutex::new(self),
-            stores: Mutex::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
+            stores: Latest::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
             first_store: journal,
             store_metrics,
             gauges: NodeGauges::new(config.cluster.as_str(), &metrics),
@@ -220,7 +221,7 @@ impl ClusterBuilder {
     ///
     /// # Errors
     /// - `Invalid` if the configuration is invalid or has no `[site]`.
-    /// - `Conflict` if `data_dir` is not empty, or a node owns the site.
+    /// - `Conflict` if a node is serving the site, and `Refused` if `data_dir` holds other data.
     /// - `Unavailable` if the store cannot be reached, or the directory cannot be written.
     pub async fn export_site(self, data_dir: &Path) -> Result<SiteTransfer, Error> {
         let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));

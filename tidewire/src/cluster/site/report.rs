@@ -203,6 +203,8 @@ fn role_of(view: &NodeView) -> NodeRole {
     match view.role {
         Role::Standby => NodeRole::Standby,
         Role::TakingOver => NodeRole::TakingOver,
+        // The protocol's part is over, but the cluster is still opening.
+        Role::Owner if view.last_takeover.is_some_and(|phases| phases.open.is_none()) => NodeRole::TakingOver,
         Role::Owner => NodeRole::Owner,
     }
 }

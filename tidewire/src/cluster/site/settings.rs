@@ -57,15 +57,15 @@ impl SiteNode {
 
     fn add_stores(&self, added: Vec<NamedStore>) {
         if !added.is_empty() {
-            let mut stores = self.0.stores.lock();
-            stores.extend(added);
+            let stores = [self.0.stores.get(), added].concat();
             self.0.node.set_other_stores(stores.clone());
+            self.0.stores.set(stores);
         }
     }
 
     /// Returns the store called `name`.
     pub(super) fn named_store(&self, name: &str) -> Result<NamedStore, Error> {
-        let stores = self.0.stores.lock();
+        let stores = self.0.stores.get();
         stores.iter().find(|store| store.name == name).cloned().ok_or_else(|| {
             let known: Vec<&str> = stores.iter().map(|store| store.name.as_str()).collect();
             let message = format!(
