@@ -45,7 +45,8 @@ impl Download<'_> {
         let missing = work.iter().flat_map(|file| &file.missing);
         let missing_bytes: u64 = missing.map(|(_, piece)| piece.length).sum();
         (self.progress)(missing_bytes);
-        self.check_room(work.iter().map(|file| file.growth).sum()).await?;
+        let growth: u64 = work.iter().map(|file| file.growth).sum();
+        check_room(self.dir, growth.saturating_add(self.reserve_bytes)).await?;
 
         let jobs = work.iter().enumerate();
         let jobs: Vec<_> =
@@ -95,19 +96,6 @@ impl Download<'_> {
         Ok(work)
     }
 
-    async fn check_room(&self, growth: u64) -> Result<(), Error> {
-        let needed = growth.saturating_add(self.reserve_bytes);
-        let free =
-            self.on_disk("check the free space in", "", |dir, _| dir.disk.available(&dir.root)).await?;
-        let Some(free) = free.filter(|free| *free < needed) else { return Ok(()) };
-        let message = format!(
-            "not enough disk space in {}: {needed} bytes are needed and {free} are free; free some space or \
-             enlarge the disk",
-            self.dir.root.display()
-        );
-        Err(Error::new(ErrorKind::Unavailable, message))
-    }
-
     /// Runs blocking `work` on the file at the relative `path`.
     async fn on_disk<T: Send + 'static>(
         &self,
@@ -120,6 +108,20 @@ impl Download<'_> {
         let work = move || work(&dir, &path).map_err(|error| disk_error(action, &path, error));
         self.dir.tasks.blocking(work).await?
     }
+}
+
+/// Fails unless the disk has `needed` bytes free.
+pub(crate) async fn check_room(dir: &LocalDir, needed: u64) -> Result<(), Error> {
+    let (disk, root) = (dir.disk.clone(), dir.root.clone());
+    let free = dir.tasks.blocking(move || disk.available(&root)).await?;
+    let free = free.map_err(|error| disk_error("check the free space in", &dir.root, error))?;
+    let Some(free) = free.filter(|free| *free < needed) else { return Ok(()) };
+    let message = format!(
+        "not enough disk space in {}: {needed} bytes are needed and {free} are free; free some space or enlarge \
+         the disk",
+        dir.root.display()
+    );
+    Err(Error::new(ErrorKind::Unavailable, message))
 }
 
 /// Compares a local file with the one in the checkpoint. `known` is its entry in `STORED`. Returns `None` if the file is

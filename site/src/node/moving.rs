@@ -14,6 +14,8 @@ use crate::protocol::Place;
 
 /// The number of times that the latest checkpoint is copied before checkpoints are paused for the rest.
 const COPY_ROUNDS: usize = 3;
+/// The longest time that a move waits for a last checkpoint in the source.
+const CHECKPOINT_LIMIT: Duration = Duration::from_secs(30);
 /// The longest time for which the last upload may hold writes. It is well below their deadline.
 const HOLD_LIMIT: Duration = Duration::from_secs(8);
 
@@ -41,8 +43,7 @@ pub(super) async fn move_cluster(
         move_with_files(checkpointer, target.as_ref(), files).await?;
     } else if let Some(target) = &target {
         let mut draft = checkpointer.draft.lock().await;
-        // A fresh checkpoint shortens the hold, but the move must also work when the source is failing.
-        let _best_effort = checkpointer.checkpoint_with(&mut draft).await;
+        try_checkpoint(checkpointer, &mut draft).await;
         fence(checkpointer, &mut draft, target).await?;
     }
     let files = checkpointer.named.get().checkpoint.store.place.location();
@@ -79,7 +80,7 @@ async fn move_with_files(
             relocation.copy(&checkpointer.named.get().checkpoint.list.clone()).await?;
         }
         let mut draft = checkpointer.draft.lock().await;
-        let _best_effort = checkpointer.checkpoint_with(&mut draft).await;
+        try_checkpoint(checkpointer, &mut draft).await;
         let list = checkpointer.named.get().checkpoint.list.clone();
         relocation.copy(&list).await?;
         let new_draft = new_draft.insert(Draft::new(store.clone(), relocation.translate(&list)));
@@ -99,6 +100,11 @@ async fn move_with_files(
         checkpointer.sweeper.delete(&draft.store.place.clone(), draft.into_objects());
     }
     moved
+}
+
+/// Tries to store a checkpoint in the source. That shortens the hold, but a move must also work if the source is failing.
+async fn try_checkpoint(checkpointer: &Checkpointer, draft: &mut Draft) {
+    let _best_effort = timeout(CHECKPOINT_LIMIT, checkpointer.checkpoint_with(draft)).await;
 }
 
 /// Holds the journal, completes `draft` with the last changes, and moves the descriptor to `target`.

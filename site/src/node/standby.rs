@@ -16,7 +16,7 @@ use super::directory::NodeDirectory;
 use super::notes::write_note;
 use super::rebuild::Checkpoint;
 use super::view::{OwnerAddress, Role};
-use crate::checkpoint::Download;
+use crate::checkpoint::{Download, check_room};
 use crate::protocol::{CheckpointRef, Claim, Observation, Standby};
 
 /// The shortest time between two notes, because a bucket may limit how often an object is replaced.
@@ -219,6 +219,15 @@ impl<'a> Watch<'a> {
         }
         let checkpoint = ready.clone();
         self.latest = None;
+        // The disk may have filled up since the download.
+        let config = &self.context.config;
+        if let Err(error) =
+            check_room(&config.local_dir(&config.data_dir), config.tuning.disk_reserve_bytes).await
+        {
+            self.ready = None;
+            self.finish_download((checkpoint.reference, Err(error)));
+            return Ok(None);
+        }
         match standby.claim().await {
             Ok(claim) => {
                 let waited = self.renewed.map(|(_, renewed)| renewed.elapsed()).unwrap_or_default();

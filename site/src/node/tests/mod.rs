@@ -1,1 +1,9 @@
-//! Tests of nodes.
+//! Tests of nodes with real trees, on stores and disks in memory.
+
+mod checkpoints;
+mod commands;
+mod cutoff;
+mod directories;
+mod moves;
+mod rig;
+mod takeovers;
