@@ -41,7 +41,7 @@ pub(super) struct SeedSummary {
 impl Tree {
     /// Reads and validates the whole staged seed before any of it is imported.
     pub(super) async fn survey(&self) -> Result<(Arc<SnapshotFile>, SeedSummary), Error> {
-        let (disk, dir) = (self.0.seeds.disk().clone(), self.seed_dir());
+        let (seeds, dir) = (self.0.seeds.clone(), self.seed_dir());
         let (own, known) = (self.0.identity.origin(), self.0.identity.incarnation);
         let applied = self.0.applied.clone();
         let surveyed = self.0.tasks.blocking(move || {
@@ -54,7 +54,7 @@ impl Tree {
                     ..state.claimed()
                 }
             };
-            let file = SnapshotFile::open(disk.as_ref(), &dir, SnapshotName::new(0))?;
+            let file = SnapshotFile::open(seeds.disk(), &dir, SnapshotName::new(0))?;
             let mut theirs = SeedSummary::of(&file.header, own, known);
             let may_lack_deletes = !has_reaped_deletes(&mine, &theirs.progress);
             let late = |row: &EntryView<'_>| {
