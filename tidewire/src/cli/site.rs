@@ -65,7 +65,7 @@ pub(crate) struct MoveArgs {
     /// The new store, which must be in the configuration of every node
     #[arg(long, value_name = "NAME")]
     to: String,
-    /// Another store for the checkpoints, as in site.files
+    /// The new store for the checkpoints; without it, they stay in site.files if that is set
     #[arg(long, value_name = "NAME")]
     files: Option<String>,
     #[command(flatten)]
@@ -156,12 +156,9 @@ pub(super) fn move_store(args: &MoveArgs, out: &mut dyn Write) -> Result<(), Com
         writeln!(out, "{answer}")?;
         return Ok(());
     }
-    let files = args
-        .files
-        .as_ref()
-        .map_or_else(|| "remove any site.files".to_owned(), |files| format!("site.files = {files:?}"));
+    let files = args.files.as_ref().map(|files| format!(" and site.files = {files:?}")).unwrap_or_default();
     writeln!(out, "moved the site to store {}", args.to)?;
-    writeln!(out, "on every node, set site.store = {:?} and {files}", args.to)?;
+    writeln!(out, "on every node, set site.store = {:?}{files}", args.to)?;
     writeln!(out, "`tidewire stores reclaim NAME` deletes the site's data from the old store")?;
     Ok(())
 }
