@@ -16,7 +16,7 @@ use super::super::server::Server;
 use super::wait_for;
 
 /// The shortest lease that a bucket allows.
-pub(super) const LEASE: Duration = Duration::from_secs(4);
+pub(super) const LEASE: Duration = Duration::from_secs(2);
 pub(super) const TREES: [&str; 2] = [TREE, "u"];
 const SITE: &str = "eu";
 const PEER: &str = "us";
