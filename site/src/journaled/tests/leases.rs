@@ -4,52 +4,65 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::{LocalBoxFuture, join_all};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::random::Random;
 use tidewire_core::sink::{MemDestination, Pump, PumpSettings, RetrySignal};
-use tidewire_core::tree::Condition;
+use tidewire_core::tree::{Append, Batch, Condition};
 use tokio::time::sleep;
 
 use super::rig::{LEASE, TestSite, is_waiting};
-use crate::store::RequestKind;
+
+/// Starts a call, and drops its value.
+fn call<'a, T>(call: impl Future<Output = Result<T, Error>> + 'a) -> LocalBoxFuture<'a, Result<(), Error>> {
+    Box::pin(async { call.await.map(drop) })
+}
 
 #[tokio::test(start_paused = true)]
-async fn a_deposed_node_answers_nothing_from_memory() {
+async fn a_deposed_node_returns_no_stale_value() {
     let site = TestSite::new().await;
     let old = site.take_over().await;
     let tree = old.tree("orders").await;
     tree.put("key", "old").await.unwrap();
-    tree.add("set", ["member"]).await.unwrap();
     old.faults.set_held(true);
     let new = site.take_over().await;
     new.tree("orders").await.delete("key").await.unwrap();
+    assert!(tree.get("key").is_some() && !old.has_resigned());
+    assert_eq!(tree.fetch("key").await.unwrap_err().kind(), ErrorKind::Unavailable);
+}
 
-    assert!(!tree.has_lease() && !old.has_resigned());
-    // The calls run together, so that they are decided before the clock's ceiling or the deadline stops the node.
-    let results: [Result<(), Error>; 8] = {
-        let (a, b, c, d, e, f, g, h) = tokio::join!(
-            Box::pin(tree.fetch("key")),
-            Box::pin(tree.fetch_page(b"", None, (10, 1_000))),
-            Box::pin(tree.fetch_typed_page(b"", None, (10, 1_000))),
-            Box::pin(tree.element("set", "member")),
-            Box::pin(tree.elements("set", None, 10)),
-            Box::pin(tree.last_write(b"key")),
-            Box::pin(tree.put_if("key", "new", Condition::Absent)),
-            Box::pin(tree.transact(|_| Ok(()))),
-        );
-        [
-            a.map(drop),
-            b.map(drop),
-            c.map(drop),
-            d.map(drop),
-            e.map(drop),
-            f.map(drop),
-            g.map(drop),
-            h.map(drop),
-        ]
-    };
-    for (index, result) in results.into_iter().enumerate() {
-        assert_eq!(result.map_err(|error| error.kind()), Err(ErrorKind::Unavailable), "call {index}");
+#[tokio::test(start_paused = true)]
+async fn nothing_is_answered_from_memory_without_the_lease() {
+    let node = TestSite::new().await.take_over().await;
+    let (tree, other) = (node.tree("orders").await, node.tree("other").await);
+    tree.put("key", "value").await.unwrap();
+    tree.add("set", ["member"]).await.unwrap();
+    let (missing, consumer) = (tree.stream("missing"), tree.consumer("missing"));
+    let mut batch = Batch::new();
+    batch.require("key", Condition::Absent).put("key", "new");
+    let item = Append { items: vec!["item".into()], ..Append::default() };
+    node.expire_lease();
+    let calls = [
+        call(tree.fetch("key")),
+        call(tree.fetch_page(b"", None, (10, 1_000))),
+        call(tree.fetch_typed_page(b"", None, (10, 1_000))),
+        call(tree.element("set", "member")),
+        call(tree.elements("set", None, 10)),
+        call(tree.last_write(b"key")),
+        call(tree.put_if("key", "new", Condition::Absent)),
+        call(tree.transact(|_| Ok(()))),
+        call(missing.write(item)),
+        call(missing.delete()),
+        call(consumer.claim("worker")),
+        call(consumer.streams(10)),
+        call(node.coordinator.commit(vec![(tree.clone(), batch.clone()), (other, batch)])),
+    ];
+    for (index, result) in join_all(calls).await.into_iter().enumerate() {
+        let error = result.err().map(|error| (error.kind(), error.to_string()));
+        let is_expected = |(kind, message): &(ErrorKind, String)| {
+            *kind == ErrorKind::Unavailable && message.contains("lease") && !message.contains("ceiling")
+        };
+        assert!(error.as_ref().is_some_and(is_expected), "call {index}: {error:?}");
     }
 }
 
@@ -70,10 +83,8 @@ async fn reads_and_sinks_wait_for_the_lease_and_writes_do_not() {
     };
     let _handle = pump.spawn(&node.dir.tasks, Box::new(destination.sink()));
     tree.put("first", "value").await.unwrap();
-    node.faults.hold(RequestKind::Swap, "descriptor");
-    while tree.has_lease() {
-        sleep(Duration::from_millis(10)).await;
-    }
+    sleep(Duration::from_millis(100)).await;
+    node.expire_lease();
     tree.put("second", "value").await.unwrap();
     let mut read = pin!(tree.fetch("second"));
     let mut rejected = Box::pin(tree.put_if("first", "other", Condition::Absent));

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,19 +24,24 @@ use tokio::time::Instant;
 
 use crate::journaled::{Contents, Cut, Journaled, LocalDir, Metadata, Replay};
 use crate::protocol::{CheckpointRef, Descriptor, NodeInfo, Owner, Place, ProtocolConfig, Standby};
-use crate::store::{FaultyStore, Latency, MemStore, NamedStore, Store, StoreFaults};
+use crate::store::{FaultyStore, Latency, MemStore, NamedStore, RequestKind, Store, StoreFaults};
 
 pub(super) const ROOT: &str = "/data";
 pub(super) const LEASE: Duration = Duration::from_secs(5);
 /// The time after which a log gives up a group. The journal's own deadline is later, so that tests reach this one.
 pub(super) const COMMIT_DEADLINE: Duration = Duration::from_secs(15);
 
+/// Tokio's time, with a number of milliseconds by which the steady clock is ahead.
 #[derive(Debug)]
-struct PausedClock(Instant);
+struct PausedClock(Instant, AtomicU64);
 
 impl WallClock for PausedClock {
     fn now_millis(&self) -> u64 {
         1_800_000_000_000 + u64::try_from(self.0.elapsed().as_millis()).unwrap()
+    }
+
+    fn steady_millis(&self) -> u64 {
+        self.now_millis() + self.1.load(Ordering::Relaxed)
     }
 }
 
@@ -75,7 +81,7 @@ pub(super) struct TestSite {
     pub(super) limits: Limits,
     id: ClusterId,
     checkpoints: Arc<Mutex<Vec<Checkpoint>>>,
-    wall: Arc<dyn WallClock>,
+    wall: Arc<PausedClock>,
     random: Random,
 }
 
@@ -95,7 +101,7 @@ impl TestSite {
             },
             id: ClusterId::new(id).unwrap(),
             checkpoints: Arc::default(),
-            wall: Arc::new(PausedClock(Instant::now())),
+            wall: Arc::new(PausedClock(Instant::now(), AtomicU64::new(0))),
             random: Random::from_seed(seed),
         };
         let place = site.place(Arc::new(site.store.clone()));
@@ -117,7 +123,8 @@ impl TestSite {
             redis: None,
             lease_ms: u64::try_from(LEASE.as_millis()).unwrap(),
         };
-        let (wall, random, deadline) = (self.wall.clone(), self.random.fork(), COMMIT_DEADLINE * 4);
+        let lease_clock = Arc::new(PausedClock(self.wall.0, AtomicU64::new(0)));
+        let (wall, random, deadline) = (lease_clock.clone(), self.random.fork(), COMMIT_DEADLINE * 4);
         let config = ProtocolConfig {
             node,
             linger: None,
@@ -156,6 +163,7 @@ impl TestSite {
             coordinator,
             replayed,
             clock,
+            lease_clock,
             checkpoints,
             id,
             random,
@@ -193,6 +201,7 @@ pub(super) struct TestNode {
     /// The entries that the takeover replayed.
     pub(super) replayed: Vec<Bytes>,
     clock: Arc<HybridClock>,
+    lease_clock: Arc<PausedClock>,
     checkpoints: Arc<Mutex<Vec<Checkpoint>>>,
     id: ClusterId,
     random: Random,
@@ -261,6 +270,13 @@ impl TestNode {
             output = Box::pin(work) => output,
             () = serve => unreachable!(),
         }
+    }
+
+    /// Lets the lease expire at once, while the clock still has room below its ceiling. Releasing the store's held
+    /// requests renews it.
+    pub(super) fn expire_lease(&self) {
+        self.faults.hold(RequestKind::Swap, "descriptor");
+        self.lease_clock.1.fetch_add(u64::try_from(LEASE.as_millis()).unwrap(), Ordering::Relaxed);
     }
 
     pub(super) fn slots(&self) -> u64 {
