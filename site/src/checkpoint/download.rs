@@ -15,7 +15,7 @@ use super::pieces::{PARALLEL_PIECES, PieceStore};
 use super::stored_file::{forget_stored, load_stored, record_stored};
 use crate::journaled::LocalDir;
 
-/// The inputs of a download. It may be dropped at any point, and the next one continues from what it finds.
+/// The inputs of a download. It may be dropped at any point, and the next one resumes it.
 pub(crate) struct Download<'a> {
     pub(crate) dir: &'a LocalDir,
     pub(crate) store: &'a PieceStore,
@@ -73,7 +73,7 @@ impl Download<'_> {
         Ok(missing_bytes)
     }
 
-    /// Removes what does not belong to the checkpoint, and finds out what is missing.
+    /// Removes the files that the checkpoint lacks, and finds the missing pieces.
     async fn survey(&self) -> Result<Vec<FileWork>, Error> {
         let list = self.list.clone();
         let stored = self.on_disk("clean up", "", move |dir, _| {
@@ -166,7 +166,7 @@ fn open_or_create(dir: &LocalDir, path: &Path) -> io::Result<Arc<dyn DiskFile>> 
     dir.disk.open(path, OpenMode::CreateNew)
 }
 
-/// Cuts off what a former owner wrote after the checkpoint, and makes the file durable.
+/// Truncates a file that has grown past the checkpoint, and makes the file durable.
 fn finish(dir: &LocalDir, path: &Path, file: &dyn DiskFile, length: u64) -> io::Result<()> {
     if file.len()? != length {
         file.set_len(length)?;

@@ -88,7 +88,7 @@ fn remove_in(dir: &LocalDir, prefix: &str, list: &CheckpointList) -> io::Result<
 
 /// Opens the snapshots and the finished segments of a directory that a server may be using. Blocks.
 ///
-/// A segment may be trimmed and overwritten at any time, so what is read from these files must be verified later.
+/// A segment may be trimmed and overwritten at any time, so the bytes read from these files must be verified later.
 pub(crate) fn immutable_files(dir: &LocalDir) -> io::Result<Vec<CutFile>> {
     let mut files = Vec::new();
     for tree in tree_names(dir)? {

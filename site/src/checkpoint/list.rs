@@ -89,7 +89,7 @@ impl CheckpointList {
         text
     }
 
-    /// Decodes a list, or says what is wrong with it. Paths are checked, because they decide which files are written.
+    /// Decodes a list, or returns the reason why it is invalid. Paths are checked, because they decide which files are written.
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, String> {
         let text = str::from_utf8(bytes).map_err(|_| "it is not text")?;
         let (body, checksum) = text.rsplit_once("end ").ok_or("its last line is missing")?;

@@ -1,7 +1,7 @@
 //! Checkpoints: copies of a data directory in a store.
 //!
 //! A checkpoint is a [list](CheckpointList) of files, each of which is stored as a sequence of immutable pieces. Successive
-//! checkpoints share most of their pieces, so the owner uploads, and a standby downloads, only what the files have gained.
+//! checkpoints share most of their pieces, so the owner uploads, and a standby downloads, only the new bytes.
 //! This module moves the bytes. The [`node`](crate::node) decides when, and makes the descriptor name the result.
 
 mod download;

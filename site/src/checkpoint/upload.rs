@@ -17,7 +17,7 @@ use super::pieces::{PARALLEL_PIECES, PieceStore};
 use super::tuning::Tuning;
 use crate::journaled::{Contents, CutFile};
 
-/// What is known about the pieces that were uploaded earlier.
+/// How far the pieces of earlier uploads can be trusted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
     /// They are the start of the local file with the same path and log. A difference means that the file is damaged.

@@ -23,8 +23,12 @@ use crate::protocol::{CheckpointRef, Descriptor, JournalSize, Owner, Place};
 const PAUSE: Duration = Duration::from_millis(5);
 /// The number of journals at which a checkpoint is due regardless of their size. Each takeover adds one.
 const MAX_JOURNALS: usize = 4;
+/// The time after a checkpoint during which the next swap may have to wait, because a bucket allows one a second.
+const FRESH_FOR: Duration = Duration::from_secs(1);
+/// A journal that a takeover reads in one round trip.
+const SHORT_JOURNAL: JournalSize = JournalSize { slots: 16, bytes: 1 << 20 };
 
-/// What the descriptor named at one point in time. An object of a lower epoch that it did not name is never needed again.
+/// The objects that the descriptor named at one point in time. Other objects of lower epochs are never needed again.
 #[derive(Debug)]
 pub(super) struct NamedObjects {
     pub(super) place: Place,
@@ -56,6 +60,8 @@ pub(super) struct Checkpointer {
     /// Named objects that have disappeared from the store.
     lost: Mutex<BTreeSet<String>>,
     wanted: Notify,
+    /// When this owner last completed a checkpoint.
+    completed: Mutex<Option<Instant>>,
     /// Held while `STORED` is updated.
     recording: Arc<Mutex<()>>,
 }
@@ -97,6 +103,7 @@ impl Checkpointer {
             moving: tokio::sync::Mutex::default(),
             lost: Mutex::default(),
             wanted: Notify::new(),
+            completed: Mutex::default(),
             recording: Arc::default(),
         }
     }
@@ -220,6 +227,14 @@ impl Checkpointer {
         }
     }
 
+    /// Returns whether a checkpoint has just completed, and the journal has gained only a few small slots since.
+    pub(super) fn is_fresh(&self) -> bool {
+        let size = self.owner.journal().size();
+        self.completed.lock().is_some_and(|at| at.elapsed() < FRESH_FOR)
+            && size.slots <= SHORT_JOURNAL.slots
+            && size.bytes <= SHORT_JOURNAL.bytes
+    }
+
     /// Stores a checkpoint now. Cancel-safe.
     pub(super) async fn checkpoint(&self) -> Result<(), Error> {
         self.unless_resigned(async { self.checkpoint_with(&mut *self.draft.lock().await).await }).await
@@ -325,6 +340,7 @@ impl Checkpointer {
         let needed = draft.list.objects().chain([reference.object.as_str()]).map(str::to_owned).collect();
         let retained = std::mem::replace(&mut draft.retained, needed);
         self.sweeper.delete(&draft.store.place, retained.difference(&draft.retained).cloned());
+        *self.completed.lock() = Some(Instant::now());
         let list = Arc::new(draft.list.clone());
         self.context.update(|view| {
             view.checkpoints.completed += 1;

@@ -1,6 +1,6 @@
 //! [`NodeDirectory`], a node's locked data directory, and its file `NODE`.
 //!
-//! A node overwrites its directory with what the store holds. It therefore uses only a directory that is empty, or whose
+//! A node overwrites its directory with the store's data. It therefore uses only a directory that is empty, or whose
 //! `NODE` file names the same cluster and boot id as the descriptor.
 
 use std::io;
@@ -52,7 +52,7 @@ pub(super) enum UnfinishedCommand {
     Export { epoch: u64, layout: String },
 }
 
-/// What a directory holds.
+/// The kind of data in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DirectoryKind {
     Empty,
@@ -93,7 +93,7 @@ pub(super) fn write_layout(dir: &LocalDir, layout: &str) -> io::Result<()> {
 }
 
 impl NodeDirectory {
-    /// Creates the directory if needed, locks it, and finds out what it holds.
+    /// Creates the directory if needed, locks it and inspects it.
     pub(super) async fn lock(config: &NodeConfig, root: &Path) -> Result<Self, Error> {
         let dir = config.local_dir(root);
         let cluster = config.cluster.to_string();
@@ -133,8 +133,8 @@ impl NodeDirectory {
             )
         } else if descriptor.revision < record.revision {
             format!(
-                "has seen revision {} of the descriptor, but {location} holds revision {}, so the store was put back \
-                 to an older copy; to continue from that copy, stop all nodes, move their data directories away, and \
+                "has seen revision {} of the descriptor, but {location} holds revision {}, so the store was restored \
+                 from an older copy; to continue from that copy, stop all nodes, move their data directories away, and \
                  run `tidewire site init --from-copy`",
                 record.revision, descriptor.revision
             )
@@ -236,7 +236,7 @@ fn take_lock(disk: &dyn Disk, root: &Path) -> Result<DirLock, Error> {
     })
 }
 
-/// Finds out what a directory holds, and refuses one that is of no use to a node of `cluster`. Blocks.
+/// Classifies a directory, and refuses one that a node of `cluster` cannot use. Blocks.
 pub(super) fn inspect(dir: &LocalDir, cluster: &str) -> Result<DirectoryKind, Error> {
     let (disk, root) = (dir.disk.as_ref(), dir.root.as_path());
     let unreadable = |error| disk_error("read data_dir", root, error);

@@ -127,7 +127,7 @@ impl Node {
         Ok(())
     }
 
-    /// Returns what the node knows about itself and its cluster.
+    /// Returns the state of the node and its cluster.
     ///
     /// A standby learns about the cluster only while [`acquire`](Self::acquire) is running.
     pub fn view(&self) -> NodeView {

@@ -1,6 +1,6 @@
 //! Moves a cluster to other stores while it serves.
 //!
-//! Most bytes are copied while writes and checkpoints go on. The journal is held only for the last few pieces and the
+//! Most bytes are copied while writes and checkpoints continue. The journal is held only for the last few pieces and the
 //! fence. Until then the source is untouched, so a failed move leaves nothing but unused objects in the target.
 
 use std::time::Duration;

@@ -135,7 +135,8 @@ impl Ownership {
         if tenure.owner.resignation().is_none() {
             let checkpoint = async {
                 tenure.journaled.settled().await;
-                tenure.checkpointer.checkpoint().await
+                // Stopping usually ends with a checkpoint of new snapshots. Another would only delay the handover.
+                if tenure.checkpointer.is_fresh() { Ok(()) } else { tenure.checkpointer.checkpoint().await }
             };
             if !matches!(timeout(LAST_CHECKPOINT_TIMEOUT, checkpoint).await, Ok(Ok(()))) {
                 tracing::info!("handing over without a final checkpoint");

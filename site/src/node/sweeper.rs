@@ -19,13 +19,22 @@ pub(super) const PARALLEL_DELETES: usize = 16;
 const MAX_QUEUED: usize = 200_000;
 /// The pause after a delete has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
+/// The number of failures after which an object is given up, so that a store that is gone does not delay other deletes.
+const MAX_FAILURES: u32 = 20;
 /// The number of needed objects that one pass reads because the listing lacks them.
 const MAX_PROBES: usize = 16;
+
+#[derive(Debug)]
+struct Garbage {
+    place: Place,
+    name: String,
+    failures: u32,
+}
 
 /// A queue of objects that no descriptor will ever name again.
 #[derive(Debug, Default)]
 pub(super) struct Sweeper {
-    queue: Mutex<VecDeque<(Place, String)>>,
+    queue: Mutex<VecDeque<Garbage>>,
     queued: Notify,
 }
 
@@ -34,7 +43,11 @@ impl Sweeper {
     pub(super) fn delete(&self, place: &Place, names: impl IntoIterator<Item = String>) {
         let mut queue = self.queue.lock();
         let room = MAX_QUEUED.saturating_sub(queue.len());
-        queue.extend(names.into_iter().take(room).map(|name| (place.clone(), name)));
+        queue.extend(names.into_iter().take(room).map(|name| Garbage {
+            place: place.clone(),
+            name,
+            failures: 0,
+        }));
         self.queued.notify_one();
     }
 
@@ -57,10 +70,10 @@ impl Sweeper {
             if batch.is_empty() {
                 return;
             }
-            let deletes = batch.into_iter().map(|(place, name)| async move {
+            let deletes = batch.into_iter().map(|Garbage { place, name, failures }| async move {
                 let error = retry(|| place.store().delete(&name)).await.err()?;
                 tracing::debug!(name, %error, "cannot delete an unused object");
-                Some((place, name))
+                (failures < MAX_FAILURES).then_some(Garbage { place, name, failures: failures + 1 })
             });
             let failed: Vec<_> = join_all(deletes).await.into_iter().flatten().collect();
             if !failed.is_empty() {

@@ -1,4 +1,4 @@
-//! [`NodeView`], what a node knows about itself and its cluster.
+//! [`NodeView`], the state of a node and its cluster.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::checkpoint::CheckpointList;
 use crate::protocol::{Descriptor, NodeInfo, Place};
 
-/// What a node is doing.
+/// The role of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     /// The node follows the owner's checkpoints.
@@ -96,10 +96,10 @@ pub struct CheckpointStatus {
     pub failing: Option<(Instant, String)>,
 }
 
-/// What a node knows about itself and its cluster.
+/// The state of a node and its cluster, as far as the node knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeView {
-    /// What the node is doing.
+    /// The node's role.
     pub role: Role,
     /// The owner, which may be this node. `None` if there is none, or if the store has not been read yet.
     pub owner: Option<OwnerAddress>,
@@ -135,7 +135,7 @@ impl NodeView {
         self.renewed.map(|renewed| renewed.elapsed())
     }
 
-    /// Copies what the descriptor says about the cluster. `settings_checksum` is that of this node.
+    /// Copies the cluster's state from its descriptor. `settings_checksum` is that of this node.
     pub(super) fn describe(&mut self, place: &Place, descriptor: &Descriptor, settings_checksum: u64) {
         self.owner = descriptor.owner.as_ref().map(OwnerAddress::from);
         self.epoch = descriptor.epoch;
@@ -162,7 +162,7 @@ pub struct ClusterSummary {
     pub settings_checksum: u64,
 }
 
-/// What a command has copied between a data directory and a store.
+/// A summary of the files that a command has copied between a data directory and a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransferSummary {
     /// The names of the trees.

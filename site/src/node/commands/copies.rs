@@ -1,4 +1,4 @@
-//! `site init --from-copy`, which adopts a store that was copied or put back to an earlier state.
+//! `site init --from-copy`, which adopts a store that was copied or restored to an earlier state.
 //!
 //! Such a store may lack writes that peers, sinks and readers have seen, so adopting it is a restore. The restore is
 //! prepared in a local directory and uploaded as a checkpoint. One swap then makes it the site.

@@ -24,7 +24,7 @@ use crate::protocol::{Folder, Place};
 /// Opens the metadata of the ordinary data directory at the given path. The directory is locked at that time.
 pub type MetaOpener<'a> = &'a (dyn Fn(&Path) -> Result<Arc<dyn MetaStore>, Error> + Send + Sync);
 
-/// The metadata keys under which an ordinary directory keeps what a site keeps in its descriptor.
+/// The metadata keys of the clock. In a store, the descriptor holds their values.
 const CLOCK_KEYS: [&str; 2] = ["clock/ceiling", "clock/accepted"];
 
 /// Reads a cluster's descriptor, following moves. The clusters of a site move separately, so one that is not in the

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tidewire_core::error::ErrorKind;
 use tidewire_core::id::TreeName;
+use tidewire_core::meta::MetaChange;
 
 use super::rig::{TestSite, assert_fails, assert_has, sleep_seconds, write};
 use crate::store::{Fault, Listing, RequestKind};
@@ -76,7 +77,7 @@ async fn an_idle_owner_uploads_nothing_and_a_trim_frees_the_store() {
     sleep_seconds(600).await;
     assert!(puts_after <= puts + 1 && machine.faults["main"].counts().put == puts_after);
 
-    serving.tree.trim(serving.tree.last_snapshot().unwrap().covered).await.unwrap();
+    serving.tree.trim(serving.tree.checkpoint()).await.unwrap();
     // These writes reuse the files of trimmed segments.
     serving.write(20..30).await;
     serving.ownership.checkpoint().await.unwrap();
@@ -103,6 +104,7 @@ async fn a_tree_that_is_not_open_stays_and_a_removed_one_goes() {
     serving.write(20..25).await;
     serving.ownership.checkpoint().await.unwrap();
     serving.ownership.journaled().remove_tree(&TreeName::new("orders").unwrap()).await.unwrap();
+    sleep_seconds(1).await;
     serving.ownership.release(None).await.unwrap();
 
     let c = site.machine("c");
@@ -143,9 +145,11 @@ async fn a_late_delete_never_removes_a_newer_piece() {
     let site = TestSite::new().await;
     let machine = site.machine("a");
     let serving = machine.serve().await;
+    serving.write(0..6).await;
     machine.faults["main"].hold(RequestKind::Delete, "pieces/");
-    for key in 0..6 {
-        serving.write(key..key + 1).await;
+    // The last checkpoint has a piece with the same bytes as one that is being deleted.
+    for value in ["on", "off", "on"] {
+        serving.ownership.meta().commit(vec![MetaChange::put("switch", value)]).await.unwrap();
         serving.ownership.checkpoint().await.unwrap();
     }
     machine.faults["main"].release();

@@ -120,7 +120,7 @@ async fn after_prepare_init_uploads_only_the_rest() {
     assert_eq!(prepare(&machine.config).await.unwrap().transferred_bytes, 0);
     write(&tree, machine.meta.as_ref(), 100..105).await;
 
-    let machine = site.restart(machine);
+    let machine = site.machine_on("a", machine.disk.copy(), machine.meta.clone());
     let summary = machine.init().await.unwrap();
     assert_eq!(summary.transferred_bytes, summary.total_bytes - prepared.total_bytes);
     assert!(summary.transferred_bytes < summary.total_bytes / 3, "{summary:?}");

@@ -83,7 +83,7 @@ async fn a_store_that_was_put_back_is_refused_until_it_is_adopted_as_a_restore()
     let machine = site.restart(machine);
     site.stores["main"].restore(&older);
     let before = machine.files();
-    assert_fails(machine.acquire().await, ErrorKind::Refused, "put back");
+    assert_fails(machine.acquire().await, ErrorKind::Refused, "older copy");
     assert_eq!(machine.files(), before);
 
     let fresh = site.machine("b");

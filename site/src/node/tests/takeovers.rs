@@ -93,6 +93,20 @@ async fn a_handover_is_quick_and_the_former_owner_stands_by_with_its_own_files()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_handover_right_after_a_snapshot_waits_for_no_second_checkpoint() {
+    let site = TestSite::new().await;
+    let machine = site.machine("a");
+    let serving = machine.serve().await;
+    serving.write(0..20).await;
+    serving.tree.snapshot().await.unwrap();
+    serving.write(20..21).await;
+    let started = Instant::now();
+    serving.ownership.release(None).await.unwrap();
+    assert!(started.elapsed() < Duration::from_millis(100), "{:?}", started.elapsed());
+    site.assert_has(0..21).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deposed_owner_cannot_change_the_directory_once_it_stands_by() {
     let site = TestSite::new().await;
     let (a, b) = (site.machine("a"), site.machine("b"));
