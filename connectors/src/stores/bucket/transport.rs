@@ -14,7 +14,7 @@ use hyper::Uri;
 use hyper::body::{Body, Incoming};
 use hyper::header::{HeaderValue, USER_AGENT};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::client::legacy::connect::{Connected, Connection, capture_connection};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use object_store::ClientOptions;
 use object_store::client::{
@@ -127,12 +127,17 @@ impl HttpService for Transport {
         };
         let agent = HeaderValue::from_static(concat!("tidewire/", env!("CARGO_PKG_VERSION")));
         request.headers_mut().entry(USER_AGENT).or_insert(agent);
-        let limit = time_limit(self.timeout, request.body().content_length());
+        let sent_bytes = request.body().content_length();
+        let (limit, connection) = (time_limit(self.timeout, sent_bytes), capture_connection(&mut request));
         let response = timeout(limit, self.client.request(request))
             .await
             .map_err(|_| unavailable(format!("no response within {} s", limit.as_secs())))?
             .map_err(|error| unavailable(root_cause(&error)))?;
         let (head, body) = response.into_parts();
+        // MinIO closes the connection without notice after it rejects a write, which would fail the next request.
+        if sent_bytes > 0 && !head.status.is_success() {
+            connection.connection_metadata().iter().for_each(Connected::poison);
+        }
         let body = self.read_body(body).await.map_err(unavailable)?;
         if head.status.is_success() {
             Ok(HttpResponse::from_parts(head, body.into()))
