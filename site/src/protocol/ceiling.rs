@@ -19,6 +19,8 @@ use super::term::Term;
 const REQUEST_LEAD: u64 = 2_000;
 /// How far the wall clock may be ahead of the time that the last request implies, in milliseconds.
 const WALL_TOLERANCE: u64 = 5_000;
+/// The lead of a peer's clock that the ceiling allows for, in milliseconds. It is the default of the accepted skew.
+const PEER_LEAD: u64 = 30_000;
 
 /// Decides which ceiling to store. Ceilings are raw clock readings, and times are milliseconds.
 #[derive(Debug)]
@@ -47,12 +49,15 @@ impl CeilingPlan {
 
     /// Returns the ceiling for a swap, which should last for `headroom`.
     pub(super) fn next(&self, wall: u64, steady: u64, headroom: u64) -> u64 {
-        // The clock has checked its last request against peers, but nothing has checked the wall clock. If that jumps
-        // ahead by a year, a ceiling that followed it would make the next owner's writes a year early.
-        let elapsed = steady.saturating_sub(self.requested_at);
         let requested = Hlc::new(self.requested).millis();
-        let plausible = requested.saturating_add(elapsed).saturating_add(WALL_TOLERANCE);
-        let expected = wall.saturating_add(REQUEST_LEAD).min(plausible).max(requested);
+        let implied = requested.saturating_add(steady.saturating_sub(self.requested_at));
+        // The clock has checked its last request against peers, but nothing has checked the wall clock. If that jumps
+        // ahead by a year, a ceiling that followed it would put the next owner's writes a year into the future.
+        let by_wall = wall.saturating_add(REQUEST_LEAD).min(implied.saturating_add(WALL_TOLERANCE));
+        // A clock that is slightly ahead follows a peer with a faster clock, and keeps advancing. One that is far ahead
+        // stands still until the wall clock catches up.
+        let by_peers = implied.min(wall.saturating_add(PEER_LEAD));
+        let expected = requested.max(by_wall).max(by_peers);
         Hlc::from_millis(expected.saturating_add(headroom)).get().max(self.requested)
     }
 

@@ -70,12 +70,23 @@ async fn a_running_clock_does_not_wait_for_swaps() {
             assert_eq!(start.elapsed(), Duration::ZERO, "peer lead {peer_lead}");
             sleep(ms(300)).await;
         }
-        if peer_lead == 0 {
-            sleep(Duration::from_secs(600)).await;
-            let start = Instant::now();
-            tick(&clock).await;
-            assert_eq!(start.elapsed(), Duration::ZERO, "after a long rest");
-        }
+        sleep(Duration::from_secs(120)).await;
+        hear_peer();
+        let start = Instant::now();
+        tick(&clock).await;
+        assert_eq!(start.elapsed(), Duration::ZERO, "after a long rest, with peer lead {peer_lead}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn crashes_do_not_push_the_clock_ahead() {
+    let site = TestSite::new().await;
+    let node = site.node("a");
+    for _ in 0..10 {
+        let owner = node.own().await;
+        let reading = tick(&node.open_clock(&owner).await).await;
+        assert!(reading.millis() <= node.clock.now_millis() + 1_000);
+        sleep(ms(3_000)).await;
     }
 }
 
