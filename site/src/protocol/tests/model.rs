@@ -34,7 +34,7 @@ fn decode(bytes: &[u8]) -> Vec<Write> {
     bytes.chunks(16).map(|write| [number(&write[..8]), number(&write[8..])]).collect()
 }
 
-/// What clients and peers have been told.
+/// The history that clients and peers have observed.
 struct World {
     site: TestSite,
     random: Random,
