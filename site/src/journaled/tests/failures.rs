@@ -24,12 +24,16 @@ async fn a_sent_group_that_is_given_up_has_an_unknown_outcome_and_closes_no_time
     assert!(closes_a_timestamp(&tree).await);
     // The slot is stored, but the read that would confirm it never returns.
     node.faults.hold(RequestKind::Get, "descriptor");
-    assert_eq!(tree.put("key", "value").await.unwrap_err().detail(), Some(ErrorDetail::OutcomeUnknown));
-    assert!(node.has_resigned() && tree.get("key").is_none());
-    for _ in 0..5 {
-        assert!(tree.failure().is_some() && !closes_a_timestamp(&tree).await);
-        tokio::time::sleep(COMMIT_DEADLINE / 5).await;
-    }
+    // Asking often keeps the clock's ceiling ahead, so that only the failed log prevents a closed timestamp.
+    let watch = async {
+        for _ in 0..200 {
+            tokio::time::sleep(COMMIT_DEADLINE / 100).await;
+            assert!(!closes_a_timestamp(&tree).await);
+        }
+    };
+    let (written, ()) = tokio::join!(tree.put("key", "value"), watch);
+    assert_eq!(written.unwrap_err().detail(), Some(ErrorDetail::OutcomeUnknown));
+    assert!(node.has_resigned() && tree.failure().is_some() && tree.get("key").is_none());
     assert_eq!(tree.put("later", "value").await.unwrap_err().detail(), None);
 
     let next = site.take_over().await;
