@@ -56,6 +56,10 @@ impl NodeContext {
         self.stores.lock().clone()
     }
 
+    pub(super) fn store_locations(&self) -> Vec<String> {
+        self.stores().all().iter().map(|named| named.store.location()).collect()
+    }
+
     pub(super) fn set_other_stores(&self, others: Vec<NamedStore>) {
         self.stores.lock().others = others;
     }

@@ -93,8 +93,11 @@ impl Node {
             return Err(Error::new(ErrorKind::Conflict, "this node already owns the cluster"));
         }
         self.end_tenure().await?;
-        let protocol = ProtocolConfig { stores: context.stores().all(), ..context.config.protocol() };
-        let mut standby = Standby::new(context.place(), protocol);
+        let new_standby = || {
+            let protocol = ProtocolConfig { stores: context.stores().all(), ..context.config.protocol() };
+            (Standby::new(context.place(), protocol), context.store_locations())
+        };
+        let (mut standby, mut known_stores) = new_standby();
         loop {
             let error = match stand_by(context, directory, &mut standby).await {
                 Ok(claimed) => match take_over(context, directory, claimed).await {
@@ -108,6 +111,13 @@ impl Node {
                     }
                     Err(error) => error,
                 },
+                // The cluster may have moved to a store that a reload has added since.
+                Err(error)
+                    if error.kind() == ErrorKind::Invalid && known_stores != context.store_locations() =>
+                {
+                    (standby, known_stores) = new_standby();
+                    continue;
+                }
                 Err(error) => error,
             };
             context.update(|view| view.problem = Some(error.to_string()));
@@ -156,8 +166,7 @@ impl Node {
         }
     }
 
-    /// Replaces [`SiteStores::others`](super::SiteStores::others). A node that is standing by can follow a move to one
-    /// of them from its next call of [`acquire`](Self::acquire).
+    /// Replaces [`SiteStores::others`](super::SiteStores::others) after a reload, so that the cluster can move there.
     pub fn set_other_stores(&self, stores: Vec<NamedStore>) {
         self.0.context.set_other_stores(stores);
     }

@@ -139,3 +139,18 @@ async fn a_node_without_the_settings_of_the_target_names_them() {
     site.stores.remove("next");
     assert_fails(site.machine("b").acquire().await, ErrorKind::Invalid, "[stores.next]");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_standby_follows_a_move_to_a_store_that_a_reload_has_added() {
+    let site = TestSite::new().await;
+    let (a, b) = (site.machine("a"), site.machine("b"));
+    let serving = a.serve().await;
+    b.node.set_other_stores(Vec::new());
+    let reload_and_move = async {
+        sleep_seconds(2).await;
+        b.node.set_other_stores(b.config.stores.others.clone());
+        serving.ownership.move_to("next", None).await.unwrap();
+    };
+    tokio::join!(b.stand_by(10), reload_and_move);
+    assert_eq!(b.node.view().store, "next");
+}
