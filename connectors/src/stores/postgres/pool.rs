@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_site::store::{StoreError, StoreErrorKind};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
@@ -19,11 +19,20 @@ pub(super) struct Pool {
     timeout: Duration,
     permits: Semaphore,
     idle: Mutex<Vec<Connection>>,
+    returned: Notify,
+    connecting: Semaphore,
 }
 
 impl Pool {
     pub(super) fn new(connector: Connector, timeout: Duration) -> Self {
-        Self { connector, timeout, permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::default() }
+        Self {
+            connector,
+            timeout,
+            permits: Semaphore::new(MAX_CONNECTIONS),
+            idle: Mutex::default(),
+            returned: Notify::new(),
+            connecting: Semaphore::new(1),
+        }
     }
 
     /// Runs a statement that transfers about `bytes`.
@@ -38,12 +47,10 @@ impl Pool {
     ) -> Result<Vec<Row>, StoreError> {
         let attempt = async {
             let _permit = self.permits.acquire().await;
-            let connection = match self.take_idle() {
-                Some(connection) => connection,
-                None => Box::pin(self.connector.connect()).await?,
-            };
+            let connection = self.take_or_connect().await?;
             let rows = connection.run(query, parameters).await?;
             self.idle.lock().push(connection);
+            self.returned.notify_one();
             Ok(rows)
         };
         let limit = time_limit(self.timeout, bytes);
@@ -53,6 +60,24 @@ impl Pool {
         });
         // After a restart or a failover, the other connections are dead too, and each would cost another failure.
         result.inspect_err(|_| self.idle.lock().clear())
+    }
+
+    /// A login costs as much as hundreds of statements. So only one request logs in at a time, and the others take the
+    /// first connection that becomes free. Otherwise the burst of reads in a takeover would delay the lease's renewal.
+    async fn take_or_connect(&self) -> Result<Connection, StoreError> {
+        loop {
+            if let Some(connection) = self.take_idle() {
+                return Ok(connection);
+            }
+            tokio::select! {
+                biased;
+                () = self.returned.notified() => {}
+                _turn = self.connecting.acquire() => match self.take_idle() {
+                    Some(connection) => return Ok(connection),
+                    None => return Box::pin(self.connector.connect()).await,
+                },
+            }
+        }
     }
 
     fn take_idle(&self) -> Option<Connection> {

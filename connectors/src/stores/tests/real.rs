@@ -122,3 +122,16 @@ async fn needs_stores_postgres_refuses_to_read_from_a_read_only_server() {
     let error = read_error(&config).await;
     assert!(error.to_string().contains("set url to the primary"), "{error}");
 }
+
+#[tokio::test]
+#[ignore = "needs stores: scripts/test services"]
+async fn needs_stores_postgres_serves_a_burst_of_reads_with_few_logins() {
+    let (mut config, tasks) = (new_store("postgres"), Tasks::new(Threads::Spawn));
+    let (administrator, table) = (administrator(&config, &tasks).await, config.table.clone().unwrap());
+    config.url += &format!("?application_name={table}");
+    let store = open(&config).unwrap();
+    futures::future::try_join_all((0..24).map(|_| store.get("a"))).await.unwrap();
+    let sessions = "SELECT pid FROM pg_stat_activity WHERE application_name = $1";
+    let logins = administrator.query(sessions, &[&table]).await.unwrap().len();
+    assert!(logins < 10, "{logins} logins");
+}

@@ -45,7 +45,11 @@ fn run(store: &str) {
         let _running = clients.start(scope, &nodes);
         let kills_first = random.chance(0.5);
         for round in 0..rounds {
+            if round > 0 && random.chance(0.3) {
+                hand_over(&nodes);
+            }
             clients.await_progress();
+            nodes.await_deliveries();
             pause(random.below(500));
             let (owner, kills) = (nodes.await_owner(), (round % 2 == 0) == kills_first);
             let takeover = if kills { kill(&mut nodes, owner) } else { suspend(&nodes, owner, &clients) };
@@ -53,7 +57,6 @@ fn run(store: &str) {
                 "round {round}: {} node {owner}, new owner after {takeover:.1?}",
                 if kills { "killed" } else { "paused" }
             );
-            checkpoint_sometimes(&nodes, &random);
         }
         clients.await_progress();
     });
@@ -113,14 +116,12 @@ fn suspend(nodes: &Nodes, owner: usize, clients: &Clients) -> Duration {
     takeover
 }
 
-/// Makes later takeovers start from a checkpoint, which this light load would otherwise rarely cause.
-fn checkpoint_sometimes(nodes: &Nodes, random: &Random) {
-    if random.chance(0.3) {
-        let owner = nodes.await_owner();
-        // A handover includes a checkpoint. It may be refused while no standby has reported yet.
-        let (status, _) = nodes.api(owner).admin("POST", "/v1/admin/nodes/handover");
-        println!("         asked node {owner} for a handover: status {status}");
-    }
+/// A handover includes a checkpoint, which this light load would otherwise rarely cause.
+fn hand_over(nodes: &Nodes) {
+    let owner = nodes.await_owner();
+    // It may be refused if a standby has only just started.
+    let (status, _) = nodes.api(owner).admin("POST", "/v1/admin/nodes/handover");
+    println!("         asked node {owner} for a handover: status {status}");
 }
 
 /// Checks that the topic has each change of the first tree once, and returns the number of messages.

@@ -110,6 +110,14 @@ impl Nodes {
         })
     }
 
+    /// Waits until the current owner has delivered changes to Kafka, so that a fault interrupts a working sink.
+    pub(super) fn await_deliveries(&self) {
+        wait_for("the sink delivers", || {
+            let sink = &self.api(0).json("/v1/status").unwrap_or_default()["sinks"][0];
+            (sink["delivered"].as_u64() > Some(0)).then_some(()).ok_or_else(|| sink.to_string())
+        });
+    }
+
     /// Checks that the peer has the same data, and got there without a snapshot or a complaint about the site's log.
     pub(super) fn check_peer(&self, owner: usize) {
         for tree in TREES {
@@ -127,7 +135,7 @@ impl Nodes {
         );
         let log = self.peer.log();
         let is_alarming = |line: &&str| {
-            ["ERROR", "went back", "two processes", "restored"].iter().any(|word| line.contains(word))
+            ["ERROR", "went back", "two processes", "link refused"].iter().any(|word| line.contains(word))
         };
         let alarming: Vec<&str> = log.lines().filter(is_alarming).collect();
         assert!(alarming.is_empty(), "the peer noticed more than a reconnect: {alarming:#?}");
