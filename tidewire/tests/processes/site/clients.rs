@@ -1,4 +1,4 @@
-//! [`Clients`]: the load on every node, and the [`Ledger`] of what the site told them.
+//! [`Clients`]: the load on every node, and the [`Ledger`] of the responses.
 //!
 //! A write with an unknown outcome may take effect much later, for example when a paused node wakes and forwards it. So
 //! no key is overwritten: each write has a key of its own, or increments a counter.
@@ -32,7 +32,7 @@ enum Outcome {
     Unknown,
 }
 
-/// What the clients were told.
+/// The responses that the clients received.
 #[derive(Default)]
 pub(super) struct Ledger {
     /// The outcome of each write, by the key that it sets.
@@ -66,7 +66,7 @@ impl Ledger {
         self.count(Outcome::Acknowledged)
     }
 
-    /// Compares the final contents of both trees with what the clients were told.
+    /// Compares the final contents of both trees with the responses.
     pub(super) fn check(&self, [first, second]: &[BTreeMap<String, String>; 2]) {
         assert!(self.stale_reads.is_empty(), "stale reads: {:#?}", self.stale_reads);
         for (key, outcome) in &self.writes {

@@ -7,8 +7,6 @@ mod nodes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tidewire_core::random::Random;
-
 use self::clients::{Clients, Ledger};
 use self::nodes::{LEASE, Nodes, TREES};
 use super::kafka::broker::Broker;
