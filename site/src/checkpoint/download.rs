@@ -4,7 +4,7 @@ use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use tidewire_core::disk::{DiskFile, OpenMode};
 use tidewire_core::error::{Error, ErrorKind};
 
@@ -22,6 +22,9 @@ pub(crate) struct Download<'a> {
     pub(crate) list: &'a Arc<CheckpointList>,
     /// The disk space that must remain free.
     pub(crate) reserve_bytes: u64,
+    /// Whether the last segment of each log is read even if `STORED` lists it. Set this before the logs are opened, which
+    /// would take damage in their last group for an interrupted write and discard that group.
+    pub(crate) verifies_log_ends: bool,
     /// Receives the number of bytes that are still missing.
     pub(crate) progress: &'a (dyn Fn(u64) + Send + Sync),
 }
@@ -40,6 +43,9 @@ impl Download<'_> {
     /// Runs the download, and returns the number of bytes fetched. All files are durable afterwards.
     ///
     /// Fails with `Corrupt` if a piece is missing or damaged, and with `Unavailable` if the store or the disk fails.
+    ///
+    /// A missing piece usually means that the owner has stored a newer checkpoint. The other files are still downloaded
+    /// and recorded, because a standby that started over each time might never catch up with a busy owner.
     pub(crate) async fn run(&self) -> Result<u64, Error> {
         let work = self.survey().await?;
         let missing = work.iter().flat_map(|file| &file.missing);
@@ -52,13 +58,22 @@ impl Download<'_> {
         let jobs: Vec<_> =
             jobs.flat_map(|(file, work)| (0..work.missing.len()).map(move |at| (file, at))).collect();
         let (work, mut left) = (&work, missing_bytes);
-        let mut fetched = stream::iter(jobs)
+        let (mut complete, mut first_loss) = (self.list.as_ref().clone(), None);
+        let mut fetches = stream::iter(jobs)
             .map(|(file, at)| self.store.get_piece(&work[file].missing[at].1, &work[file].path))
             .buffered(PARALLEL_PIECES);
         for FileWork { path, length, missing, .. } in work {
             let file = self.on_disk("create", path, open_or_create).await?;
             for &(offset, ref piece) in missing {
-                let (file, bytes) = (file.clone(), fetched.try_next().await?.expect("each piece is fetched"));
+                let bytes = match fetches.next().await.expect("each piece is fetched") {
+                    Err(error) if error.kind() == ErrorKind::Corrupt => {
+                        complete.files.remove(path);
+                        first_loss.get_or_insert(error);
+                        continue;
+                    }
+                    fetched => fetched?,
+                };
+                let file = file.clone();
                 let write =
                     move |_: &LocalDir, _: &Path| file.write_all_at(&mut [IoSlice::new(&bytes)], offset);
                 self.on_disk("write", path, write).await?;
@@ -68,9 +83,8 @@ impl Download<'_> {
             let length = *length;
             self.on_disk("sync", path, move |dir, path| finish(dir, path, file.as_ref(), length)).await?;
         }
-        let list = self.list.clone();
-        self.on_disk("update STORED in", "", move |dir, _| record_stored(dir, &list)).await?;
-        Ok(missing_bytes)
+        self.on_disk("update STORED in", "", move |dir, _| record_stored(dir, &complete)).await?;
+        first_loss.map_or(Ok(missing_bytes), Err)
     }
 
     /// Removes the files that the checkpoint lacks, and finds the missing pieces.
@@ -83,8 +97,11 @@ impl Download<'_> {
         });
         let (mut stored, mut work, mut overwrites_stored) = (stored.await?, Vec::new(), false);
         for (path, wanted) in &self.list.files {
-            let known = stored.files.remove(path).unwrap_or_default();
+            let mut known = stored.files.remove(path).unwrap_or_default();
             let (name, wanted, known_length) = (path.clone(), wanted.clone(), known.length());
+            if self.verifies_log_ends && self.list.is_last_segment(path) {
+                known = ListedFile::default();
+            }
             let file = self.on_disk("read", path, move |dir, _| compare(dir, name, &wanted, &known)).await?;
             let first_missing = file.as_ref().and_then(|file| file.missing.first());
             overwrites_stored |= first_missing.is_some_and(|(offset, _)| *offset < known_length);

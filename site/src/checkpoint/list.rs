@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::ops::Bound;
 
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -64,6 +65,12 @@ impl CheckpointList {
     /// Returns the names of all pieces.
     pub(crate) fn objects(&self) -> impl Iterator<Item = &str> {
         self.files.values().flat_map(|file| &file.pieces).map(|piece| piece.object.as_str())
+    }
+
+    /// Returns whether `path` is the newest segment of a log, which is followed by the log's `MANIFEST`.
+    pub(super) fn is_last_segment(&self, path: &str) -> bool {
+        let mut later = self.files.range::<str, _>((Bound::Excluded(path), Bound::Unbounded));
+        path.ends_with(".seg") && later.next().is_none_or(|(next, _)| !next.ends_with(".seg"))
     }
 
     /// Returns the sorted names of the trees that have files.

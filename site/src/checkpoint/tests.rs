@@ -111,7 +111,16 @@ impl Rig {
 
     async fn try_download(&self, dir: &LocalDir) -> Result<u64, Error> {
         let list = Arc::new(self.list.clone());
-        Download { dir, store: &self.store, list: &list, reserve_bytes: 500, progress: &|_| {} }.run().await
+        Download {
+            dir,
+            store: &self.store,
+            list: &list,
+            reserve_bytes: 500,
+            verifies_log_ends: false,
+            progress: &|_| {},
+        }
+        .run()
+        .await
     }
 
     /// Downloads the checkpoint, checks the files, and returns the bytes fetched.
@@ -307,6 +316,22 @@ async fn a_missing_or_damaged_piece_is_named() {
         assert_eq!(error.kind(), ErrorKind::Corrupt);
         assert!([&object, SEGMENT, problem].iter().all(|part| message.contains(part)), "{message}");
     }
+}
+
+/// A busy owner replaces its small files faster than a new standby can read all local files again.
+#[tokio::test(start_paused = true)]
+async fn a_download_of_an_outdated_checkpoint_keeps_what_is_still_there() {
+    let (mut rig, standby) = (Rig::new(), local_dir(MemDisk::new()));
+    rig.grow(SEED, 30);
+    rig.grow(SEGMENT, 3000);
+    rig.upload().await;
+    rig.objects.remove(&rig.list.files[SEED].pieces[0].object);
+    assert_eq!(rig.try_download(&standby).await.unwrap_err().kind(), ErrorKind::Corrupt);
+    assert_eq!(super::stored_file::load_stored(&standby).files.keys().collect::<Vec<_>>(), [SEGMENT]);
+
+    rig.grow(SEED, 10);
+    rig.upload().await;
+    assert_eq!(rig.download(&standby).await, 40);
 }
 
 #[tokio::test(start_paused = true)]

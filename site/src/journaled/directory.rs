@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tidewire_core::cross_tree::INTENTS_FILE;
 use tidewire_core::disk::{Disk, FencedDisk, remove_all, write_atomically};
 use tidewire_core::error::{Error, ErrorKind, StorageError, StorageErrorKind};
@@ -66,9 +67,9 @@ impl LocalDir {
         let (fence, path) = (Arc::new(FencedDisk::new(self.disk.clone())), self.log_path(&new.tree));
         // Prefilling a segment only speeds up syncs, and these logs have none.
         let limits = Limits { fill_below_bytes: 0, ..self.limits.clone() };
-        let OpenedLog { storage, .. } =
+        let OpenedLog { storage, next_lsn, .. } =
             FileStorage::open(fence.clone(), &path, new, limits, self.tasks.clone(), from, visit)?;
-        Ok(OpenLog { storage, fence })
+        Ok(OpenLog { storage, verified: Arc::new(Mutex::new(from.min(next_lsn))), fence })
     }
 }
 
@@ -86,6 +87,8 @@ pub(super) fn io_error(action: &str, path: &Path, error: io::Error) -> Error {
 /// An open log. Once this is dropped, other handles of the log can no longer trim it or change its directory.
 pub(super) struct OpenLog {
     pub(super) storage: Arc<FileStorage>,
+    /// The position from which the next checkpoint verifies the log. The store has intact copies of earlier groups.
+    pub(super) verified: Arc<Mutex<Lsn>>,
     fence: Arc<FencedDisk>,
 }
 

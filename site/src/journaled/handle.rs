@@ -2,7 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind, StorageError, StorageErrorKind};
@@ -36,11 +36,13 @@ pub(super) struct Shared {
     pub(super) queue: Mutex<EntryQueue>,
     /// The trees that wait for a checkpoint with their snapshots.
     pub(super) snapshot_waiters: Mutex<Vec<oneshot::Sender<()>>>,
+    /// Whether a tree was removed after the last cut.
+    pub(super) has_removed_tree: AtomicBool,
     /// The first slot that is not in the local files. Changes under the lock of `directory`.
     pub(super) next_slot: AtomicU64,
     /// Notified when entries leave the queue.
     pub(super) progress: Notify,
-    pub(super) snapshot_requested: Notify,
+    pub(super) checkpoint_requested: Notify,
     pub(super) batch_begun: Notify,
 }
 
@@ -173,9 +175,10 @@ impl Journaled {
             meta: Mutex::new(MetaMaps::new(metadata)),
             queue: Mutex::new(EntryQueue::new(owner.journal())),
             snapshot_waiters: Mutex::default(),
+            has_removed_tree: AtomicBool::new(false),
             next_slot: AtomicU64::new(next_slot),
             progress: Notify::new(),
-            snapshot_requested: Notify::new(),
+            checkpoint_requested: Notify::new(),
             batch_begun: Notify::new(),
             dir,
         });
@@ -204,7 +207,10 @@ impl Journaled {
     /// # Errors
     /// Fails if the node resigns, in which case the tree may or may not have been removed.
     pub async fn remove_tree(&self, tree: &TreeName) -> Result<(), Error> {
-        self.0.commit(Entry::RemoveTree(tree.clone())).await
+        self.0.commit(Entry::RemoveTree(tree.clone())).await?;
+        self.0.has_removed_tree.store(true, Ordering::Release);
+        self.0.checkpoint_requested.notify_waiters();
+        Ok(())
     }
 
     /// Rejects new groups with `reason`, or accepts them again if it is `None`. Their writes do not happen.

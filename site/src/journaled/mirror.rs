@@ -63,7 +63,7 @@ impl Mirror for JournaledMirror {
                 waiters.retain(|waiter| !waiter.is_closed());
                 waiters.push(sender);
             }
-            self.shared.snapshot_requested.notify_waiters();
+            self.shared.checkpoint_requested.notify_waiters();
             if stored.await.is_ok() {
                 return Ok(());
             }

@@ -317,7 +317,8 @@ impl Checkpointer {
         let upload = Upload { store: &draft.store, epoch, trust: Trust::SameFiles, tuning, tasks };
         let uploaded = upload.run(&files, &mut draft.list).await;
         self.sort_created(draft);
-        uploaded.map(drop)
+        uploaded?;
+        self.journaled.verify(cut).await
     }
 
     /// Stores the list of the draft.

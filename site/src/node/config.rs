@@ -126,7 +126,7 @@ impl NodeConfig {
     pub(super) fn protocol(&self) -> ProtocolConfig {
         let lease_ms = u64::try_from(self.lease.as_millis()).unwrap_or(u64::MAX);
         ProtocolConfig {
-            node: NodeInfo { node: self.name.clone(), url: self.url.clone(), redis: None, lease_ms },
+            node: NodeInfo { node: self.name.clone(), url: self.url.clone(), lease_ms },
             linger: self.linger,
             deadline: self.limits.commit_deadline,
             stores: self.stores.all(),

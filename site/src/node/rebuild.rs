@@ -43,9 +43,10 @@ impl Checkpoint {
         Ok(Self { reference, store, list: Arc::new(list) })
     }
 
-    /// Makes `dir` equal to the checkpoint, and returns the number of bytes downloaded.
+    /// Makes `dir` equal to the checkpoint before a replay, and returns the number of bytes downloaded.
     pub(super) async fn download(&self, dir: &LocalDir) -> Result<u64, Error> {
-        Download { dir, store: &self.store, list: &self.list, reserve_bytes: 0, progress: &|_| {} }
+        let (store, list) = (&self.store, &self.list);
+        Download { dir, store, list, reserve_bytes: 0, verifies_log_ends: true, progress: &|_| {} }
             .run()
             .await
     }

@@ -257,6 +257,7 @@ async fn download(
         store: &checkpoint.store,
         list: &checkpoint.list,
         reserve_bytes: config.tuning.disk_reserve_bytes,
+        verifies_log_ends: false,
         progress: &|missing_bytes| context.update(|view| view.missing_bytes = missing_bytes),
     };
     download.run().await?;

@@ -90,7 +90,7 @@ async fn rebuild(
 ) -> Result<(LocalDir, Metadata), Error> {
     let downloading = Instant::now();
     let dir = directory.access().await?;
-    // The standby has downloaded this checkpoint, so this only fetches files that have disappeared since.
+    // The standby has downloaded this checkpoint, so this only fetches files that were lost or damaged since.
     match checkpoint.download(&dir).await {
         // A node that has taken over from this one may have deleted the pieces.
         Err(error) if error.kind() == ErrorKind::Corrupt => {

@@ -53,8 +53,6 @@ pub struct NodeInfo {
     pub node: String,
     /// The URL of its HTTP API.
     pub url: String,
-    /// The address of its Redis port, if it has one.
-    pub redis: Option<String>,
     /// The length of its lease in milliseconds.
     pub lease_ms: u64,
 }

@@ -1,13 +1,15 @@
 //! The task that makes all of an owner's swaps: renewals of the lease, and changes of the descriptor.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::config::{millis, swap_gap};
 use super::descriptor::{CheckpointRef, Descriptor, JournalRange, Moved, Reservation};
+use super::lease::expired;
 use super::place::{Place, StoredDescriptor, SwapOutcome};
 use super::relocation::{Hold, install};
 use super::retry::Retry;
@@ -69,16 +71,24 @@ struct Swapper {
 }
 
 /// Renews the lease and stores changes until the ownership ends.
+///
+/// An owner that cannot reach the store does not learn that it was deposed. It resigns after a while even if it is idle,
+/// because it would otherwise keep using the links to peers that its successor needs.
 pub(super) async fn run(
     term: Arc<Term>,
     stored: StoredDescriptor,
     requests: mpsc::Receiver<ChangeRequest>,
 ) -> Resignation {
     let place = term.current().place.clone();
-    let mut swapper = Swapper { term, place, stored, requests, last_swap: Instant::now() };
+    let limit = term.config.lease() + term.config.deadline;
+    let mut swapper = Swapper { term: term.clone(), place, stored, requests, last_swap: Instant::now() };
     loop {
         let request = swapper.next_request().await;
-        if let Err(resignation) = swapper.serve(request).await {
+        // This outlives the timeout, because the term must end before a move's hold is dropped.
+        let mut serving = pin!(swapper.serve(request));
+        let served = timeout(limit, &mut serving).await;
+        if let Err(resignation) = served.unwrap_or_else(|_| Err(Resignation::failed(expired(&term)))) {
+            term.end(resignation.clone());
             return resignation;
         }
     }

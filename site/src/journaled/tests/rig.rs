@@ -120,7 +120,6 @@ impl TestSite {
         let node = NodeInfo {
             node: format!("node-{:x}", self.random.id()),
             url: "http://127.0.0.1:1".to_owned(),
-            redis: None,
             lease_ms: u64::try_from(LEASE.as_millis()).unwrap(),
         };
         let lease_clock = Arc::new(PausedClock(self.wall.0, AtomicU64::new(0)));

@@ -104,7 +104,10 @@ async fn a_tree_that_is_not_open_stays_and_a_removed_one_goes() {
     serving.write(20..25).await;
     serving.ownership.checkpoint().await.unwrap();
     serving.ownership.journaled().remove_tree(&TreeName::new("orders").unwrap()).await.unwrap();
-    sleep_seconds(1).await;
+    sleep_seconds(3).await;
+    let list = site.descriptor("main").unwrap().checkpoint.unwrap().object;
+    assert!(!String::from_utf8_lossy(&site.stores["main"].peek(&list).unwrap()).contains("orders"));
+    assert_no_garbage(&site);
     serving.ownership.release(None).await.unwrap();
 
     let c = site.machine("c");

@@ -211,6 +211,19 @@ async fn a_damaged_local_file_is_fetched_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn damage_in_the_last_group_is_not_taken_for_a_torn_write() {
+    let site = TestSite::new().await;
+    let machine = site.machine("a");
+    let serving = machine.serve().await;
+    serving.write(0..2).await;
+    serving.ownership.release(None).await.unwrap();
+    let machine = site.restart(machine);
+    let length = machine.files()[&path(FIRST_SEGMENT)].len() as u64;
+    damage(&machine, FIRST_SEGMENT, length - 200);
+    machine.serve().await.assert_has(0..2).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_owner_whose_stored_bytes_have_changed_resigns_instead_of_uploading_them() {
     let site = TestSite::new().await;
     let machine = site.machine("a");
@@ -222,6 +235,23 @@ async fn an_owner_whose_stored_bytes_have_changed_resigns_instead_of_uploading_t
     assert!(serving.ownership.checkpoint().await.is_err());
     assert_eq!(serving.ownership.resigned().await.kind(), ErrorKind::Corrupt);
     machine.serve().await.assert_has(0..2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_group_that_is_damaged_before_its_upload_stays_in_the_journal() {
+    let site = TestSite::new().await;
+    let machine = site.machine("a");
+    let serving = machine.serve().await;
+    serving.write(0..1).await;
+    serving.ownership.checkpoint().await.unwrap();
+    let stored = machine.files()[&path(FIRST_SEGMENT)].len() as u64;
+    serving.write(1..3).await;
+    damage(&machine, FIRST_SEGMENT, stored + 300);
+    let outcome = serving.ownership.checkpoint().await;
+    site.fork().assert_has(0..3).await;
+    assert!(outcome.is_err());
+    assert_eq!(serving.ownership.resigned().await.kind(), ErrorKind::Corrupt);
+    machine.serve().await.assert_has(0..3).await;
 }
 
 #[tokio::test(start_paused = true)]

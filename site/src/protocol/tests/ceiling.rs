@@ -24,12 +24,12 @@ async fn no_reading_lies_above_the_stored_ceiling() {
     tick(&clock).await;
     node.faults.set_away(true);
     let start = Instant::now();
-    for _ in 0..100 {
+    for _ in 0..40 {
         sleep(ms(200)).await;
         let _outage = clock.ready().await;
         assert!(clock.ceiling().get() <= site.descriptor(0).ceiling);
     }
-    assert!(start.elapsed() <= ms(20_000) + 2 * LEASE, "callers do not each wait for the store");
+    assert!(start.elapsed() <= ms(8_000) + 2 * LEASE, "callers do not each wait for the store");
     let error = clock.ready().await.unwrap_err();
     assert!(error.to_string().contains("the store is unreachable"), "{error}");
 

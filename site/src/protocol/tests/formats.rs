@@ -12,7 +12,7 @@ use crate::store::validate_name;
 
 const DESCRIPTOR: &str = concat!(
     r#"{"format":1,"place":"s3://acme/sites/eu","epoch":7,"revision":912,"change":5,"#,
-    r#""owner":{"node":"a","url":"https://10.7.0.11:7401","redis":null,"lease_ms":5000},"reserved":null,"#,
+    r#""owner":{"node":"a","url":"https://10.7.0.11:7401","lease_ms":5000},"reserved":null,"#,
     r#""ceiling":117964800000000000,"accepted":0,"checkpoint":{"object":"eu/checkpoints/0000000006-00000000000000ff","#,
     r#""store":{"name":"bucket","location":"s3://acme/sites"}},"#,
     r#""journals":[{"epoch":6,"first":40,"end":52},{"epoch":7,"first":0,"end":null}],"#,

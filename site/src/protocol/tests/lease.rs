@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidewire_core::error::ErrorKind;
 use tokio::time::{Instant, sleep};
 
-use super::rig::{LEASE, TestSite, commit, is_pending_for, ms, open};
+use super::rig::{DEADLINE, LEASE, TestSite, commit, is_pending_for, ms, open};
 use crate::protocol::ResignationKind;
 use crate::store::{Fault, RequestKind};
 
@@ -26,12 +26,24 @@ async fn reads_stop_when_the_lease_is_not_renewed_and_resume_when_it_is() {
     assert_eq!((error.kind(), start.elapsed()), (ErrorKind::Unavailable, LEASE));
     assert!(error.to_string().contains("the store is unreachable"), "{error}");
 
-    // Without a write in flight, even a long outage does not end the ownership.
-    sleep(Duration::from_secs(60)).await;
+    sleep(LEASE).await;
     node.faults.set_away(false);
     lease.wait().await.unwrap();
     assert_eq!(owner.stats().store_error, None);
     commit(&owner, "entry").await;
+}
+
+/// It would otherwise keep the links to peers that its successor needs.
+#[tokio::test(start_paused = true)]
+async fn an_idle_owner_that_is_cut_off_from_the_store_resigns() {
+    let site = TestSite::new().await;
+    let node = site.node("a");
+    let owner = node.own().await;
+    node.faults.set_away(true);
+    assert!(is_pending_for(LEASE + DEADLINE, owner.resigned()).await);
+    sleep(LEASE).await;
+    let cause = owner.resignation().expect("it has resigned").cause.to_string();
+    assert!(cause.contains("renew its lease") && cause.contains("the store is unreachable"), "{cause}");
 }
 
 #[tokio::test(start_paused = true)]

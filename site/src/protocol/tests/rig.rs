@@ -95,7 +95,6 @@ impl TestSite {
         let node = NodeInfo {
             node: name.to_owned(),
             url: format!("http://{name}.test:7401"),
-            redis: None,
             lease_ms: LEASE.as_millis() as u64,
         };
         let config = ProtocolConfig {
