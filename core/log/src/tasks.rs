@@ -110,7 +110,8 @@ impl Tasks {
     /// Runs `work` to completion in its own task and returns the result. Dropping the future does not stop the work.
     ///
     /// # Errors
-    /// Returns the error of `work`, or `Unavailable` if it panicked or the tasks were dropped.
+    /// Returns the error of `work`, or `Unavailable` if it panicked. If the task was aborted, the work may have taken
+    /// effect, so the error has the detail [`OutcomeUnknown`](crate::error::ErrorDetail::OutcomeUnknown).
     pub async fn finish<T: Send + 'static>(
         &self,
         name: impl Into<String>,
@@ -132,7 +133,10 @@ impl Tasks {
                 }
             }
         });
-        answer.await.unwrap_or_else(|_| Err(Error::shutting_down()))
+        answer.await.unwrap_or_else(|_| {
+            let message = "the site stopped before it finished the request; check whether it took effect";
+            Err(Error::outcome_unknown(message).caused_by_shutdown())
+        })
     }
 
     /// Runs blocking work on a blocking thread, or inline under [`Threads::Inline`]. Dropping the future does not stop
@@ -258,6 +262,16 @@ mod tests {
         tasks.spawn("shaky", async { panic!("broken on purpose") });
         tasks.join().await;
         assert_eq!(tasks.panics(), ["shaky: broken on purpose"]);
+    }
+
+    #[tokio::test]
+    async fn aborted_work_has_an_unknown_outcome() {
+        let tasks = Tasks::new(Threads::Inline);
+        let work = tasks.finish::<()>("work", std::future::pending());
+        let (result, ()) = futures::future::join(work, tasks.abort_and_join()).await;
+        let error = result.expect_err("it was aborted");
+        assert_eq!(error.detail(), Some(crate::error::ErrorDetail::OutcomeUnknown));
+        assert!(error.is_shutting_down());
     }
 
     #[tokio::test]
