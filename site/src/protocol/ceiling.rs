@@ -49,6 +49,10 @@ impl CeilingPlan {
 
     /// Returns the ceiling for a swap, which should last for `headroom`.
     pub(super) fn next(&self, wall: u64, steady: u64, headroom: u64) -> u64 {
+        // The clock of a new site has issued nothing. Any ceiling would look like a last write in 1970 to the next owner.
+        if self.requested == 0 {
+            return 0;
+        }
         let requested = Hlc::new(self.requested).millis();
         let implied = requested.saturating_add(steady.saturating_sub(self.requested_at));
         // The clock has checked its last request against peers, but nothing has checked the wall clock. If that jumps

@@ -93,25 +93,23 @@ impl NodeRedisPort {
         self.config.address
     }
 
+    pub(crate) fn event_loop(&self) -> Option<&EventLoop> {
+        self.event_loop.as_ref()
+    }
+
     /// Describes the port for other nodes.
     pub(crate) fn listener(&self) -> RedisListener {
         let RedisConfig { address, certificate, tokens, .. } = &self.config;
         RedisListener { address: *address, tls: certificate.is_some(), password: !tokens.is_empty() }
     }
 
-    /// Starts serving new connections from `site`, with the databases and size limits in `config`.
+    /// Starts serving new connections from `site`.
     ///
     /// The returned future holds back new connections. It must be awaited before a planned stop of the site.
-    pub(crate) fn attach(
-        &self,
-        site: Arc<dyn Site>,
-        tasks: &Tasks,
-        config: RedisConfig,
-    ) -> BoxFuture<'static, ()> {
-        let RedisConfig { address, tokens, certificate, max_clients, .. } = self.config.clone();
-        let mut state = ServerState::new(RedisConfig { address, tokens, certificate, max_clients, ..config });
+    pub(crate) fn attach(&self, site: Arc<dyn Site>, tasks: &Tasks) -> BoxFuture<'static, ()> {
+        let mut state = ServerState::new(self.config.clone());
         state.tokens = self.tokens.clone();
-        site.watch_redis(address, state.connections.clone(), state.config.certificate.clone());
+        site.watch_redis(self.address(), state.connections.clone(), state.config.certificate.clone());
         let withdrawn = site.stop_token().child_token();
         state.open.get_or_init(|| OpenSite {
             metrics: RedisMetrics::new(site.metrics()),

@@ -1,5 +1,6 @@
 //! The `serve` command: runs one site, or one node of a site, in this process until a signal stops it.
 
+mod allocator;
 mod node;
 mod ports;
 mod reload;

@@ -79,6 +79,8 @@ impl NodeProcess<'_> {
             };
             let Some(reason) = self.own(&cluster).await else { return Ok(Exit::Cleanly(Some(cluster))) };
             self.ports.detach();
+            drop(cluster);
+            self.ports.release_memory();
             tracing::info!(%reason, "no longer serving as the owner");
         }
     }
@@ -123,7 +125,7 @@ impl NodeProcess<'_> {
     /// Serves clients from the cluster. Returns why it has stopped, or `None` after a signal.
     async fn own(&mut self, cluster: &Cluster) -> Option<Error> {
         cluster.report_reload(&self.reloader.problems);
-        self.ports.attach(cluster, &self.reloader.last_valid);
+        self.ports.attach(cluster);
         tracing::info!(
             epoch = self.node.view().epoch,
             replication = cluster.replication_address().unwrap_or_default(),

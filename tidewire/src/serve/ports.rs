@@ -8,13 +8,14 @@ use tidewire_core::error::Error;
 use tidewire_core::id::ClusterId;
 use tidewire_core::tasks::{Tasks, Threads};
 
-use super::settings::{apply_cluster_settings, redis_config, redis_databases, server_limits};
+use super::allocator::{tidy_all_heaps, tidy_heap};
+use super::settings::{redis_config, server_limits};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, SiteSettings};
 use crate::forwarding::{NodeDialer, Routes};
 use crate::frontend::accepted_tokens::AcceptedTokens;
 use crate::http::{HttpConfig, NodeApi, NodeContext};
-use crate::redis::{NodeRedisPort, RedisConfig};
+use crate::redis::NodeRedisPort;
 use crate::site::SiteNode;
 
 /// The client ports of a node.
@@ -78,13 +79,10 @@ impl NodePorts {
     }
 
     /// Serves clients from a cluster that this node has taken over.
-    pub(super) fn attach(&self, cluster: &Cluster, config: &ClusterConfig) {
-        let hold_redis = self.redis.as_ref().map(|redis| {
-            let mut settings = RedisConfig::new(redis.address(), &server_limits(config));
-            settings.databases = redis_databases(config);
-            redis.attach(Arc::new(cluster.clone()), cluster.tasks(), settings)
-        });
-        let hold_http = self.http.attach(cluster, |http| apply_cluster_settings(http, config));
+    pub(super) fn attach(&self, cluster: &Cluster) {
+        let hold_redis =
+            self.redis.as_ref().map(|redis| redis.attach(Arc::new(cluster.clone()), cluster.tasks()));
+        let hold_http = self.http.attach(cluster);
         let hold_clients = async move {
             if let Some(hold_redis) = hold_redis {
                 hold_redis.await;
@@ -98,6 +96,18 @@ impl NodePorts {
     pub(super) fn detach(&self) {
         self.http.detach();
         self.redis.iter().for_each(|redis| redis.detach());
+    }
+
+    /// Returns the memory of a cluster that has been dropped to the operating system.
+    pub(super) fn release_memory(&self) {
+        tidy_heap();
+        let (redis, tasks) = (self.redis.clone(), self.background.clone());
+        let tidy_redis_thread = move || {
+            if let Some(event_loop) = redis.as_ref().and_then(|redis| redis.event_loop()) {
+                event_loop.spawn(&tasks, "tidy heap", async { tidy_heap() });
+            }
+        };
+        self.background.spawn("release memory", tidy_all_heaps(self.background.clone(), tidy_redis_thread));
     }
 
     /// Reads the authorities that other nodes are checked against again.

@@ -28,21 +28,14 @@ pub(super) fn http_config(config: &ClusterConfig) -> Result<HttpConfig, Error> {
     http.metrics_token = config.listen.metrics_token;
     http.names.clone_from(&config.listen.names);
     http.cors_origins.clone_from(&config.listen.cors_origins);
-    apply_cluster_settings(&mut http, config);
-    if config.listen.http_tls {
-        http.certificate = read_certificate(config)?.map(Arc::new);
-    }
-    Ok(http)
-}
-
-/// Applies the settings that belong to the cluster and not to the port. A node applies them again at each takeover.
-pub(super) fn apply_cluster_settings(http: &mut HttpConfig, config: &ClusterConfig) {
-    let sized = HttpConfig::new(http.address, &config.limits());
-    (http.max_record_bytes, http.max_batch_bytes) = (sized.max_record_bytes, sized.max_batch_bytes);
     // The only tree of the file stays the default when others are created later.
     let only = if let [tree] = config.trees.as_slice() { Some(&tree.name) } else { None };
     http.streams_tree = config.streams.tree.as_ref().or(only).cloned();
     http.long_poll = config.streams.long_poll.get();
+    if config.listen.http_tls {
+        http.certificate = read_certificate(config)?.map(Arc::new);
+    }
+    Ok(http)
 }
 
 /// Returns the configuration of the Redis port if it is on. It accepts the same tokens as the HTTP API.
@@ -54,19 +47,15 @@ pub(super) fn redis_config(
     let Some(address) = config.listen.redis else { return Ok(None) };
     let mut redis = RedisConfig::new(address, limits);
     redis.tokens.clone_from(&http.tokens);
-    redis.databases = redis_databases(config);
+    redis.databases = match (config.redis.databases.as_slice(), config.trees.as_slice()) {
+        // The only tree of the file stays database 0 when others are created later.
+        ([], [tree]) => vec![tree.name.clone()],
+        (databases, _) => databases.to_vec(),
+    };
     if config.listen.redis_tls {
         redis.certificate = read_certificate(config)?.map(Arc::new);
     }
     Ok(Some(redis))
-}
-
-pub(super) fn redis_databases(config: &ClusterConfig) -> Vec<String> {
-    match (config.redis.databases.as_slice(), config.trees.as_slice()) {
-        // The only tree of the file stays database 0 when others are created later.
-        ([], [tree]) => vec![tree.name.clone()],
-        (databases, _) => databases.to_vec(),
-    }
 }
 
 #[cfg(test)]

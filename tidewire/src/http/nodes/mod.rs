@@ -96,17 +96,12 @@ impl NodeApi {
         self.config.address
     }
 
-    /// Starts answering from `cluster`, with the settings that `configure` changes.
+    /// Starts answering from `cluster`.
     ///
     /// The returned future holds back new requests and lets the writes in progress finish. It must be awaited before a
     /// planned stop of the cluster.
-    pub(crate) fn attach(
-        &self,
-        cluster: &Cluster,
-        configure: impl FnOnce(&mut HttpConfig),
-    ) -> BoxFuture<'static, ()> {
+    pub(crate) fn attach(&self, cluster: &Cluster) -> BoxFuture<'static, ()> {
         let mut config = self.config.clone();
-        configure(&mut config);
         // Claim tokens are signed with the tokens at the time of the takeover, like those of a restarted server. An
         // empty list would turn authentication off.
         if let Some(current) = self.tokens.current().filter(|current| !current.is_empty()) {

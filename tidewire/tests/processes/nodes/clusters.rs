@@ -2,14 +2,22 @@
 
 use super::exchange::call;
 use super::{SharedStore, edit, start_cluster};
-use crate::processes::now;
 use crate::processes::server::Server;
+use crate::processes::{eventually, now};
 
 /// Configures a node whose cluster has one tree.
 fn node(store: &SharedStore, (cluster, name): (&'static str, &str), tree: &str, others: &str) -> Server {
     let node = store.node(cluster, name, &format!("clusters = {others}"));
     edit(&node, "name = \"t\"", &format!("name = \"{tree}\""));
     node
+}
+
+/// Waits until a cluster's descriptor names a tree of its configuration file, which takes one renewal of the lease.
+fn await_published(store: &SharedStore, cluster: &str, tree: &str) {
+    eventually("the descriptor names the tree", 10, || {
+        let descriptor = std::fs::read_to_string(store.0.path().join(cluster).join("descriptor")).ok()?;
+        descriptor.contains(&format!("\"{tree}\"")).then_some(())
+    });
 }
 
 fn batch(trees: &[&str]) -> String {
@@ -26,6 +34,8 @@ fn every_node_answers_for_the_trees_of_every_cluster() {
         start_cluster(["a", "b"].map(|name| node(&store, ("shop", name), "orders", "['logs', 'planned']")));
     let [mut logs, _logs_standby] =
         start_cluster(["a", "b"].map(|name| node(&store, ("logs", name), "events", "['shop']")));
+    await_published(&store, "shop", "orders");
+    await_published(&store, "logs", "events");
     let logs_url = format!("http://127.0.0.1:{}", logs.http_port());
     for through in [&shop, &shop_standby] {
         let written = call(through, "PUT /v1/trees/events/keys/k", &[], "event").check(200, "@logs");
@@ -60,6 +70,8 @@ fn a_tree_of_two_other_clusters_is_a_conflict_and_lookups_are_paced() {
     let [entry] = start_cluster([node(&store, ("entry", "a"), "own", "['one', 'two']")]);
     let [[one], _two] =
         ["one", "two"].map(|id| start_cluster([node(&store, (id, "a"), "twin", "['entry']")]));
+    await_published(&store, "one", "twin");
+    await_published(&store, "two", "twin");
     call(&entry, "PUT /v1/trees/twin/keys/k", &[], "v").check(409, "one and two");
     call(&one, "PUT /v1/trees/twin/keys/k", &[], "v").check(200, "@one");
 

@@ -63,11 +63,11 @@ impl Reply {
         self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
-    /// Checks the status, and that the body contains `text`.
+    /// Checks the status, and that the headers or the body contain `text`.
     #[track_caller]
     pub(super) fn check(self, status: u16, text: &str) -> Self {
         assert!(
-            self.status == status && self.body.contains(text),
+            self.status == status && (self.head.contains(text) || self.body.contains(text)),
             "expected {status} with {text}, got {self:?}"
         );
         self

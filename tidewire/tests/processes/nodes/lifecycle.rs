@@ -73,16 +73,15 @@ fn a_former_owner_frees_the_memory_of_its_trees() {
 fn a_standby_takes_over_with_the_settings_of_its_last_reload() {
     let store = SharedStore::new();
     let [mut owner, standby] = store.pair("");
-    edit(&standby, "[[trees]]\n", "[streams]\ntree = \"added\"\n[[trees]]\nname = \"added\"\n[[trees]]\n");
+    edit(&standby, "[[trees]]\n", "[[trees]]\nname = \"added\"\n[[trees]]\n");
     standby.hang_up();
     await_log(&standby, "configuration read again", 1);
-    edit(&standby, "[streams]", "[streams");
+    edit(&standby, "[limits]", "[limits");
     standby.hang_up();
     await_log(&standby, "the configuration is not valid", 1);
     owner.terminate();
     assert!(owner.ended(20).success());
-    call(&standby, "PUT /v1/stream/mail", &[], "").check(201, "");
-    call(&standby, "HEAD /v1/trees/added/streams/mail", &[], "").check(200, "");
+    call(&standby, "PUT /v1/trees/added/keys/k", &[], "v").check(200, "@eu");
     call(&standby, "GET /v1/status", &[], "").check(200, "the configuration is not valid");
 }
 
@@ -98,10 +97,10 @@ fn a_node_waits_for_a_store_that_is_away_at_the_start() {
     let store = SharedStore::new();
     let mut node = store.node("eu", "a", "");
     assert_eq!(with_config(&node, &["site", "init"]).0, Some(0));
-    // Every request fails while a file is in place of the store's directory.
+    // Every request fails while the store's directory is a link to itself.
     let (path, moved) = (store.0.path(), store.0.path().with_extension("away"));
     std::fs::rename(path, &moved).expect("renamed");
-    std::fs::write(path, "").expect("written");
+    std::os::unix::fs::symlink(path, path).expect("linked");
     node.start();
     call(&node, "GET /healthz", &[], "").check(200, "ok");
     eventually("readiness names the problem", 20, || {

@@ -1,0 +1,70 @@
+//! Makes the allocator return the memory of a stopped cluster to the operating system.
+//!
+//! mimalloc returns freed memory only when the thread that allocated it tidies its heap, which it does once in 10,000
+//! allocations above 1 KiB. The threads of a standby hardly allocate, so the memory would stay resident, and would
+//! count against `limits.max_memory_bytes` after the next takeover. Requesting a collection directly needs unsafe code,
+//! so each thread makes that many allocations instead, which takes less than a millisecond.
+
+use std::hint::black_box;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
+use tidewire_core::tasks::Tasks;
+use tokio::runtime::Handle;
+use tokio::time::sleep;
+
+const ALLOCATIONS: usize = 10_100;
+const ALLOCATION_BYTES: usize = 2 * 1024;
+/// Freed pages are purged after a delay, and the last requests may hold a tree for a moment, so there are several passes.
+const PASSES: usize = 4;
+const PASS_INTERVAL: Duration = Duration::from_millis(500);
+/// The number of blocking threads that a pass visits. Any further ones are idle, and tidy their heaps when they end.
+const BLOCKING_THREADS: usize = 8;
+/// How long a thread waits for the others of its pass.
+const MAX_WAIT: Duration = Duration::from_millis(20);
+
+/// Makes the allocator tidy the heap of the calling thread.
+pub(super) fn tidy_heap() {
+    for _ in 0..ALLOCATIONS {
+        black_box(Vec::<u8>::with_capacity(ALLOCATION_BYTES));
+    }
+}
+
+/// Tidies the heaps of the runtime's threads over the next two seconds, and calls `each_pass` for any other threads.
+pub(super) async fn tidy_all_heaps(tasks: Tasks, each_pass: impl Fn()) {
+    let workers = Handle::current().metrics().num_workers();
+    for _ in 0..PASSES {
+        let pass =
+            Arc::new(Pass { missing: Mutex::new(workers + BLOCKING_THREADS), complete: Condvar::new() });
+        for _ in 0..workers {
+            let pass = pass.clone();
+            tasks.spawn("tidy heap", async move { pass.visit() });
+        }
+        for _ in 0..BLOCKING_THREADS {
+            let pass = pass.clone();
+            drop(tasks.begin_blocking(move || pass.visit()));
+        }
+        each_pass();
+        sleep(PASS_INTERVAL).await;
+    }
+}
+
+/// Keeps each thread occupied until all have had their turn, so that no thread takes two.
+struct Pass {
+    missing: Mutex<usize>,
+    complete: Condvar,
+}
+
+impl Pass {
+    fn visit(&self) {
+        tidy_heap();
+        let mut missing = self.missing.lock();
+        *missing -= 1;
+        if *missing == 0 {
+            self.complete.notify_all();
+        } else {
+            self.complete.wait_for(&mut missing, MAX_WAIT);
+        }
+    }
+}
