@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { after, before, test } from 'node:test';
-import { Site, openBrowser, openPage, picture } from './servers.js';
+import { Site, openBrowser, openPage, picture, until } from './servers.js';
 
 let browser;
 let a;
@@ -18,6 +18,8 @@ before(async () => {
   execFileSync(process.env.TIDEWIRE, ['site', 'init', '-c', a.config]);
   await a.start();
   await b.start();
+  // The owner looks for standbys only twice a minute, unless it is asked for them.
+  await until('b stands by', async () => (await (await fetch(`${a.url}/v1/admin/nodes`)).json()).standbys.length > 0);
 });
 after(async () => {
   await browser?.close();

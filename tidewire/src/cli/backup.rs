@@ -8,7 +8,6 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 use serde_json::json;
 use tidewire_core::disk::RealDisk;
-use tidewire_core::error::Error;
 use tidewire_core::id::TreeName;
 use tidewire_core::random::Random;
 use tidewire_core::tasks::{Tasks, Threads};
@@ -68,8 +67,11 @@ impl SourceArgs {
             let tasks = Tasks::new(Threads::Inline);
             return Ok(Box::new(DirectoryBackup::new(Arc::new(RealDisk), tasks, self.path.clone())));
         };
-        let name = TreeName::new(&self.path.to_string_lossy()).map_err(|error: Error| {
-            CommandFailure::from(error).with("with --store, give the name of the backup instead of a path")
+        let name = TreeName::new(&self.path.to_string_lossy()).map_err(|_| {
+            let given = self.path.display();
+            CommandFailure::usage(format!(
+                "{given} is not the name of a backup; with --store, give a name, not a path"
+            ))
         })?;
         let config = config::load_with(self.config.as_deref().unwrap_or("tidewire.toml".as_ref()), types)?;
         let (store, never) = (types.open_store(&config, store)?.store, CancellationToken::new());

@@ -19,8 +19,8 @@ use crate::status::{NodeList, Status};
 /// The time limit for each step.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_EVERY: Duration = Duration::from_millis(10);
-/// How long the idle site is observed in each round.
-const IDLE_TURN: Duration = Duration::from_secs(2);
+/// How long the idle site is observed in each round. The owner renews the default lease four times in this period.
+const IDLE_TURN: Duration = Duration::from_secs(5);
 /// The pause before a change of owner, in which the standby fetches the latest checkpoint.
 const SETTLE: Duration = Duration::from_secs(1);
 
