@@ -60,10 +60,11 @@ fn run(store: &str) {
     });
 
     let owner = nodes.await_owner();
+    // This comes first, because it waits for the peer's last writes to arrive.
+    nodes.check_peer(owner);
     let trees = TREES.map(|tree| nodes.api(owner).on(tree).scan());
     let ledger = clients.into_ledger();
     ledger.check(&trees);
-    nodes.check_peer(owner);
     let messages = check_topic(&broker, &nodes, &trees[0], &ledger);
     nodes.await_health(owner);
     println!("passed on {store} in {:.1?}: {ledger}, {messages} messages", begun.elapsed());
