@@ -55,6 +55,8 @@ struct Watch<'a> {
     /// The checkpoint that the directory equals.
     ready: Option<Checkpoint>,
     failure: Option<Failure>,
+    /// Why the last claim failed, while the cluster stays claimable. A full store still answers polls.
+    claim_error: Option<String>,
 }
 
 /// Stands by until this node has claimed the cluster.
@@ -74,6 +76,7 @@ pub(super) async fn stand_by(
         download: None,
         ready: None,
         failure: None,
+        claim_error: None,
     };
     tokio::select! {
         biased;
@@ -157,7 +160,9 @@ impl<'a> Watch<'a> {
                 _ => return Err(failure.error.clone()),
             }
         }
-        self.report(self.failure.as_ref().map(|failure| failure.error.to_string()));
+        self.claim_error.take_if(|_| !observation.claimable);
+        let download_error = self.failure.as_ref().map(|failure| failure.error.to_string());
+        self.report(download_error.or_else(|| self.claim_error.clone()));
         self.latest = Some(observation);
         Ok(())
     }
@@ -233,7 +238,10 @@ impl<'a> Watch<'a> {
                 let waited = self.renewed.map(|(_, renewed)| renewed.elapsed()).unwrap_or_default();
                 Ok(claim.map(|claim| Claimed { claim, checkpoint, waited }))
             }
-            Err(error) => self.lose_contact(error).map(|()| None),
+            Err(error) => {
+                self.claim_error = Some(error.to_string());
+                self.lose_contact(error).map(|()| None)
+            }
         }
     }
 }

@@ -137,7 +137,7 @@ impl NodeWorld {
         let name = descriptor.owner?.node;
         let at = self.nodes.iter().position(|node| node.name() == name)?;
         let opened = self.nodes[at].opened()?;
-        (opened.cluster.node()?.status().epoch == descriptor.epoch).then_some((at, opened))
+        (opened.cluster.node()?.view().epoch == descriptor.epoch).then_some((at, opened))
     }
 
     /// Ends all faults of the network, the stores, the disks and the clocks.

@@ -276,7 +276,7 @@ impl Machine {
                     continue;
                 }
             };
-            let (name, epoch) = (self.name.clone(), node.status().epoch);
+            let (name, epoch) = (self.name.clone(), node.view().epoch);
             let opened = Opened { node: name, epoch, cluster: cluster.clone(), tasks: tasks.clone() };
             self.process.lock().watched.push(cluster.tasks().clone());
             self.process.lock().opened = Some(opened.clone());

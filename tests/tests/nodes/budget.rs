@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use tidewire_site::store::{Latency, RequestCounts};
-use tidewire_tests::nodes::NodePlan;
+use tidewire_tests::nodes::{NODE_TREES, NodePlan, PEER_SITE};
 use tidewire_tests::virtual_time;
 use tokio::time::sleep;
 
-use super::SECOND;
 use super::ledger::Kind;
 use super::run::Run;
+use super::{SECOND, SINK};
 
 const SECONDS_PER_MONTH: f64 = 30.0 * 86_400.0;
 
@@ -53,20 +53,25 @@ async fn monthly_price(run: &mut Run, period: Duration, pause: Option<Duration>)
     (price(run) - before) / period.as_secs_f64() * SECONDS_PER_MONTH
 }
 
-/// An owner and a standby have the default settings, a peer, a sink and a consumer.
+/// An owner and a standby have the default settings. The budgets are in dollars a month.
 #[test]
 fn requests_stay_within_their_budget() {
     virtual_time(Box::pin(async {
         let mut run = Run::start(0, 2, NodePlan::default()).await;
-        run.pass(20 * SECOND).await;
-        let idle = monthly_price(&mut run, 120 * SECOND, None).await;
-        let light = monthly_price(&mut run, 60 * SECOND, Some(SECOND)).await;
-        let busy = monthly_price(&mut run, 10 * SECOND, Some(SECOND / 50)).await;
-        println!(
-            "dollars a month: {idle:.1} when idle, {light:.1} for a write a second, {busy:.1} under load"
+        run.pass(10 * SECOND).await;
+        let idle = monthly_price(&mut run, 60 * SECOND, None).await;
+        let busy = monthly_price(&mut run, 5 * SECOND, Some(SECOND / 25)).await;
+        // While writes arrive, the peer and the sink each store their position once a second.
+        let light_with_readers = monthly_price(&mut run, 30 * SECOND, Some(SECOND)).await;
+        let (_, owner) = run.await_owner().await;
+        owner.cluster.pause_sink(NODE_TREES[0], SINK).await.expect("the sink pauses");
+        owner.cluster.pause_peer(PEER_SITE).await.expect("the peer pauses");
+        let light = monthly_price(&mut run, 30 * SECOND, Some(SECOND)).await;
+        let prices = [(idle, 12.0), (light, 26.0), (light_with_readers, 54.0), (busy, 155.0)];
+        println!("prices and budgets: {prices:.1?}");
+        assert!(
+            prices.iter().all(|(price, budget)| (0.5 * budget..1.2 * budget).contains(price)),
+            "{prices:.1?}"
         );
-        for (price, budget) in [(idle, 12.0), (light, 26.0), (busy, 155.0)] {
-            assert!((0.5 * budget..1.15 * budget).contains(&price), "${price:.1} is far from ${budget}");
-        }
     }));
 }

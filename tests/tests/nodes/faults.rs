@@ -5,10 +5,9 @@ use std::time::Duration;
 use tidewire::ClusterId;
 use tidewire_core::disk::DiskOperation;
 use tidewire_site::store::{Fault, FaultRates, Listing, RequestKind, StoreFaults};
-use tidewire_tests::nodes::{DiskFate, NODE_SITE};
+use tidewire_tests::nodes::{DiskFate, NODE_SITE, SimNode};
 use tokio::time::sleep;
 
-use super::SECOND;
 use super::run::Run;
 
 impl Run {
@@ -169,20 +168,24 @@ impl Run {
         self.lasting("the peer is cut off", move || set_links(true));
     }
 
-    /// Makes a standby believe that the lease has ended. It tries a few times, since the owner may renew in between.
+    /// Makes the standbys believe that the lease has ended, until one of them has claimed the site.
     pub(super) async fn ignore_the_lease(&mut self) {
-        for _ in 0..8 {
-            let Some((owner, opened)) = self.world.owner() else { return };
-            let standby = &self.world.nodes[(owner + self.pick(&[1, 2])) % self.world.nodes.len()];
-            if standby.opened().is_some() {
+        let (Some((at, opened)), Some((_, before))) = (self.world.owner(), self.world.stores.live()) else {
+            return;
+        };
+        self.note(&format!("the standbys ignore the lease of node {at}"));
+        // A standby must read the same descriptor twice, so one renewal is late, though well within the lease.
+        let (lease, exports) = (self.world.plan.lease, self.term(&opened).0);
+        for faults in self.world.nodes[at].store_faults() {
+            faults.fail_next(RequestKind::Swap, "descriptor", Fault::Slow(lease / 4));
+        }
+        self.ledger.lock().suspected = Some((exports, before.epoch));
+        for _ in 0..16 {
+            if self.world.stores.live().is_none_or(|(_, now)| now.epoch != before.epoch) {
                 return;
             }
-            standby.skip_a_lease();
-            self.note(&format!("node {} ignores the lease", standby.name()));
-            let (exports, epoch) =
-                (self.term(&opened).0, self.world.stores.live().map_or(0, |live| live.1.epoch));
-            self.ledger.lock().suspected = Some((exports, epoch));
-            self.pass(SECOND / 4).await;
+            self.world.nodes.iter().filter(|node| node.opened().is_none()).for_each(SimNode::skip_a_lease);
+            self.pass(lease / 16).await;
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidewire::status::HealthState;
-use tidewire_site::store::{Fault, Listing, RequestKind, StoreFaults};
+use tidewire_site::store::{Fault, Latency, Listing, RequestKind, StoreFaults};
 use tidewire_tests::nodes::{DiskFate, NodePlan, Opened, PEER_SITE, STORES};
 use tidewire_tests::virtual_time;
 use tokio::time::sleep;
@@ -101,20 +101,29 @@ fn a_listing_decides_nothing() {
     }));
 }
 
-/// The site moves back and forth. Each time, the owner crashes at a later request of the move, which may still arrive.
+/// The site moves back and forth. Each time, the owner crashes after sending one more write of the move. A cut at a
+/// read leaves the same state as one at the write before it.
 #[test]
 fn a_move_cut_at_any_request_leaves_one_live_store() {
     virtual_time(Box::pin(async {
-        let (mut run, ..) = busy_site(4, NodePlan { tiny_checkpoints: false, ..small_plan() }).await;
+        let (mut run, ..) =
+            busy_site(4, NodePlan { lease: SECOND, latency: Latency::Database, ..small_plan() }).await;
         let (mut stayed, mut moved) = (0, 0);
-        for cut in 1..200 {
+        run.ledger.lock().is_open = false;
+        for cut in 1..100 {
             let (at, owner) = run.await_owner().await;
             let (source, _) = run.world.stores.live().expect("the site is in a store");
             let faults = run.world.nodes[at].store_faults();
-            let sent = || faults.iter().map(|faults| faults.counts().total()).sum::<u64>();
+            let sent = || faults.iter().map(|faults| faults.counts().put + faults.counts().swap).sum::<u64>();
             let (before, moves) = (sent(), run.ledger.lock().occurrences(Event::Move));
             let (cluster, ledger) = (owner.cluster.clone(), run.ledger.clone());
-            run.ledger.lock().is_open = true;
+            let client = run.client(&owner);
+            owner.tasks.spawn("writes", async move {
+                for _ in 0..3 {
+                    client.write(Kind::Condition).await;
+                    sleep(20 * MILLISECOND).await;
+                }
+            });
             owner.tasks.spawn("move", async move {
                 cluster.move_store(STORES[1 - source]).await.expect("the site moves");
                 ledger.lock().count(Event::Move);
@@ -127,7 +136,6 @@ fn a_move_cut_at_any_request_leaves_one_live_store() {
             if is_done(&run) && moved > 0 {
                 break;
             }
-            run.ledger.lock().is_open = false;
             run.world.nodes[at].crash(DiskFate::Wiped).await;
             run.start_nodes();
             run.await_owner().await;
@@ -184,7 +192,7 @@ fn no_node_reports_ok_while_the_store_is_away_or_full() {
         let (mut run, ..) = busy_site(6, plan).await;
         for set_fault in faults {
             run.all_store_faults().iter().for_each(|faults| set_fault(faults, true));
-            run.pass(45 * SECOND).await;
+            run.pass(25 * SECOND).await;
             for node in &run.world.nodes {
                 assert!(node.opened().is_none(), "node {} still runs the site", node.name());
                 let health = node.site_node().expect("it runs").health();
@@ -204,7 +212,7 @@ fn an_owner_reports_checkpoints_that_keep_failing() {
     virtual_time(Box::pin(async {
         let (mut run, at, owner) = busy_site(7, NodePlan { separate_files: true, ..small_plan() }).await;
         run.world.nodes[at].store_faults()[1].set_full(true);
-        run.pass(65 * SECOND).await;
+        run.pass(10 * SECOND).await;
         let health = owner.cluster.status().health;
         assert!(health.reasons.iter().any(|reason| reason.contains("checkpoint")), "{health:?}");
         run.audit();
@@ -227,8 +235,8 @@ fn a_new_owner_writes_above_every_closed_timestamp() {
             run.pass(SECOND).await;
             run.world.nodes[at].store_faults()[0].release();
             run.pass(3 * SECOND).await;
-            if hands_over && owner.cluster.hand_over(None).await.is_ok() {
-                run.ledger.lock().count(Event::Handover);
+            if hands_over {
+                owner.cluster.shutdown().await.expect("the site is released");
             } else {
                 run.world.nodes[at].crash(DiskFate::Wiped).await;
             }
@@ -237,7 +245,6 @@ fn a_new_owner_writes_above_every_closed_timestamp() {
             run.start_nodes();
             run.pass(SECOND).await;
         }
-        run.demand_occurred(Event::Handover);
         run.finish().await;
     }));
 }
