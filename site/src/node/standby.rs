@@ -55,7 +55,7 @@ struct Watch<'a> {
     /// The checkpoint that the directory equals.
     ready: Option<Checkpoint>,
     failure: Option<Failure>,
-    /// Why the last claim failed, while the cluster stays claimable. A full store still answers polls.
+    /// Why the last claim failed, until the descriptor changes. A full store still answers polls.
     claim_error: Option<String>,
 }
 
@@ -160,7 +160,7 @@ impl<'a> Watch<'a> {
                 _ => return Err(failure.error.clone()),
             }
         }
-        self.claim_error.take_if(|_| !observation.claimable);
+        self.claim_error.take_if(|_| unchanged.is_none());
         let download_error = self.failure.as_ref().map(|failure| failure.error.to_string());
         self.report(download_error.or_else(|| self.claim_error.clone()));
         self.latest = Some(observation);
