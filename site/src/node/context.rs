@@ -25,6 +25,8 @@ pub(super) struct NodeContext {
     place: Mutex<Place>,
     /// The time until which the node leaves the cluster to others.
     no_claim_before: Mutex<Instant>,
+    /// The epoch that this node has handed over, and the time until which it leaves that epoch to others.
+    handed_over: Mutex<Option<(u64, Instant)>>,
 }
 
 impl NodeContext {
@@ -38,6 +40,7 @@ impl NodeContext {
             settings_checksum: AtomicU64::new(config.settings_checksum),
             place: Mutex::new(config.journal_place()),
             no_claim_before: Mutex::new(Instant::now()),
+            handed_over: Mutex::default(),
             config,
         }
     }
@@ -80,8 +83,16 @@ impl NodeContext {
         *self.place.lock() = place;
     }
 
-    pub(super) fn may_claim(&self) -> bool {
-        Instant::now() >= *self.no_claim_before.lock()
+    /// Returns whether the node may claim a descriptor whose epoch is `epoch`.
+    pub(super) fn may_claim(&self, epoch: u64) -> bool {
+        let now = Instant::now();
+        let is_yielding = self.handed_over.lock().is_some_and(|(own, until)| own == epoch && now < until);
+        !is_yielding && now >= *self.no_claim_before.lock()
+    }
+
+    /// Leaves the cluster to others for `delay`, or until one of them has owned it.
+    pub(super) fn yield_epoch(&self, epoch: u64, delay: Duration) {
+        *self.handed_over.lock() = Some((epoch, Instant::now() + delay));
     }
 
     pub(super) fn delay_claims(&self, delay: Duration) {

@@ -144,7 +144,7 @@ impl Ownership {
         }
         let config = &tenure.context.config;
         // If the cluster is reserved for a node that does not claim it, the other standbys come first.
-        tenure.context.delay_claims(config.lease * if to.is_some() { 2 } else { 1 });
+        tenure.context.yield_epoch(tenure.owner.epoch(), config.lease * if to.is_some() { 2 } else { 1 });
         tenure.owner.release(to.map(str::to_owned)).await?;
         tenure.remember_revision().await;
         tenure.checkpointer.record_locally().await;

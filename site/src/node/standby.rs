@@ -219,7 +219,10 @@ impl<'a> Watch<'a> {
 
     async fn try_claim(&mut self, standby: &mut Standby) -> Result<Option<Claimed>, Error> {
         let (Some(latest), Some(ready)) = (&self.latest, &self.ready) else { return Ok(None) };
-        if !latest.claimable || ready.reference != latest.descriptor.checkpoint || !self.context.may_claim() {
+        if !latest.claimable
+            || ready.reference != latest.descriptor.checkpoint
+            || !self.context.may_claim(latest.descriptor.epoch)
+        {
             return Ok(None);
         }
         let checkpoint = ready.clone();

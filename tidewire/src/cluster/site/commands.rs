@@ -1,5 +1,7 @@
 //! The commands that the owner of a site runs: handover, checkpoint, moving to another store and reclaiming one.
 
+use std::time::Duration;
+
 #[cfg(feature = "server")]
 use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
@@ -11,9 +13,11 @@ use crate::cluster::Cluster;
 use crate::frontend::admin_command::NodeAction;
 use crate::status::{NodeList, StandbyStatus};
 
+/// How long a standby may take to announce itself after its start, a handover or a move.
+const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
 /// How long an admin command waits for its result. It continues afterwards, and the same request resumes waiting.
 #[cfg(feature = "server")]
-const ANSWER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Cluster {
     fn tenure(&self) -> Result<&Tenure, Error> {
@@ -42,8 +46,19 @@ impl Cluster {
     /// - `Unavailable` if the store cannot be reached. If the cluster has stopped by then, a standby takes over when the
     ///   lease expires.
     pub async fn hand_over(&self, to: Option<&str>) -> Result<(), Error> {
-        let successor = choose_successor(&self.nodes().await?, to)?;
+        let (successor, _) = self.find_successor(to).await?;
         self.tenure()?.hand_over(Some(successor)).await
+    }
+
+    /// Returns the standby that is to take over, and the current epoch.
+    async fn find_successor(&self, wanted: Option<&str>) -> Result<(String, u64), Error> {
+        let mut nodes = self.nodes().await?;
+        let is_missing = !nodes.standbys.iter().any(|standby| wanted.is_none_or(|name| standby.name == name));
+        if is_missing {
+            tokio::time::sleep(ANNOUNCEMENT_DELAY).await;
+            nodes = self.nodes().await?;
+        }
+        Ok((choose_successor(&nodes, wanted)?, nodes.epoch))
     }
 
     /// Uploads a checkpoint, so that the next takeover has no journal to replay. Nodes also do this by themselves.
@@ -112,11 +127,11 @@ impl Cluster {
         Ok(match action {
             NodeAction::List => json!(self.nodes().await?),
             NodeAction::HandOver { to } => {
-                let (tenure, nodes) = (self.tenure()?, self.nodes().await?);
-                let successor = choose_successor(&nodes, to.as_deref())?;
+                let (tenure, (successor, epoch)) =
+                    (self.tenure()?, self.find_successor(to.as_deref()).await?);
                 // The cluster waits for this request before it stops, so the request must not wait for the cluster.
                 tenure.request_handover(Some(successor.clone()));
-                json!({"from": tenure.node.0.name, "to": successor, "epoch": nodes.epoch})
+                json!({"from": tenure.node.0.name, "to": successor, "epoch": epoch})
             }
             NodeAction::MoveStore { to, files } => {
                 let moved = timeout(ANSWER_TIMEOUT, self.move_stores(&to, files.as_deref())).await;

@@ -21,8 +21,8 @@ use crate::cluster::handle::Inner;
 use crate::cluster::{Cluster, ClusterBuilder};
 use crate::status::NodeRole;
 
-/// The pause before a store is checked again after a failure.
-const RECHECK_AFTER: Duration = Duration::from_secs(1);
+/// The shortest pause after a failed attempt to take over.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// One node of a site that is kept in a store. It outlives each [`Cluster`] that it opens.
 ///
@@ -54,21 +54,13 @@ pub(super) struct NodeInner {
 
 #[derive(Default)]
 pub(super) struct NodeState {
-    store_check: StoreCheck,
+    is_store_checked: bool,
     /// The most recently opened cluster.
     cluster: Option<(Weak<Inner>, Arc<Lifecycle>)>,
-    /// Why the last attempt to take over failed.
-    pub(super) failure: Option<Error>,
+    /// When and why the last attempt to take over failed.
+    pub(super) failure: Option<(Instant, Error)>,
     /// Why this process cannot take over again.
     pub(super) fatal: Option<Error>,
-}
-
-#[derive(Clone, Copy, Default)]
-enum StoreCheck {
-    #[default]
-    Due,
-    FailedAt(Instant),
-    Passed,
 }
 
 impl Drop for NodeInner {
@@ -104,7 +96,7 @@ impl SiteNode {
     /// - `Unavailable` if the cause may pass. Call this method again; it pauses by itself. If the cluster failed to
     ///   open, the node has released the site and leaves it to the other nodes for 30 seconds.
     /// - `NotFound` if the store has no such site. Create it with [`ClusterBuilder::init_site`].
-    /// - `Refused` if the store is unsafe to use, or if the data directory is not that of a node.
+    /// - `Refused` if the store is unsafe to use, or if the site in it was copied, put back or exported.
     /// - Any error of [`ClusterBuilder::open`].
     pub async fn acquire(&self) -> Result<Cluster, Error> {
         let _one = self.0.acquiring.lock().await;
@@ -112,8 +104,12 @@ impl SiteNode {
         if let Some((_, lifecycle)) = previous {
             lifecycle.ended().await;
         }
+        let failed_at = self.0.state.lock().failure.as_ref().map(|(at, _)| *at);
+        if let Some(failed_at) = failed_at {
+            tokio::time::sleep_until(failed_at + RETRY_AFTER).await;
+        }
         let acquired = Box::pin(self.take_over()).await;
-        self.0.state.lock().failure = acquired.as_ref().err().cloned();
+        self.0.state.lock().failure = acquired.as_ref().err().map(|error| (Instant::now(), error.clone()));
         acquired
     }
 
@@ -123,7 +119,6 @@ impl SiteNode {
         if self.0.tasks.stop_token().is_cancelled() {
             return Err(Error::new(ErrorKind::Conflict, format!("node {} is closed", self.0.name)));
         }
-        self.0.node.lock_directory().await?;
         self.check_store_once().await?;
         loop {
             let ownership = tokio::select! { biased;
@@ -172,18 +167,13 @@ impl SiteNode {
 
     /// Checks that the store honors conditional writes, unless it has already passed.
     async fn check_store_once(&self) -> Result<(), Error> {
-        let last = self.0.state.lock().store_check;
-        match last {
-            StoreCheck::Passed => return Ok(()),
-            StoreCheck::FailedAt(failed) => tokio::time::sleep_until(failed + RECHECK_AFTER).await,
-            StoreCheck::Due => {}
+        let is_checked = self.0.state.lock().is_store_checked;
+        if !is_checked {
+            check_store(&self.0.first_store, &self.0.random).await?;
+            let mut state = self.0.state.lock();
+            (state.is_store_checked, state.failure) = (true, None);
         }
-        let checked = check_store(&self.0.first_store, &self.0.random).await;
-        let mut state = self.0.state.lock();
-        state.store_check =
-            if checked.is_ok() { StoreCheck::Passed } else { StoreCheck::FailedAt(Instant::now()) };
-        state.failure = None;
-        checked
+        Ok(())
     }
 
     /// Returns the cluster that this node runs, unless it has stopped.

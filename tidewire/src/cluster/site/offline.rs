@@ -37,7 +37,7 @@ pub struct InitOptions {
 /// What was copied into or out of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteTransfer {
-    /// The location of the store that `site.store` names.
+    /// The location of the store that holds the site's descriptor.
     pub location: String,
     /// The names of the trees.
     pub trees: Vec<String>,
@@ -48,9 +48,9 @@ pub struct SiteTransfer {
 }
 
 impl SiteTransfer {
-    fn new(config: &NodeConfig, summary: TransferSummary) -> Self {
+    fn new(store: &NamedStore, summary: TransferSummary) -> Self {
         Self {
-            location: config.stores.journal.store.location(),
+            location: store.store.location(),
             trees: summary.trees,
             total_bytes: summary.total_bytes,
             transferred_bytes: summary.transferred_bytes,
@@ -109,11 +109,13 @@ impl ClusterBuilder {
         self
     }
 
-    /// Returns the node that `[site]` describes. It starts to stand by when you call [`SiteNode::acquire`].
+    /// Locks the data directory, and returns the node that `[site]` describes. It starts to stand by when you call
+    /// [`SiteNode::acquire`].
     ///
     /// # Errors
     /// Returns `Invalid` if the configuration is invalid or has no `[site]`, if the credentials of a store cannot be
-    /// read, or if the builder has a custom metadata store or log provider.
+    /// read, or if the builder has a custom metadata store or log provider. Returns `Conflict` if the data directory is
+    /// in use, and `Refused` if it holds an ordinary site.
     pub async fn node(self) -> Result<SiteNode, Error> {
         self.into_node(false).await
     }
@@ -130,7 +132,7 @@ impl ClusterBuilder {
         config.metrics = metrics.clone();
         self.limits = Some(config.limits.clone());
         let SiteStores { journal, files, others } = config.stores.clone();
-        Ok(SiteNode(Arc::new(NodeInner {
+        let node = SiteNode(Arc::new(NodeInner {
             name: config.name.clone(),
             template: Mutex::new(self),
             stores: Latest::new([journal.clone()].into_iter().chain(files).chain(others).collect()),
@@ -144,7 +146,9 @@ impl ClusterBuilder {
             state: Mutex::default(),
             acquiring: tokio::sync::Mutex::default(),
             node: Node::new(config),
-        })))
+        }));
+        node.0.node.lock_directory().await?;
+        Ok(node)
     }
 
     /// Validates the configuration, and opens the stores.
@@ -212,7 +216,7 @@ impl ClusterBuilder {
         config.tasks.abort_and_join().await;
         // The metadata was only read, and its file is gone after a success.
         let _unchanged = meta.close().await;
-        Ok(SiteTransfer::new(&config, summary?))
+        Ok(SiteTransfer::new(&config.stores.journal, summary?))
     }
 
     /// Takes the site out of its store, and writes an ordinary data directory at `data_dir`. Stop all nodes first.
@@ -225,10 +229,14 @@ impl ClusterBuilder {
     /// - `Unavailable` if the store cannot be reached, or the directory cannot be written.
     pub async fn export_site(self, data_dir: &Path) -> Result<SiteTransfer, Error> {
         let (config, meta) = (self.node_config(None).await?, OrdinaryMeta::new(&self));
+        // The site may have moved. If it cannot be read, the export reports why.
+        let live = node::read_cluster(&config.stores, &config.cluster).await.ok();
+        let moved_to =
+            live.and_then(|live| config.stores.others.iter().find(|store| store.name == live.store));
         let summary = node::export(&config, data_dir, &|root: &Path| meta.open(root)).await;
         config.tasks.abort_and_join().await;
         let (closed, summary) = (meta.close().await, summary?);
-        closed.map(|()| SiteTransfer::new(&config, summary))
+        closed.map(|()| SiteTransfer::new(moved_to.unwrap_or(&config.stores.journal), summary))
     }
 
     /// Reads the site's owner and standbys from the store. This works while no node is running.

@@ -80,7 +80,7 @@ impl SiteNode {
         // Once another node serves the site, an earlier failure of this one does not keep it from forwarding.
         let has_other_owner = view.owner.as_ref().is_some_and(|owner| owner.name != *name);
         let last = self.0.state.lock().failure.clone().filter(|_| !has_other_owner);
-        let causes = view.problem.into_iter().chain(last.map(|error| error.to_string()));
+        let causes = view.problem.into_iter().chain(last.map(|(_, error)| error.to_string()));
         let failures = causes.map(|cause| format!("node {name} cannot take over: {cause}"));
         let differs = view.settings_differ && has_other_owner;
         let warning = differs.then(|| settings_differ(name));

@@ -115,7 +115,7 @@ fn every_setting_is_in_the_manual() {
     }
     let manual = page("configuration.md").expect("the repository has the manual");
     assert_eq!(undocumented(&manual), [""; 0], "missing from docs/configuration.md");
-    assert_eq!(undocumented(&manual.replace("| `linger` |", "| linger |")), ["log.linger"]);
+    assert_eq!(undocumented(&manual.replace("| `linger` |", "| linger |")), ["log.linger", "site.linger"]);
 
     let pages = ["sinks.md", "http-sink.md", "kafka.md", "formats.md"];
     let pages = pages.map(|name| page(name).expect(name)).concat();

@@ -12,7 +12,7 @@ use crate::status::HealthState;
 use crate::{Batch, Cluster};
 
 fn with_peer(mut config: ClusterConfig, peer: &str) -> ClusterConfig {
-    config.peers.push(Peer::new(peer, format!("http://127.0.0.1:{}", if peer == "eu" { 1 } else { 2 })));
+    config.peers.push(Peer::new(peer, "http://127.0.0.1:1"));
     config
 }
 
@@ -102,22 +102,18 @@ async fn batches_sagas_and_counters_continue_on_the_next_node() {
 #[tokio::test(start_paused = true)]
 async fn a_seed_and_a_retirement_survive_a_takeover() {
     let rig = Rig::new().await;
-    let us = rig.open(ordinary("us")).await;
-    put(&us, "seeded").await;
-    // The log is trimmed before the peer is added, so the peer needs a seed.
-    for key in ["second", "third"] {
-        us.snapshot("orders").await.expect("a snapshot");
-        put(&us, key).await;
-    }
+    let us = rig.open(with_peer(ordinary("us"), "eu")).await;
     let a = rig.open(with_peer(config("a"), "us")).await;
-    us.add_peer(with_peer(ordinary("us"), "eu").peers.remove(0)).await.expect("added");
-    eventually(30, || has(&a, "third")).await;
+    put(&us, "seeded").await;
+    eventually(30, || has(&a, "seeded")).await;
     a.reseed("us", None).await.expect("a seed is requested");
-    eventually(60, || a.readiness().is_ok()).await;
+    assert!(!a.seeding().is_empty());
+    eventually(60, || a.seeding().is_empty()).await;
     us.abort().await;
 
     let b = crash(&rig, a, with_peer(config("b"), "us")).await;
-    assert!(has(&b, "seeded") && has(&b, "third"));
+    assert!(has(&b, "seeded") && b.seeding().is_empty(), "the request for the seed is fulfilled");
+    sleep(Duration::from_secs(60)).await;
     within(120, b.retire_peers(&["us"], &RetireOptions::default())).await.expect("retired");
     let c = crash(&rig, b, with_peer(config("c"), "us")).await;
     assert_eq!(c.retirements().iter().map(|retired| retired.id.as_str()).collect::<Vec<_>>(), ["us"]);

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tidewire_core::clock::WallClock;
 use tidewire_core::disk::MemDisk;
+use tidewire_core::error::LinkError;
 use tidewire_core::id::ClusterId;
 use tidewire_core::meta::MemMeta;
 use tidewire_core::random::Random;
-use tidewire_core::transport::MemNetwork;
+use tidewire_core::transport::{DialTarget, Link, Listener, MemNetwork, MemTransport, Transport};
 use tidewire_site::store::{FaultyStore, MemStore, StoreFaults};
 use tokio::time::{Instant, sleep};
 
@@ -22,6 +23,20 @@ struct PausedClock(Instant);
 impl WallClock for PausedClock {
     fn now_millis(&self) -> u64 {
         1_800_000_000_000 + self.0.elapsed().as_millis() as u64
+    }
+}
+
+/// Dials a peer by its id, because a configuration accepts only HTTP URLs.
+struct DialById(MemTransport);
+
+#[async_trait::async_trait]
+impl Transport for DialById {
+    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
+        self.0.dial(&DialTarget { peer: target.peer.clone(), url: format!("mem://{}", target.peer) }).await
+    }
+
+    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
+        self.0.listen().await
     }
 }
 
@@ -74,7 +89,7 @@ impl Rig {
             .named_store("first", self.faulty.clone())
             .named_store("second", Arc::new(self.second.clone()))
             .disk(Arc::new(MemDisk::new()))
-            .transport(Arc::new(endpoint))
+            .transport(Arc::new(DialById(endpoint)))
             .wall(self.wall.clone())
             .random(self.random.fork())
             .simulated(Duration::from_millis(1))
