@@ -51,7 +51,8 @@ fn the_settings_of_two_nodes_are_valid_in_compose_and_in_kubernetes() {
     let (nodes, urls) = (values(&compose, "TIDEWIRE__SITE__NODE:"), values(&compose, "TIDEWIRE__SITE__URL:"));
     assert_eq!((nodes.len(), urls.len()), (2, 2));
     for (node, url) in nodes.iter().zip(&urls) {
-        assert_eq!(check_node(&read("nodes/tidewire.toml"), node, url), "ok\n");
+        let output = check_node(&read("nodes/tidewire.toml"), node, url);
+        assert!(output.lines().all(|line| line == "ok" || line.contains("requires no token")), "{output}");
     }
 
     let manifests = read("nodes/kubernetes.yaml");

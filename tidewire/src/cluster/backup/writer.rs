@@ -99,9 +99,10 @@ impl Cluster {
             let said = "this site was restored and has not caught up with its peers; back it up once it has";
             return Err(Error::new(ErrorKind::Unavailable, said));
         }
-        // A node that has lost the site may lack acknowledged writes.
-        self.check_lease().await?;
         let previous = destination.begin().await?;
+        // A node that has lost the site may lack acknowledged writes. Checking after `begin` ensures that the list to
+        // be replaced is not from a successor.
+        self.check_lease().await?;
         let mark = self.backup_mark().await?;
         if let Some(text) = &previous {
             check_owner(destination.as_ref(), text, self.id().as_str(), &mark).await?;
