@@ -124,8 +124,8 @@ pub use tidewire_core::tree::{
 };
 
 pub use tidewire_core::wal::{
-    Bounds, Completion, CopiedFile, Filter, FoundLog, GroupReader, LogIdentity, LogSource, LogStart,
-    PartitionExtent, PartitionKey, Selected, Selection, StorageOutcome, Visitor, WalStorage,
+    Bounds, Completion, CopiedFile, Filter, FoundLog, GroupReader, LogIdentity, LogSource, LogStart, Mirror,
+    PartitionExtent, PartitionKey, Selected, Selection, StorageOutcome, TreeFile, Visitor, WalStorage,
 };
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
 

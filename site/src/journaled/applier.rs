@@ -55,7 +55,7 @@ impl Drop for Applier {
         let left = shared.queue.lock().drain();
         for (pending, was_sent) in left {
             if let Waiter::Log(done) = pending.waiter {
-                // The next owner may replay a group that was sent, so its writers must not be told that it failed.
+                // The next owner may replay a group that was sent, so its outcome must stay unknown.
                 if !was_sent {
                     done.fate().mark_absent();
                 }

@@ -87,6 +87,24 @@ async fn a_group_that_was_never_sent_fails_and_the_log_continues() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_rejected_group_does_not_affect_an_earlier_one_that_was_sent() {
+    let site = TestSite::new().await;
+    let node = site.take_over().await;
+    let tree = node.tree("orders").await;
+    node.faults.hold(RequestKind::Put, "journal");
+    let mut sent = pin!(tree.put("sent", "value"));
+    assert!(is_waiting(&mut sent).await);
+    node.journaled.refuse_groups(Some("checkpoints are failing".to_owned()));
+    let release = async {
+        assert!(is_waiting(&mut sent).await);
+        node.faults.release();
+        sent.await
+    };
+    let (rejected, sent) = tokio::join!(tree.put("rejected", "value"), release);
+    assert!(sent.is_ok() && rejected.is_err() && !node.has_resigned(), "{sent:?}, {rejected:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_confirmed_group_that_the_disk_rejects_ends_the_ownership() {
     let site = TestSite::new().await;
     let node = site.take_over().await;

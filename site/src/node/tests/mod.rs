@@ -6,4 +6,5 @@ mod cutoff;
 mod directories;
 mod moves;
 mod rig;
+mod schedules;
 mod takeovers;
