@@ -20,7 +20,8 @@ pub struct Tuning {
     pub short_pieces: usize,
     /// The interval at which the owner lists the store to find unused objects.
     pub collect_every: Duration,
-    /// The interval at which a standby writes its note, and at which the owner reads the notes.
+    /// The interval at which a standby writes its note, and at which the owner reads the notes. In a database,
+    /// it is at most a few seconds.
     pub note_every: Duration,
     /// How long a node leaves the cluster to other nodes after it has failed to open it.
     pub backoff: Duration,

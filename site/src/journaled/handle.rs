@@ -61,7 +61,7 @@ impl Shared {
                 return Ok(());
             }
             let message =
-                "this node lost the cluster before the store confirmed a change, which may have happened";
+                "this node lost the site before the store confirmed a change, which may have happened";
             Err(Error::outcome_unknown(message).with_source(journal.resigned().await.cause))
         })
     }
@@ -141,7 +141,7 @@ impl Shared {
 
 /// The error for work on a directory that no longer follows the journal.
 pub(super) fn closed() -> Error {
-    Error::new(ErrorKind::Unavailable, "this node no longer owns the cluster")
+    Error::new(ErrorKind::Unavailable, "this node no longer owns the site")
 }
 
 /// Converts an error of the journal for the traits of the log.

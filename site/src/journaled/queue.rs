@@ -230,5 +230,5 @@ fn extract<T>(list: &mut VecDeque<(T, Pending)>, is_wanted: impl Fn(&Pending) ->
 
 /// Returns the error for a request after the ownership has ended with `cause`.
 pub(super) fn not_owner(cause: Error) -> Error {
-    Error::new(ErrorKind::Unavailable, "this node no longer owns the cluster").with_source(cause)
+    Error::new(ErrorKind::Unavailable, "this node no longer owns the site").with_source(cause)
 }

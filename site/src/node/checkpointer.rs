@@ -220,7 +220,7 @@ impl Checkpointer {
         tokio::select! {
             biased;
             resignation = self.owner.resigned() => {
-                let message = format!("this node no longer owns the cluster: {}", resignation.cause);
+                let message = format!("this node no longer owns the site: {}", resignation.cause);
                 Err(Error::new(ErrorKind::Unavailable, message))
             }
             result = work => result,

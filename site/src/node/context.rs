@@ -8,6 +8,7 @@ use tidewire_core::latest::Latest;
 use tokio::time::Instant;
 
 use super::config::{NodeConfig, SiteStores};
+use super::notes::Namesake;
 use super::view::NodeView;
 use crate::protocol::Place;
 use crate::store::NamedStore;
@@ -19,6 +20,10 @@ pub(super) struct NodeContext {
     pub(super) view: Latest<NodeView>,
     /// Whether the cluster has failed to open because of damage, and has not opened since.
     pub(super) found_damage: AtomicBool,
+    /// Distinguishes this process from others with the same node name.
+    pub(super) process: u64,
+    /// Whether the owner, and whether another standby, has this node's name.
+    namesakes: Mutex<[bool; 2]>,
     stores: Mutex<SiteStores>,
     settings_checksum: AtomicU64,
     /// Where the descriptor was last found. Starting there lets the node work without a store that it has left.
@@ -36,6 +41,8 @@ impl NodeContext {
         Self {
             view: Latest::new(NodeView { store, files_store, ..NodeView::default() }),
             found_damage: AtomicBool::new(false),
+            process: config.random.id(),
+            namesakes: Mutex::default(),
             stores: Mutex::new(config.stores.clone()),
             settings_checksum: AtomicU64::new(config.settings_checksum),
             place: Mutex::new(config.journal_place()),
@@ -53,6 +60,19 @@ impl NodeContext {
         if after != before {
             self.view.modify(change);
         }
+    }
+
+    /// Records whether a process in this role has the same name as this node.
+    pub(super) fn set_namesake(&self, role: Namesake, exists: bool) {
+        let mut namesakes = self.namesakes.lock();
+        namesakes[role as usize] = exists;
+        let has_namesake = namesakes.contains(&true);
+        drop(namesakes);
+        if has_namesake && !self.view.get().has_namesake {
+            let node = &self.config.name;
+            tracing::warn!(node, "another running node has the same site.node; give each node its own name");
+        }
+        self.update(|view| view.has_namesake = has_namesake);
     }
 
     pub(super) fn stores(&self) -> SiteStores {

@@ -117,7 +117,7 @@ impl NodeDirectory {
     pub(super) fn check_not_ordinary(&self) -> Result<(), Error> {
         let DirectoryKind::Ordinary(_) = self.kind() else { return Ok(()) };
         let reason = "holds the data of a site without [site], which would be overwritten; run `tidewire site init` \
-                      to move that data into the store, or use an empty directory";
+                      to move that data into a new location of the store, or use an empty directory";
         Err(refused(self.root(), reason))
     }
 
@@ -128,7 +128,7 @@ impl NodeDirectory {
         let location = place.location();
         let reason = if record.boot != descriptor.boot {
             format!(
-                "belongs to another cluster than the one at {location}, or to that cluster before it was restored; \
+                "belongs to another site than the one at {location}, or to that site before it was restored; \
                  check site.store, or use an empty directory"
             )
         } else if descriptor.revision < record.revision {
@@ -264,7 +264,7 @@ pub(super) fn inspect(dir: &LocalDir, cluster: &str) -> Result<DirectoryKind, Er
         }
         (Some(NODE_LAYOUT), None) => {
             "holds data, but its file NODE is missing or damaged, so the data may belong \
-                                      to another cluster; use an empty directory"
+                                      to another site; use an empty directory"
                 .to_owned()
         }
         (None, _) => {

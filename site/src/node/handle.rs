@@ -90,7 +90,7 @@ impl Node {
         let _alone = self.0.acquiring.lock().await;
         let (context, directory) = (&self.0.context, self.directory().await?);
         if self.tenure().is_some_and(|tenure| tenure.owner.resignation().is_none()) {
-            return Err(Error::new(ErrorKind::Conflict, "this node already owns the cluster"));
+            return Err(Error::new(ErrorKind::Conflict, "this node already owns the site"));
         }
         self.end_tenure().await?;
         let new_standby = || {

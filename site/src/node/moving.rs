@@ -9,6 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use tokio::time::timeout;
 
 use super::checkpointer::{Checkpointer, Draft};
+use super::notes::check_standbys_know;
 use crate::checkpoint::{CheckpointList, PieceStore, Relocation};
 use crate::protocol::Place;
 
@@ -26,7 +27,7 @@ pub(super) async fn move_cluster(
     files: Option<Place>,
 ) -> Result<(), Error> {
     let _alone = checkpointer.moving.try_lock().map_err(|_| {
-        Error::new(ErrorKind::Conflict, "the cluster is already moving; wait until that move has finished")
+        Error::new(ErrorKind::Conflict, "the site is already moving; wait until that move has finished")
     })?;
     let (owner, old_files) = (&checkpointer.owner, checkpointer.named.get().checkpoint.store.place.clone());
     let is_same = |one: &Place, other: &Place| one.location() == other.location();
@@ -38,6 +39,8 @@ pub(super) async fn move_cluster(
     if let Some(target) = &target {
         owner.check_target(target).await?;
     }
+    let targets: Vec<&Place> = target.iter().chain(moves_files.then_some(&files)).collect();
+    check_standbys_know(&checkpointer.context, (&owner.place(), &owner.descriptor()), &targets).await?;
     if moves_files {
         check_files_target(checkpointer, &files).await?;
         move_with_files(checkpointer, target.as_ref(), files).await?;
@@ -47,7 +50,7 @@ pub(super) async fn move_cluster(
         fence(checkpointer, &mut draft, target).await?;
     }
     let files = checkpointer.named.get().checkpoint.store.place.location();
-    tracing::info!(store = owner.place().location(), files, "the cluster has moved");
+    tracing::info!(store = owner.place().location(), files, "the site has moved");
     Ok(())
 }
 
@@ -58,7 +61,7 @@ async fn check_files_target(checkpointer: &Checkpointer, files: &Place) -> Resul
         return Ok(());
     }
     let message = format!(
-        "cannot move the cluster to {}, because that place holds another site; use an empty prefix",
+        "cannot move the site to {}, because that place holds another site; use an empty prefix",
         files.location()
     );
     Err(Error::new(ErrorKind::Conflict, message))

@@ -1,33 +1,121 @@
-//! The notes in which standbys report their state. Nothing but status depends on them.
+//! The notes in which standbys report their state. They serve status and the checks before a handover or a move, and
+//! the safety of the data never depends on them.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
-use tidewire_core::error::Error;
+use tidewire_core::error::{Error, ErrorKind};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
 
 use super::context::NodeContext;
 use super::view::StandbyNote;
 use crate::checkpoint::retry;
 use crate::protocol::{Descriptor, Folder, Place};
+use crate::store::Latency;
 
 /// A note is ignored once it has missed this many renewals.
 const MISSED_NOTES: u32 = 3;
 /// The age at which the note of a node that never came back is deleted.
 const DELETE_AFTER: Duration = Duration::from_hours(24);
+/// The shortest time between two notes, because a bucket may limit how often an object is replaced.
+const NOTE_GAP: Duration = Duration::from_secs(1);
+/// The interval of notes during a download, and in a store that does not charge for requests.
+const SHORT_INTERVAL: Duration = Duration::from_secs(3);
+/// How long a standby may take to write a new note after a reload.
+const RELOAD_DELAY: Duration = Duration::from_secs(3);
 
-/// Writes this node's note.
-pub(super) async fn write_note(context: &NodeContext) -> Result<(), Error> {
-    let (config, view, place) = (&context.config, context.view.get(), context.place());
+/// Returns the interval at which notes are written and read in `place`.
+pub(super) fn note_interval(context: &NodeContext, place: &Place) -> Duration {
+    let longest = context.config.tuning.note_every.max(Duration::from_millis(1));
+    if place.store().latency() == Latency::Database { longest.min(SHORT_INTERVAL) } else { longest }
+}
+
+/// Writes this node's note regularly, and whenever `wanted` is notified.
+pub(super) async fn write_notes(context: &NodeContext, wanted: &Notify) -> Infallible {
+    // The first note waits until the store is known to hold the cluster.
+    wanted.notified().await;
+    let (limit, mut written_in) = (context.config.tuning.note_every, None);
+    loop {
+        let place = context.place();
+        // Before the first note, one from another process may simply be left from before a restart.
+        if written_in == Some(place.location()) {
+            let _best_effort = timeout(SHORT_INTERVAL, check_for_namesake(context, &place)).await;
+        }
+        match timeout(limit, write_note(context, &place)).await {
+            Ok(Ok(())) => written_in = Some(place.location()),
+            Ok(Err(error)) => tracing::debug!(%error, "cannot write the standby's note"),
+            Err(_) => {}
+        }
+        let (view, mut interval) = (context.view.get(), note_interval(context, &place));
+        if view.missing_bytes > 0 && view.problem.is_none() {
+            interval = interval.min(SHORT_INTERVAL);
+        }
+        sleep(NOTE_GAP.min(interval)).await;
+        let _is_due = timeout(interval.saturating_sub(NOTE_GAP), wanted.notified()).await;
+    }
+}
+
+/// Checks whether another process with this node's name has replaced its note.
+async fn check_for_namesake(context: &NodeContext, place: &Place) {
+    let Ok(found) = place.store().get(&place.node_name(&context.config.name)).await else { return };
+    let note = found.and_then(|(bytes, _)| serde_json::from_slice::<StandbyNote>(&bytes).ok());
+    context.set_namesake(Namesake::Standby, note.is_some_and(|note| note.process != context.process));
+}
+
+/// The role of another process that has this node's name.
+#[derive(Clone, Copy)]
+pub(super) enum Namesake {
+    Owner,
+    Standby,
+}
+
+async fn write_note(context: &NodeContext, place: &Place) -> Result<(), Error> {
+    let (config, view) = (&context.config, context.view.get());
     let note = StandbyNote {
         name: config.name.clone(),
         url: config.url.clone(),
+        process: context.process,
+        has_namesake: view.has_namesake,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         settings_checksum: context.settings_checksum(),
+        stores: context.store_locations(),
         missing_bytes: view.missing_bytes,
         problem: view.problem,
         written_ms: config.wall.now_millis(),
     };
     let bytes = serde_json::to_vec(&note).expect("a note contains only strings and numbers");
     Ok(place.store().put(&place.node_name(&config.name), bytes.into()).await?)
+}
+
+/// Refuses a move to `targets` if a standby has no settings for one of them, because that standby would stop.
+pub(super) async fn check_standbys_know(
+    context: &NodeContext,
+    (place, descriptor): (&Place, &Descriptor),
+    targets: &[&Place],
+) -> Result<(), Error> {
+    let check = || async {
+        // A move must also work if the source is failing, so the last known notes may have to do.
+        let _best_effort = timeout(SHORT_INTERVAL, refresh_standbys(context, place, descriptor)).await;
+        let standbys = context.view.get().standbys;
+        for target in targets {
+            let (name, location) = (target.name(), target.store().location());
+            if let Some(standby) = standbys.iter().find(|standby| !standby.stores.contains(&location)) {
+                let message = format!(
+                    "standby {} has no settings for store {name} ({location}), so it could not follow the move; add \
+                     [stores.{name}] to its file and send it SIGHUP, or stop it",
+                    standby.name
+                );
+                return Err(Error::new(ErrorKind::Conflict, message));
+            }
+        }
+        Ok(())
+    };
+    if check().await.is_ok() {
+        return Ok(());
+    }
+    sleep(RELOAD_DELAY).await;
+    check().await
 }
 
 /// Deletes this node's note.
@@ -46,14 +134,15 @@ pub(super) async fn refresh_standbys(
     let owner = descriptor.owner.as_ref().map(|owner| place.node_name(&owner.node));
     let mut standbys = Vec::new();
     for name in retry(|| store.list(&prefix, "")).await? {
-        if Some(&name) == owner.as_ref() {
-            continue;
-        }
         let found = retry(|| store.get(&name)).await?;
         let Some(note) = found.and_then(|(bytes, _)| serde_json::from_slice::<StandbyNote>(&bytes).ok())
         else {
             continue;
         };
+        // The owner's own note is out of date, unless it comes from a second process with that name.
+        if Some(&name) == owner.as_ref() && !note.has_namesake {
+            continue;
+        }
         let age = Duration::from_millis(config.wall.now_millis().saturating_sub(note.written_ms));
         if age <= config.tuning.note_every * MISSED_NOTES {
             standbys.push(note);

@@ -92,7 +92,7 @@ impl Ownership {
         let may_recover =
             error.kind() == ErrorKind::Corrupt && !tenure.context.found_damage.swap(true, Ordering::Relaxed);
         let backoff = if may_recover { config.lease } else { config.tuning.backoff };
-        tracing::error!(%error, ?backoff, "cannot open the cluster; leaving it to another node");
+        tracing::error!(%error, ?backoff, "cannot open the site; leaving it to another node");
         tenure.distrusts_files.store(true, Ordering::Relaxed);
         // If this fails, the others take over when the lease expires.
         let _released = tenure.owner.release(None).await;
@@ -159,8 +159,8 @@ impl Ownership {
     ///
     /// # Errors
     /// Returns `NotFound` if a store is not configured, `Invalid` if nothing would move, and `Conflict` if the target
-    /// holds another site or another move is in progress. The cluster stays where it is, unless the node has resigned.
-    /// In that case, the next owner may find it in either store.
+    /// holds another site, a standby has no settings for it, or another move is in progress. The cluster stays where
+    /// it is, unless the node has resigned. In that case, the next owner may find it in either store.
     pub async fn move_to(&self, store: &str, files: Option<&str>) -> Result<(), Error> {
         let (tenure, stores) = (self.tenure.clone(), self.tenure.context.stores());
         let cluster = &tenure.context.config.cluster;
@@ -169,6 +169,7 @@ impl Ownership {
         let moving = async move {
             tenure.checkpointer.unless_resigned(move_cluster(&tenure.checkpointer, target, files)).await?;
             tenure.context.set_place(tenure.owner.place());
+            tenure.moved.notify_one();
             tenure.context.update(|view| {
                 if tenure.owner.resignation().is_none() {
                     tenure.show(view);

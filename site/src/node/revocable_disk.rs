@@ -18,7 +18,7 @@ impl Gate {
     fn pass<T>(&self, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let is_revoked = self.0.read();
         if *is_revoked {
-            return Err(io::Error::other("this node no longer owns the cluster"));
+            return Err(io::Error::other("this node no longer owns the site"));
         }
         call()
     }

@@ -9,18 +9,18 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tidewire_core::error::{Error, ErrorKind};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::Instant;
 
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
-use super::notes::write_note;
+use super::notes::{Namesake, write_notes};
 use super::rebuild::Checkpoint;
 use super::view::{OwnerAddress, Role};
 use crate::checkpoint::{Download, check_room};
-use crate::protocol::{CheckpointRef, Claim, Observation, Standby};
+use crate::protocol::{CheckpointRef, Claim, Descriptor, Observation, Standby};
 
-/// The shortest time between two notes, because a bucket may limit how often an object is replaced.
-const NOTE_GAP: Duration = Duration::from_secs(1);
+/// The number of renewals under this node's name that show another process. One may be a late request of its own.
+const NAMESAKE_RENEWALS: u32 = 3;
 
 /// A claim, with the checkpoint that the directory equals.
 pub(super) struct Claimed {
@@ -51,6 +51,10 @@ struct Watch<'a> {
     latest: Option<Observation>,
     /// The revision that was last seen, and when it first was.
     renewed: Option<(u64, Instant)>,
+    /// The number of consecutive revisions whose owner had this node's name.
+    namesake_renewals: u32,
+    /// The place, settings and stores for which a note was last requested.
+    announced: Option<(String, u64, Vec<String>)>,
     download: Option<BoxFuture<'a, Downloaded>>,
     /// The checkpoint that the directory equals.
     ready: Option<Checkpoint>,
@@ -66,6 +70,7 @@ pub(super) async fn stand_by(
     standby: &mut Standby,
 ) -> Result<Claimed, Error> {
     context.update(|view| view.role = Role::Standby);
+    context.set_namesake(Namesake::Standby, false);
     let note_wanted = Notify::new();
     let watch = Watch {
         context,
@@ -73,6 +78,8 @@ pub(super) async fn stand_by(
         note_wanted: &note_wanted,
         latest: None,
         renewed: None,
+        namesake_renewals: 0,
+        announced: None,
         download: None,
         ready: None,
         failure: None,
@@ -82,19 +89,6 @@ pub(super) async fn stand_by(
         biased;
         claimed = watch.run(standby) => claimed,
         never = write_notes(context, &note_wanted) => match never {},
-    }
-}
-
-async fn write_notes(context: &NodeContext, wanted: &Notify) -> std::convert::Infallible {
-    // The first note waits until the store is known to hold the cluster.
-    wanted.notified().await;
-    let interval = context.config.tuning.note_every;
-    loop {
-        if let Ok(Err(error)) = timeout(interval, write_note(context)).await {
-            tracing::debug!(%error, "cannot write the standby's note");
-        }
-        sleep(NOTE_GAP.min(interval)).await;
-        let _is_due = timeout(interval.saturating_sub(NOTE_GAP), wanted.notified()).await;
     }
 }
 
@@ -137,9 +131,17 @@ impl<'a> Watch<'a> {
         self.directory.check(&observation.place, descriptor)?;
         context.set_place(observation.place.clone());
         if self.renewed.is_none() {
+            tracing::info!("standing by");
+        }
+        let current = (observation.place.location(), context.settings_checksum(), context.store_locations());
+        if self.announced.as_ref() != Some(&current) {
+            self.announced = Some(current);
             self.note_wanted.notify_one();
         }
         let unchanged = self.renewed.filter(|(revision, _)| *revision == descriptor.revision);
+        if unchanged.is_none() {
+            self.note_renewal(descriptor);
+        }
         let (_, renewed) = *self.renewed.insert(unchanged.unwrap_or((descriptor.revision, Instant::now())));
         let own_address = OwnerAddress { name: context.config.name.clone(), url: context.config.url.clone() };
         context.update(|view| {
@@ -167,6 +169,17 @@ impl<'a> Watch<'a> {
         Ok(())
     }
 
+    /// Notices an owner that keeps renewing its lease under this node's name.
+    fn note_renewal(&mut self, descriptor: &Descriptor) {
+        let has_own_name =
+            descriptor.owner.as_ref().is_some_and(|owner| owner.node == self.context.config.name);
+        self.namesake_renewals = if has_own_name { self.namesake_renewals.saturating_add(1) } else { 0 };
+        self.context.set_namesake(Namesake::Owner, self.namesake_renewals >= NAMESAKE_RENEWALS);
+        if self.namesake_renewals == NAMESAKE_RENEWALS {
+            self.note_wanted.notify_one();
+        }
+    }
+
     fn lose_contact(&mut self, error: Error) -> Result<(), Error> {
         if error.kind() != ErrorKind::Unavailable {
             return Err(error);
@@ -181,6 +194,8 @@ impl<'a> Watch<'a> {
             self.note_wanted.notify_one();
             if let Some(problem) = &problem {
                 tracing::warn!(problem, "this standby cannot take over at the moment");
+            } else {
+                tracing::info!("this standby can take over again");
             }
         }
         self.context.update(|view| view.problem.clone_from(&problem));

@@ -68,7 +68,7 @@ async fn complete(
     phases.seal = sealing.elapsed();
     owner.set_settings(context.settings_checksum());
     tracing::info!(epoch = owner.epoch(), waited = ?phases.claim, download = ?phases.download,
-        replay = ?phases.replay, seal = ?phases.seal, "took over the cluster");
+        replay = ?phases.replay, seal = ?phases.seal, "took over the site");
     let journaled = Journaled::start(dir.clone(), metadata, &owner);
     let tenure = Tenure::start(context.clone(), directory.clone(), dir, owner, journaled, checkpoint);
     context.update(|view| {

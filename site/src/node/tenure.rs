@@ -6,17 +6,21 @@ use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::tasks::Tasks;
-use tokio::time::{Instant, sleep};
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
 
 use super::checkpointer::Checkpointer;
 use super::context::NodeContext;
 use super::directory::NodeDirectory;
-use super::notes::{delete_note, refresh_standbys};
+use super::notes::{delete_note, note_interval, refresh_standbys};
 use super::rebuild::Checkpoint;
 use super::view::{NodeView, Role};
 use crate::checkpoint::forget_stored;
 use crate::journaled::{Journaled, LocalDir};
 use crate::protocol::Owner;
+
+/// The first pauses between reads of the notes. Standbys announce themselves just after a takeover or a move.
+const EARLY_PAUSES: &[Duration] = &[Duration::from_secs(3), Duration::from_secs(6)];
 
 /// The state of one ownership, from the seal until the node has cleaned up after it.
 pub(super) struct Tenure {
@@ -30,6 +34,8 @@ pub(super) struct Tenure {
     pub(super) started: Instant,
     /// Whether all local files must be verified before they are used again.
     pub(super) distrusts_files: AtomicBool,
+    /// Notified after a move to another store.
+    pub(super) moved: Notify,
     directory: NodeDirectory,
     has_ended: tokio::sync::Mutex<bool>,
 }
@@ -50,6 +56,7 @@ impl Tenure {
             checkpointer: Arc::new(checkpointer),
             started: Instant::now(),
             distrusts_files: AtomicBool::new(false),
+            moved: Notify::new(),
             has_ended: tokio::sync::Mutex::new(false),
             context,
             owner,
@@ -75,6 +82,7 @@ impl Tenure {
         view.role = Role::Owner;
         view.describe(&self.owner.place(), &self.owner.descriptor(), self.context.settings_checksum());
         view.settings_differ = false;
+        view.has_namesake = false;
     }
 
     /// Removes the state of the ownership from a view.
@@ -88,13 +96,23 @@ impl Tenure {
 
     async fn follow_standbys(&self) {
         let _best_effort = delete_note(&self.context).await;
+        let (mut last_place, mut early_pauses) = (None, EARLY_PAUSES.iter());
+        let mut remembered: Option<Instant> = None;
         loop {
             let (place, descriptor) = (self.owner.place(), self.owner.descriptor());
-            self.directory.remember(&descriptor).await;
+            if remembered.is_none_or(|at| at.elapsed() >= self.context.config.tuning.note_every) {
+                self.directory.remember(&descriptor).await;
+                remembered = Some(Instant::now());
+            }
             if let Err(error) = refresh_standbys(&self.context, &place, &descriptor).await {
                 tracing::debug!(%error, "cannot read the notes of the standbys");
             }
-            sleep(self.context.config.tuning.note_every.max(Duration::from_millis(1))).await;
+            if last_place.replace(place.location()) != Some(place.location()) {
+                early_pauses = EARLY_PAUSES.iter();
+            }
+            let interval = note_interval(&self.context, &place);
+            let pause = early_pauses.next().map_or(interval, |early| interval.min(*early));
+            let _has_moved = timeout(pause, self.moved.notified()).await;
         }
     }
 

@@ -46,7 +46,7 @@ impl From<&NodeInfo> for OwnerAddress {
     }
 }
 
-/// The note that a standby writes to the store. It is used for status only.
+/// The note that a standby writes to the store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StandbyNote {
@@ -54,6 +54,12 @@ pub struct StandbyNote {
     pub name: String,
     /// The address at which other nodes reach it.
     pub url: String,
+    /// A random id of its process.
+    pub process: u64,
+    /// Whether it has noticed another running node with the same name.
+    pub has_namesake: bool,
+    /// The locations of the stores that it has settings for.
+    pub stores: Vec<String>,
     /// The version of Tidewire that it runs.
     pub version: String,
     /// The checksum of its shared settings.
@@ -119,6 +125,8 @@ pub struct NodeView {
     pub missing_bytes: u64,
     /// On a standby, why it cannot take over at the moment.
     pub problem: Option<String>,
+    /// On a standby, whether another running node has the same name.
+    pub has_namesake: bool,
     /// On the owner, the standbys that have written a note recently.
     pub standbys: Vec<StandbyNote>,
     /// On the owner, the state of its checkpoints.

@@ -93,8 +93,7 @@ pub(super) fn expired(term: &Term) -> Error {
     let age = term.lease.age(term.config.wall.steady_millis());
     let cause = term.swap_health.error().map_or_else(String::new, |error| format!(" ({error})"));
     unavailable(format!(
-        "node {} has not been able to renew its lease in the store {} for {:.1} s{cause}; check the store, or \
-         try another node",
+        "node {} has not been able to renew its lease in the store {} for {:.1} s{cause}; check the store",
         term.config.node.node,
         term.current().place.name(),
         age.as_secs_f64()

@@ -106,7 +106,7 @@ impl Place {
             };
             let (cluster, StoreRef { name, location }) = (&self.cluster, wanted);
             let message =
-                format!("cluster {cluster} keeps data in {location}, but {problem} as [stores.{name}]");
+                format!("site {cluster} keeps data in {location}, but {problem} as [stores.{name}]");
             Error::new(ErrorKind::Invalid, message)
         })?;
         Ok(Self::new(NamedStore::clone(store), self.cluster.clone()))
@@ -264,6 +264,16 @@ impl Place {
         }
     }
 
+    /// Returns the error for a place that has no descriptor.
+    pub(crate) fn no_site(&self) -> Error {
+        let message = format!(
+            "there is no site in {}; check the store's url and cluster.id, or create the site with \
+             `tidewire site init`",
+            self.location()
+        );
+        Error::new(ErrorKind::NotFound, message)
+    }
+
     pub(super) fn descriptor_deleted(&self) -> Error {
         let message = format!(
             "the descriptor in {} has been deleted; exclude this prefix from lifecycle rules, and restore the \
@@ -274,6 +284,11 @@ impl Place {
     }
 
     fn failed(&self, verb: &str, cause: &Error) -> Error {
-        cause.reworded(format!("cannot {verb} {}/descriptor: {cause}", self.location()))
+        let request = format!("{}/descriptor: ", self.location());
+        // Most stores name the request themselves.
+        if cause.to_string().contains(&request) {
+            return cause.clone();
+        }
+        cause.reworded(format!("cannot {verb} {request}{cause}"))
     }
 }

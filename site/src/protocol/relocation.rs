@@ -87,7 +87,7 @@ pub(super) async fn check_target(term: &Term, target: &Place) -> Result<(), Erro
 
 fn occupied(target: &Place) -> Error {
     let message = format!(
-        "cannot move the cluster to {}, because that place holds another site; use an empty prefix",
+        "cannot move the site to {}, because that place holds another site; use an empty prefix",
         target.location()
     );
     Error::new(ErrorKind::Conflict, message)
@@ -128,14 +128,7 @@ impl Place {
         found: Option<StoredDescriptor>,
         stores: &[NamedStore],
     ) -> Result<(Self, StoredDescriptor), Error> {
-        let mut stored = found.ok_or_else(|| {
-            let message = format!(
-                "there is no site in {}; check the store's url and cluster.id, or create the site with \
-                 `tidewire site init`",
-                self.location()
-            );
-            Error::new(ErrorKind::NotFound, message)
-        })?;
+        let mut stored = found.ok_or_else(|| self.no_site())?;
         let mut place = self.clone();
         for _ in 0..MAX_MOVES {
             place.check_not_copied(&stored.descriptor)?;

@@ -84,8 +84,8 @@ impl<'a> Retry<'a> {
             let wake_at = self.until.map_or(resend_at, |until| until.min(resend_at));
             match timeout_at(wake_at, first_finished(&mut running)).await {
                 Ok(Ok(value)) => {
-                    if let Some(health) = self.health {
-                        *health.error.lock() = None;
+                    if self.health.is_some_and(|health| health.error.lock().take().is_some()) {
+                        tracing::info!("the site's store is responding again");
                     }
                     return Ok(value);
                 }

@@ -47,14 +47,14 @@ impl Resignation {
     }
 
     pub(super) fn released() -> Self {
-        Self { kind: ResignationKind::Released, cause: unavailable("it has handed the cluster over") }
+        Self { kind: ResignationKind::Released, cause: unavailable("it has handed the site over") }
     }
 
     /// Creates the resignation of an owner that has found a descriptor written by someone else.
     pub(super) fn deposed(found: &Descriptor) -> Self {
         let message = match (&found.moved, &found.owner) {
-            (Some(Moved::Store { store, .. }), _) => format!("the cluster has moved to {}", store.location),
-            (Some(Moved::Exported), _) => "the cluster has been exported".to_owned(),
+            (Some(Moved::Store { store, .. }), _) => format!("the site has moved to {}", store.location),
+            (Some(Moved::Exported), _) => "the site has been exported".to_owned(),
             (None, Some(owner)) => format!("node {} has taken over with epoch {}", owner.node, found.epoch),
             (None, None) => format!("another node has taken over with epoch {}", found.epoch),
         };
@@ -230,7 +230,7 @@ impl Term {
     pub(super) fn end(&self, resignation: Resignation) {
         let Resignation { kind, cause } = resignation.clone();
         if self.end_quietly(resignation) && kind != ResignationKind::Released {
-            tracing::warn!(%cause, "this node has stopped owning the cluster");
+            tracing::warn!(%cause, "this node has stopped owning the site");
         }
     }
 
@@ -254,7 +254,7 @@ impl Term {
     /// Returns the error for requests to a node that has stopped serving.
     pub(super) fn not_owner(&self) -> Error {
         let cause = self.resignation().unwrap_or_else(Resignation::released).cause;
-        unavailable(format!("node {} no longer owns the cluster: {cause}", self.config.node.node))
+        unavailable(format!("node {} no longer owns the site: {cause}", self.config.node.node))
     }
 
     async fn ended_error(&self) -> Error {

@@ -72,7 +72,6 @@ impl NodeProcess<'_> {
     /// Alternates between standing by and serving, until a signal arrives or an operator has to step in.
     async fn run(&mut self) -> Result<Exit, Error> {
         loop {
-            tracing::info!("standing by");
             let cluster = match self.stand_by().await? {
                 ControlFlow::Continue(cluster) => cluster,
                 ControlFlow::Break(exit) => return Ok(exit),

@@ -11,7 +11,7 @@ use tidewire_core::error::Error;
 use tidewire_core::id::Hlc;
 use tidewire_core::meta::{MetaChange, StoredCeiling};
 
-use super::{MetaOpener, still_running};
+use super::{MetaOpener, find_exported, still_running};
 use crate::checkpoint::{META, disk_error, forget_stored};
 use crate::journaled::{Contents, LocalDir, list_files};
 use crate::node::config::NodeConfig;
@@ -20,10 +20,10 @@ use crate::node::directory::{
 };
 use crate::node::rebuild::Checkpoint;
 use crate::node::view::TransferSummary;
-use crate::protocol::{Claim, Descriptor, Moved, Standby};
+use crate::protocol::{Claim, Standby};
 
 /// Writes the cluster to `target` as an ordinary data directory, and marks it as exported, so that no node can take it
-/// over anymore. Its other objects stay in the store.
+/// over anymore. Its other objects stay in the store until they are reclaimed.
 ///
 /// All nodes must be stopped. `target` must be empty, or the directory of one of them. If the command is interrupted,
 /// run it again.
@@ -36,6 +36,9 @@ pub async fn export(
     target: &Path,
     open_meta: MetaOpener<'_>,
 ) -> Result<TransferSummary, Error> {
+    // A mistyped location must fail before the directory is created.
+    let place = config.journal_place();
+    place.read().await?.ok_or_else(|| place.no_site())?;
     let directory = NodeDirectory::lock(config, target).await?;
     match directory.kind() {
         DirectoryKind::Ordinary(_) => {
@@ -46,7 +49,8 @@ pub async fn export(
             unfinished: Some(UnfinishedCommand::Export { epoch, layout }),
             ..
         }) => {
-            if let Some(exported) = find_exported(config, boot, epoch).await? {
+            let found = find_exported(&place, &config.stores.all()).await?;
+            if let Some(exported) = found.filter(|found| (found.boot, found.epoch) == (boot, epoch)) {
                 finish(&directory, layout).await?;
                 return Ok(TransferSummary { trees: exported.trees, ..TransferSummary::default() });
             }
@@ -66,24 +70,6 @@ pub async fn export(
     claim.mark_exported().await.map_err(unfinished)?;
     finish(&directory, layout).await.map_err(unfinished)?;
     Ok(summary)
-}
-
-/// Returns the descriptor that an interrupted export has marked, if it got that far.
-async fn find_exported(config: &NodeConfig, boot: u64, epoch: u64) -> Result<Option<Descriptor>, Error> {
-    let (mut place, stores) = (config.journal_place(), config.stores.all());
-    // Each move leads to another store.
-    for _ in 0..stores.len() {
-        let Some(found) = place.read().await? else { break };
-        let descriptor = found.descriptor;
-        match &descriptor.moved {
-            Some(Moved::Store { store, .. }) => place = place.resolve(store, &stores)?,
-            Some(Moved::Exported) if (descriptor.boot, descriptor.epoch) == (boot, epoch) => {
-                return Ok(Some(descriptor));
-            }
-            _ => break,
-        }
-    }
-    Ok(None)
 }
 
 /// Claims the cluster, unless a node shows a sign of life.

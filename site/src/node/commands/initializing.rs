@@ -18,7 +18,7 @@ use crate::node::directory::{
     remove_file, write_layout,
 };
 use crate::node::view::TransferSummary;
-use crate::protocol::{Descriptor, Folder, Place};
+use crate::protocol::{Descriptor, Folder, Moved, Place};
 
 /// Creates the cluster in its store from an empty or stopped data directory, which then belongs to a node.
 ///
@@ -41,8 +41,10 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
             descriptor.boot = boot;
             layout
         }
-        DirectoryKind::Node(_) if existing.is_some() => return Err(already_exists(&place)),
         DirectoryKind::Node(_) => {
+            if let Some(existing) = &existing {
+                return Err(already_exists(&place, &existing.descriptor));
+            }
             let reason = format!(
                 "belongs to a node of a site that is not in {}; check site.store, or use an empty directory",
                 place.location()
@@ -51,7 +53,7 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
         }
     };
     if let Some(existing) = existing {
-        settle(&directory, &place, (descriptor.boot, existing.descriptor.boot), layout).await?;
+        settle(&directory, &place, (descriptor.boot, &existing.descriptor), layout).await?;
         return Ok(TransferSummary { trees: existing.descriptor.trees, ..TransferSummary::default() });
     }
 
@@ -75,16 +77,14 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
     // The directory is marked first. Otherwise a crash could leave a site that runs both with and without the store.
     directory.change(forget_stored).await?;
     directory.mark(descriptor.boot, 0, Some(UnfinishedCommand::Init { layout: layout.clone() })).await?;
-    let stored_boot = match place.create(&descriptor).await {
-        Ok(()) => descriptor.boot,
-        Err(error) if error.kind() == ErrorKind::Conflict => {
-            place.read().await?.ok_or(error)?.descriptor.boot
-        }
+    let stored = match place.create(&descriptor).await {
+        Ok(()) => descriptor.clone(),
+        Err(error) if error.kind() == ErrorKind::Conflict => place.read().await?.ok_or(error)?.descriptor,
         Err(error) => {
             return Err(error.reworded(format!("{error}; run `tidewire site init` again to finish")));
         }
     };
-    settle(&directory, &place, (descriptor.boot, stored_boot), layout).await?;
+    settle(&directory, &place, (descriptor.boot, &stored), layout).await?;
     let summary = TransferSummary::new(&list, uploaded_bytes);
     let _optional =
         directory.change(move |dir| sync_files(dir, &list).and_then(|()| record_stored(dir, &list))).await;
@@ -95,10 +95,10 @@ pub async fn init(config: &NodeConfig, open_meta: MetaOpener<'_>) -> Result<Tran
 async fn settle(
     directory: &NodeDirectory,
     place: &Place,
-    (own_boot, stored_boot): (u64, u64),
+    (own_boot, stored): (u64, &Descriptor),
     layout: Option<String>,
 ) -> Result<(), Error> {
-    if own_boot == stored_boot {
+    if own_boot == stored.boot {
         return directory.mark(own_boot, 0, None).await;
     }
     if matches!(directory.kind(), DirectoryKind::Node(_)) {
@@ -108,16 +108,24 @@ async fn settle(
         });
         undone.await?;
     }
-    Err(already_exists(place))
+    Err(already_exists(place, stored))
 }
 
-fn already_exists(place: &Place) -> Error {
-    let message = format!(
-        "{} already holds a site; to add a node to it, run `tidewire serve` with an empty data_dir, and to create \
-         another site, use a different prefix or cluster.id",
-        place.location()
-    );
-    Error::new(ErrorKind::Conflict, message)
+fn already_exists(place: &Place, found: &Descriptor) -> Error {
+    let problem = match &found.moved {
+        Some(Moved::Exported) => {
+            "held a site that was exported, and cannot be used again; use a new prefix or table".to_owned()
+        }
+        Some(Moved::Store { store, .. }) => format!(
+            "held a site that has moved to {}; to add a node to that site, configure its store and run `tidewire \
+             serve`, and to create a site or restore a backup, use a new prefix or table",
+            store.location
+        ),
+        None => "already holds a site; to restore a backup or create another site, use a new prefix or table, and \
+                 to add a node to the existing site, run `tidewire serve` with an empty data_dir"
+            .to_owned(),
+    };
+    Error::new(ErrorKind::Conflict, format!("{} {problem}", place.location()))
 }
 
 fn check_metadata(config: &NodeConfig, metadata: &Metadata) -> Result<(), Error> {
@@ -147,8 +155,8 @@ fn check_metadata(config: &NodeConfig, metadata: &Metadata) -> Result<(), Error>
 /// site without `[site]`. Also fails if the store or the disk does.
 pub async fn prepare(config: &NodeConfig) -> Result<TransferSummary, Error> {
     let place = config.journal_place();
-    if place.read().await?.is_some() {
-        return Err(already_exists(&place));
+    if let Some(existing) = place.read().await? {
+        return Err(already_exists(&place, &existing.descriptor));
     }
     let (dir, cluster) = (config.local_dir(&config.data_dir), config.cluster.to_string());
     let files = config.tasks.blocking(move || {
@@ -172,8 +180,8 @@ async fn upload(config: &NodeConfig, files: &[CutFile]) -> Result<(PieceStore, C
     let (place, store) = (config.journal_place(), PieceStore::new(config.files_place(), &config.random));
     if store.place.location() != place.location() {
         list_prepared(&place).await?;
-        if store.place.read().await?.is_some() {
-            return Err(already_exists(&store.place));
+        if let Some(existing) = store.place.read().await? {
+            return Err(already_exists(&store.place, &existing.descriptor));
         }
     }
     let mut list = merge_prepared(&store, &list_prepared(&store.place).await?).await?;

@@ -19,7 +19,8 @@ pub(super) use self::reclaiming::reclaim;
 use super::config::SiteStores;
 use super::view::{ClusterSummary, OwnerAddress};
 use crate::checkpoint::retry;
-use crate::protocol::{Folder, Place};
+use crate::protocol::{Descriptor, Folder, Moved, Place};
+use crate::store::NamedStore;
 
 /// Opens the metadata of the ordinary data directory at the given path. The directory is locked at that time.
 pub type MetaOpener<'a> = &'a (dyn Fn(&Path) -> Result<Arc<dyn MetaStore>, Error> + Send + Sync);
@@ -49,6 +50,21 @@ pub async fn read_cluster(stores: &SiteStores, cluster: &ClusterId) -> Result<Cl
         store: place.name().to_owned(),
         settings_checksum: descriptor.settings,
     })
+}
+
+/// Follows moves from `start`, and returns the cluster's last descriptor if the cluster was exported.
+async fn find_exported(start: &Place, stores: &[NamedStore]) -> Result<Option<Descriptor>, Error> {
+    let mut place = start.clone();
+    // Each move leads to another store.
+    for _ in 0..stores.len() {
+        let Some(found) = place.read().await? else { break };
+        match &found.descriptor.moved {
+            Some(Moved::Store { store, .. }) => place = place.resolve(store, stores)?,
+            Some(Moved::Exported) => return Ok(Some(found.descriptor)),
+            None => break,
+        }
+    }
+    Ok(None)
 }
 
 /// Lists the slots, lists and pieces in a place, with their epochs.

@@ -1,41 +1,63 @@
-//! `stores reclaim`, which deletes a cluster's objects from a store that it has left.
+//! `stores reclaim`, which deletes a cluster's objects from a store that it has left by a move or an export.
 
 use futures::{StreamExt, TryStreamExt, stream};
 use tidewire_core::error::{Error, ErrorKind};
 
-use super::list_objects;
+use super::{find_exported, list_objects};
 use crate::checkpoint::retry;
 use crate::node::config::SiteStores;
 use crate::node::sweeper::PARALLEL_DELETES;
 use crate::protocol::{Descriptor, Folder, Place};
 
 /// Deletes everything but the descriptor from the store called `name`, and returns the number of objects. `start` is a
-/// place from which the live descriptor can be reached.
+/// place from which the cluster's last descriptor can be reached.
 pub(in crate::node) async fn reclaim(start: &Place, stores: &SiteStores, name: &str) -> Result<u64, Error> {
     let old = &stores.place(name, start.cluster())?;
-    let (live_place, live) = start.read_live(&stores.all()).await?;
-    let live = live.descriptor;
-    let reason = if old.location() == live_place.location() {
-        Some("the cluster is in this store; move it first with `tidewire stores move`")
-    } else if has_pieces_in(&live, old) {
-        Some("the cluster keeps its pieces in this store")
-    } else if !was_left(old, &live, stores).await? {
-        Some("the cluster has not moved away from it, so its objects may belong to another site")
+    let refused =
+        |reason: &str| Error::new(ErrorKind::Refused, format!("cannot reclaim store {name}: {reason}"));
+    let last = if let Some(exported) = find_exported(start, &stores.all()).await? {
+        exported
     } else {
-        None
+        let (live_place, live) = start.read_live(&stores.all()).await?;
+        if old.location() == live_place.location() {
+            return Err(refused("the site is in this store; move it first with `tidewire stores move`"));
+        }
+        if has_pieces_in(&live.descriptor, old) {
+            return Err(refused(
+                "the site keeps its checkpoints in this store; move them first with `tidewire stores move --files`",
+            ));
+        }
+        live.descriptor
     };
-    if let Some(reason) = reason {
-        return Err(Error::new(ErrorKind::Refused, format!("cannot reclaim store {name}: {reason}")));
+    if !was_left(old, &last, stores).await? {
+        return Err(refused(
+            "the site has not moved away from it, so its objects may belong to another site",
+        ));
     }
-    // Objects of the live epoch or a later one belong to a move back into this store.
-    let objects = list_objects(old).await?.into_iter().filter(|(_, epoch)| *epoch < live.epoch);
+    // Objects of the last epoch or a later one belong to a move into this store.
+    let objects = list_objects(old).await?.into_iter().filter(|(_, epoch)| *epoch < last.epoch);
     let mut names: Vec<String> = objects.map(|(name, _)| name).collect();
+    // The last list of an exported site is deleted last. Once it is gone, a store without the descriptor may have been
+    // given to a new site, whose objects must stay.
+    let list = last.checkpoint.as_ref().filter(|_| has_pieces_in(&last, old)).map(|list| &list.object);
+    if let Some(list) = list
+        && !names.contains(list)
+        && old.read().await?.is_none()
+    {
+        return Ok(0);
+    }
     let notes = old.prefix(Folder::Nodes);
     names.extend(retry(|| old.store().list(&notes, "")).await?);
     let count = names.len() as u64;
-    let deletes = stream::iter(names).map(|name| async move { retry(|| old.store().delete(&name)).await });
-    deletes.buffered(PARALLEL_DELETES).try_collect::<()>().await?;
+    let (lists, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| Some(name) == list);
+    delete_all(old, others).await?;
+    delete_all(old, lists).await?;
     Ok(count)
+}
+
+async fn delete_all(place: &Place, names: Vec<String>) -> Result<(), Error> {
+    let deletes = stream::iter(names).map(|name| async move { retry(|| place.store().delete(&name)).await });
+    Ok(deletes.buffered(PARALLEL_DELETES).try_collect::<()>().await?)
 }
 
 fn has_pieces_in(descriptor: &Descriptor, place: &Place) -> bool {

@@ -189,3 +189,36 @@ async fn a_node_reads_the_descriptors_of_other_clusters_in_any_store() {
     let missing = machine.node.read_cluster(&ClusterId::new("typo").unwrap()).await;
     assert_fails(missing, ErrorKind::NotFound, "mem://main/typo");
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_exported_site_can_be_reclaimed_without_harming_a_later_site() {
+    let mut site = TestSite::without_cluster();
+    site.files_store = Some("files");
+    let machine = site.machine("x");
+    assert_fails(machine.export().await, ErrorKind::NotFound, "there is no site");
+    assert!(!machine.disk.exists(&path("")).unwrap());
+    site.machine("init").init().await.unwrap();
+    site.crashed_with_data().await;
+    machine.export().await.unwrap();
+    assert_fails(site.machine("c").init().await, ErrorKind::Conflict, "was exported");
+
+    assert_fails(machine.node.reclaim("next").await, ErrorKind::Refused, "has not moved away");
+    for store in ["main", "files"] {
+        assert!(machine.node.reclaim(store).await.unwrap() > 0);
+    }
+    assert_eq!(site.stores["main"].names(), ["eu/descriptor"]);
+    assert_eq!(site.stores["files"].names(), [""; 0]);
+
+    site.journal_store = "next";
+    site.machine("init").init().await.unwrap();
+    site.crashed_with_data().await;
+    assert_eq!(machine.node.reclaim("files").await.unwrap(), 0);
+    site.assert_has(0..20).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn init_says_where_a_site_has_moved() {
+    let site = TestSite::new().await;
+    site.machine("a").serve().await.ownership.move_to("next", None).await.unwrap();
+    assert_fails(site.machine("b").init().await, ErrorKind::Conflict, "has moved to mem://next");
+}

@@ -48,7 +48,7 @@ async fn the_directory_of_another_site_or_store_is_never_overwritten() {
     (other_store.journal_store, other_name.cluster) = ("next", "us");
     let misplaced = other_store.machine_on("x", machine.disk.copy(), Arc::default());
     assert_fails(misplaced.init().await, ErrorKind::Refused, "not in mem://next/eu");
-    for (other, reason) in [(other_store, "another cluster"), (other_name, "belongs to site eu")] {
+    for (other, reason) in [(other_store, "another site"), (other_name, "belongs to site eu")] {
         other.machine("init").init().await.unwrap();
         assert_untouched(&other, &machine, reason).await;
     }

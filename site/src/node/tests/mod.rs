@@ -5,6 +5,7 @@ mod commands;
 mod cutoff;
 mod directories;
 mod moves;
+mod notes;
 mod rig;
 mod schedules;
 mod takeovers;

@@ -85,7 +85,7 @@ async fn the_journal_and_the_pieces_can_move_separately() {
     serving.ownership.move_to("next", None).await.unwrap();
     serving.write(20..25).await;
     assert_eq!(site.objects("next", "pieces"), [""; 0]);
-    assert_fails(machine.node.reclaim("files").await, ErrorKind::Refused, "keeps its pieces");
+    assert_fails(machine.node.reclaim("files").await, ErrorKind::Refused, "keeps its checkpoints");
     site.fork().assert_has(0..25).await;
 
     serving.ownership.move_to("main", Some("main")).await.unwrap();
