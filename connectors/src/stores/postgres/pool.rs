@@ -1,10 +1,12 @@
 //! [`Pool`]: the connections of a PostgreSQL store, each of which runs one statement at a time.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::store::{StoreError, StoreErrorKind};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
@@ -14,24 +16,43 @@ use crate::stores::time_limit;
 /// Enough for the journal, the lease and a checkpoint to run side by side. Connections are opened on demand.
 const MAX_CONNECTIONS: usize = 12;
 
+#[derive(Default)]
+struct IdleConnections {
+    connections: Mutex<Vec<Connection>>,
+    added: Notify,
+}
+
+impl IdleConnections {
+    fn add(&self, connection: Connection) {
+        self.connections.lock().push(connection);
+        self.added.notify_one();
+    }
+
+    fn take(&self) -> Option<Connection> {
+        let mut connections = self.connections.lock();
+        connections.retain(|connection| !connection.is_closed());
+        connections.pop()
+    }
+}
+
 pub(super) struct Pool {
-    connector: Connector,
+    connector: Arc<Connector>,
     timeout: Duration,
     permits: Semaphore,
-    idle: Mutex<Vec<Connection>>,
-    returned: Notify,
-    connecting: Semaphore,
+    idle: Arc<IdleConnections>,
+    login_turn: Arc<Semaphore>,
+    logins: Tasks,
 }
 
 impl Pool {
     pub(super) fn new(connector: Connector, timeout: Duration) -> Self {
         Self {
-            connector,
+            connector: Arc::new(connector),
             timeout,
             permits: Semaphore::new(MAX_CONNECTIONS),
-            idle: Mutex::default(),
-            returned: Notify::new(),
-            connecting: Semaphore::new(1),
+            idle: Arc::default(),
+            login_turn: Arc::new(Semaphore::new(1)),
+            logins: Tasks::new(Threads::Spawn),
         }
     }
 
@@ -49,40 +70,56 @@ impl Pool {
             let _permit = self.permits.acquire().await;
             let connection = self.take_or_connect().await?;
             let rows = connection.run(query, parameters).await?;
-            self.idle.lock().push(connection);
-            self.returned.notify_one();
+            self.idle.add(connection);
             Ok(rows)
         };
         let limit = time_limit(self.timeout, bytes);
-        let result = tokio::time::timeout(limit, attempt).await.unwrap_or_else(|_| {
-            let message = format!("PostgreSQL did not respond within {} s", limit.as_secs());
-            Err(StoreError::new(StoreErrorKind::Unavailable, message))
-        });
+        let result = tokio::time::timeout(limit, attempt).await.unwrap_or_else(|_| Err(timed_out(limit)));
         // After a restart or a failover, the other connections are dead too, and each would cost another failure.
-        result.inspect_err(|_| self.idle.lock().clear())
+        result.inspect_err(|_| self.idle.connections.lock().clear())
     }
 
-    /// A login costs as much as hundreds of statements. So only one request logs in at a time, and the others take the
-    /// first connection that becomes free. Otherwise the burst of reads in a takeover would delay the lease's renewal.
+    /// A login costs as much as hundreds of statements. So only one runs at a time, and each request takes the first
+    /// connection that becomes free. Otherwise the burst of reads in a takeover would delay the lease's renewal.
     async fn take_or_connect(&self) -> Result<Connection, StoreError> {
         loop {
-            if let Some(connection) = self.take_idle() {
+            if let Some(connection) = self.idle.take() {
                 return Ok(connection);
             }
+            let log_in = async {
+                match self.login_turn.clone().acquire_owned().await {
+                    Ok(turn) if self.idle.connections.lock().is_empty() => self.log_in(turn).await,
+                    _ => Ok(()),
+                }
+            };
             tokio::select! {
                 biased;
-                () = self.returned.notified() => {}
-                _turn = self.connecting.acquire() => match self.take_idle() {
-                    Some(connection) => return Ok(connection),
-                    None => return Box::pin(self.connector.connect()).await,
-                },
+                () = self.idle.added.notified() => {}
+                result = log_in => result?,
             }
         }
     }
 
-    fn take_idle(&self) -> Option<Connection> {
-        let mut idle = self.idle.lock();
-        idle.retain(|connection| !connection.is_closed());
-        idle.pop()
+    /// Adds an idle connection. The login outlives its request, or a caller whose attempts are shorter than a login
+    /// would never get a connection.
+    async fn log_in(&self, turn: OwnedSemaphorePermit) -> Result<(), StoreError> {
+        let (connector, idle, limit) = (self.connector.clone(), self.idle.clone(), self.timeout);
+        let (sender, outcome) = oneshot::channel();
+        self.logins.spawn("postgres login", async move {
+            let result = tokio::time::timeout(limit, connector.connect()).await;
+            let result = result.unwrap_or_else(|_| Err(timed_out(limit)));
+            let _request_gone = sender.send(result.map(|connection| idle.add(connection)));
+            drop(turn);
+        });
+        let interrupted =
+            || StoreError::new(StoreErrorKind::Unavailable, "the login to PostgreSQL was interrupted");
+        outcome.await.unwrap_or_else(|_| Err(interrupted()))
     }
+}
+
+fn timed_out(limit: Duration) -> StoreError {
+    StoreError::new(
+        StoreErrorKind::Unavailable,
+        format!("PostgreSQL did not respond within {} s", limit.as_secs()),
+    )
 }
