@@ -1,6 +1,7 @@
 //! [`NodeDialer`]: opens TCP and TLS connections to other nodes.
 
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,16 +48,24 @@ impl NodeAddress {
     }
 }
 
+/// Whether a host is this machine.
+pub(super) fn is_loopback(host: &str) -> bool {
+    host.parse().map_or(host == "localhost", |ip: IpAddr| ip.is_loopback())
+}
+
 /// Connects to other nodes directly. Proxy variables are ignored.
 pub(crate) struct NodeDialer {
     tls: Arc<NodeTlsClient>,
+    /// This node's `listen.insecure_plaintext`. The other node's settings must not decide whether the tokens and data of
+    /// this node's clients are encrypted.
+    allows_plaintext: bool,
     /// Runs the connections, and must outlive the requests that use them.
     pub(super) tasks: Tasks,
 }
 
 impl NodeDialer {
-    pub(crate) fn new(tls: Arc<NodeTlsClient>, tasks: Tasks) -> Self {
-        Self { tls, tasks }
+    pub(crate) fn new(tls: Arc<NodeTlsClient>, allows_plaintext: bool, tasks: Tasks) -> Self {
+        Self { tls, allows_plaintext, tasks }
     }
 
     /// Connects to a node of `cluster`, or returns the reason why that failed.
@@ -65,12 +74,20 @@ impl NodeDialer {
         cluster: &ClusterId,
         address: &NodeAddress,
     ) -> Result<Box<dyn NodeStream>, String> {
+        self.check_encryption(address)?;
         match timeout(CONNECT_TIMEOUT, self.open(cluster, address)).await {
             Ok(opened) => {
                 opened.map_err(|error| explain_failure(&error, "tls.ca").unwrap_or_else(|| error.to_string()))
             }
             Err(_) => Err(format!("no connection within {} s", CONNECT_TIMEOUT.as_secs())),
         }
+    }
+
+    fn check_encryption(&self, address: &NodeAddress) -> Result<(), String> {
+        if address.uses_tls || self.allows_plaintext || is_loopback(&address.host) {
+            return Ok(());
+        }
+        Err("that port has no TLS; enable it there, or set listen.insecure_plaintext on this node".to_owned())
     }
 
     async fn open(&self, cluster: &ClusterId, address: &NodeAddress) -> io::Result<Box<dyn NodeStream>> {
@@ -87,7 +104,28 @@ impl NodeDialer {
 
 #[cfg(test)]
 mod tests {
+    use tidewire_core::tasks::Threads;
+
     use super::*;
+
+    #[test]
+    fn plaintext_leaves_the_machine_only_if_this_node_allows_it() {
+        for (url, allows_plaintext, is_allowed) in [
+            ("http://a.example:1", false, false),
+            ("http://a.example:1", true, true),
+            ("https://a.example:1", false, true),
+            ("http://127.0.0.1:1", false, true),
+            ("http://[::1]:1", false, true),
+        ] {
+            let tls = Arc::new(NodeTlsClient::new(None, None, false));
+            let dialer = NodeDialer::new(tls, allows_plaintext, Tasks::new(Threads::Inline));
+            assert_eq!(
+                dialer.check_encryption(&NodeAddress::parse(url).unwrap()).is_ok(),
+                is_allowed,
+                "{url}"
+            );
+        }
+    }
 
     #[test]
     fn a_url_gives_the_host_the_port_and_the_use_of_tls() {

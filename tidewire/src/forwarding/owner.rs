@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::dialer::{NodeAddress, NodeDialer, NodeStream};
+use super::dialer::{NodeAddress, NodeDialer, NodeStream, is_loopback};
 use super::marker::{FORWARDED, Forwarded};
 use super::pool::{ConnectionPool, NodeConnection};
 
@@ -220,12 +220,11 @@ impl RemoteOwner {
 
 /// Returns the host at which a Redis port that is bound to `bound` can be reached, given the host of the node's URL.
 fn redis_host(bound: IpAddr, url_host: String) -> Option<String> {
-    let is_same_machine = url_host.parse().map_or(url_host == "localhost", |ip: IpAddr| ip.is_loopback());
     if bound.is_unspecified() {
         return Some(url_host);
     }
     // On another machine, a loopback address would lead to this node's own port.
-    (is_same_machine || !bound.is_loopback()).then(|| bound.to_string())
+    (is_loopback(&url_host) || !bound.is_loopback()).then(|| bound.to_string())
 }
 
 #[cfg(test)]

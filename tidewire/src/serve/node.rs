@@ -9,7 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::ports::NodePorts;
 use super::reload::Reloader;
 use super::settings::server_limits;
-use super::signals::{Signals, Wish};
+use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, exit_immediately, finish_opening, stop};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, SiteSettings, Types};
@@ -97,10 +97,15 @@ impl NodeProcess<'_> {
             }
             tokio::select! {
                 biased;
-                wish = self.signals.next() => match wish {
-                    Wish::Stop if is_stopping => return Ok(ControlFlow::Break(Exit::Immediately)),
-                    Wish::Stop => is_stopping = true,
-                    Wish::Reload => {
+                request = self.signals.next() => match request {
+                    SignalRequest::Stop if is_stopping => return Ok(ControlFlow::Break(Exit::Immediately)),
+                    SignalRequest::Stop => {
+                        is_stopping = true;
+                        if node.role() != NodeRole::Standby {
+                            tracing::info!("finishing the takeover before stopping; a second signal exits immediately");
+                        }
+                    }
+                    SignalRequest::Reload => {
                         has_missed_reload = node.role() != NodeRole::Standby;
                         self.reloader.reload_standby(&node);
                         self.ports.reread_authorities();
@@ -149,7 +154,7 @@ impl NodeProcess<'_> {
             is_opening = false;
             tokio::select! {
                 biased;
-                wish = self.signals.next() => if wish == Wish::Stop { return None },
+                request = self.signals.next() => if request == SignalRequest::Stop { return None },
                 reason = &mut resigned => return Some(reason),
             }
         }

@@ -50,7 +50,7 @@ impl NodePorts {
         let trusts_system = config.listen.certificate.is_some() || config.tls.ca.is_none();
         let tls =
             Arc::new(NodeTlsClient::new(certificates.first().cloned(), config.tls.ca.clone(), trusts_system));
-        let dialer = NodeDialer::new(tls.clone(), background.clone());
+        let dialer = NodeDialer::new(tls.clone(), config.listen.insecure_plaintext, background.clone());
         let id = ClusterId::new(&config.cluster.id)?;
         let routes =
             Arc::new(Routes::start(node, (id, site), dialer, clients.stop_token().cancelled_owned())?);

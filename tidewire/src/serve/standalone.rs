@@ -7,7 +7,7 @@ use tidewire_core::error::Error;
 
 use super::reload::Reloader;
 use super::settings::{redis_config, server_limits};
-use super::signals::{Signals, Wish};
+use super::signals::{SignalRequest, Signals};
 use super::{ServeArgs, finish_opening, stop};
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Types};
@@ -51,7 +51,7 @@ pub(super) async fn serve(
     );
     finish_opening(&cluster, &config).await;
     let mut reloader = Reloader::new(&args.config, types, config, tokens);
-    while signals.next().await == Wish::Reload {
+    while signals.next().await == SignalRequest::Reload {
         tokio::select! {
             biased;
             () = signals.stop() => break,

@@ -7,7 +7,7 @@ use tidewire_core::error::{Error, ErrorKind};
 
 use super::NodeApi;
 use super::gate::Admission;
-use super::request::{RequestBody, RoutedRequest, Setback};
+use super::request::{AttemptFailure, RequestBody, RoutedRequest};
 use crate::config::Role;
 use crate::forwarding::ClusterRoute;
 use crate::http::admin::{AdminResource, COMMAND_BYTES};
@@ -33,7 +33,7 @@ impl NodeApi {
         &self,
         api: &Api,
         request: &mut RoutedRequest,
-    ) -> Result<Option<Response>, Setback> {
+    ) -> Result<Option<Response>, AttemptFailure> {
         let Ok(resource) = Resource::parse(request.parts.uri.path()) else { return Ok(None) };
         let lacks_tree =
             resource.tree().is_some_and(|tree| !tree.is_empty() && api.site.find_tree(tree).is_none());

@@ -15,7 +15,7 @@ use tidewire_core::error::Error;
 use tidewire_core::metrics::Metrics;
 
 use super::NodeApi;
-use super::request::{RoutedRequest, Setback};
+use super::request::{AttemptFailure, RoutedRequest};
 use super::response_body::ForwardedBody;
 use super::routing::not_processed;
 use crate::forwarding::{ClusterRoute, FORWARDED, Forwarded, OWNER, RemoteOwner};
@@ -47,14 +47,14 @@ impl NodeApi {
         route: &ClusterRoute,
         request: &mut RoutedRequest,
         needs_token: bool,
-    ) -> Result<Response, Setback> {
-        let owner = route.owner().map_err(Setback::Retry)?;
+    ) -> Result<Response, AttemptFailure> {
+        let owner = route.owner().map_err(AttemptFailure::Retry)?;
         request.body.buffer().await?;
         if !request.body.is_replayable() {
             // The body can be sent only once, so one more round trip is worth it.
-            owner.confirm().await.map_err(Setback::Retry)?;
+            owner.confirm().await.map_err(AttemptFailure::Retry)?;
         }
-        let mut connection = owner.connection().await.map_err(Setback::Retry)?;
+        let mut connection = owner.connection().await.map_err(AttemptFailure::Retry)?;
         let outgoing = outgoing(request, &owner, needs_token);
         let sent = tokio::select! {
             biased;
@@ -90,17 +90,17 @@ impl NodeApi {
     }
 
     /// Handles a request that the node has certainly not processed.
-    fn declined(&self, owner: &RemoteOwner, request: &RoutedRequest, problem: &str) -> Setback {
+    fn declined(&self, owner: &RemoteOwner, request: &RoutedRequest, problem: &str) -> AttemptFailure {
         let reason = owner.unavailable(problem);
         if request.body.is_replayable() {
-            return Setback::Retry(reason);
+            return AttemptFailure::Retry(reason);
         }
         self.metrics.unavailable.inc();
         not_processed(&reason).into()
     }
 
     /// Handles a request that the node may have processed.
-    fn interrupted(&self, owner: &RemoteOwner, request: &RoutedRequest, problem: &str) -> Setback {
+    fn interrupted(&self, owner: &RemoteOwner, request: &RoutedRequest, problem: &str) -> AttemptFailure {
         if request.parts.method.is_safe() {
             return self.declined(owner, request, problem);
         }

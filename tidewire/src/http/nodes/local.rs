@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::request::{RequestBody, RoutedRequest, Setback};
+use super::request::{AttemptFailure, RequestBody, RoutedRequest};
 use super::routing::not_processed;
 use crate::cluster::Cluster;
 use crate::http::api::Api;
@@ -67,7 +67,7 @@ impl LocalOwner {
         matches!(self.cluster.check_lease().now_or_never(), Some(Ok(())))
     }
 
-    pub(super) async fn answer(&self, request: &mut RoutedRequest) -> Result<Response, Setback> {
+    pub(super) async fn answer(&self, request: &mut RoutedRequest) -> Result<Response, AttemptFailure> {
         // The API charges the body to its budget again.
         if let RequestBody::Received(received) = &request.body {
             request.body = RequestBody::Buffered(received.bytes.clone());
@@ -85,7 +85,7 @@ impl LocalOwner {
             () = abandoned => {
                 let message = "this node stopped serving the cluster before it finished the request";
                 return Err(match request.is_repeatable_read() {
-                    true => Setback::Retry(Error::new(ErrorKind::Unavailable, message)),
+                    true => AttemptFailure::Retry(Error::new(ErrorKind::Unavailable, message)),
                     false => Error::outcome_unknown(format!("{message}; check whether it took effect")).into(),
                 });
             }
@@ -98,7 +98,7 @@ impl LocalOwner {
             && request.is_repeatable_read()
             && timeout(RESIGNATION_DELAY, self.withdrawn.cancelled()).await.is_ok()
         {
-            return Err(Setback::Retry(Error::new(
+            return Err(AttemptFailure::Retry(Error::new(
                 ErrorKind::Unavailable,
                 "this node has stopped serving the cluster",
             )));

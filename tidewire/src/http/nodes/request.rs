@@ -10,7 +10,7 @@ use axum::http::request::Parts;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt, stream};
 use tidewire_core::error::Error;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use crate::forwarding::Forwarded;
 use crate::http::body::{ReceivedBody, discard};
@@ -19,23 +19,23 @@ use crate::http::failure::{RequestFailure, invalid};
 /// A body up to this size is kept in memory, so that it can be sent again after a node has declined it. Each connection
 /// has at most one.
 const MAX_BUFFERED_BYTES: usize = 64 * 1024;
-/// How long a client may stall while it sends such a body.
-const UPLOAD_PAUSE: Duration = Duration::from_secs(10);
+/// How long a client may take to send that much. The limit is not per chunk, because some paths need no token.
+const UPLOAD_TIME: Duration = Duration::from_secs(30);
 
 /// Why an attempt has produced no response.
-pub(super) enum Setback {
+pub(super) enum AttemptFailure {
     /// The request has had no effect, and another attempt may succeed.
     Retry(Error),
     Final(RequestFailure),
 }
 
-impl From<RequestFailure> for Setback {
+impl From<RequestFailure> for AttemptFailure {
     fn from(failure: RequestFailure) -> Self {
         Self::Final(failure)
     }
 }
 
-impl From<Error> for Setback {
+impl From<Error> for AttemptFailure {
     fn from(error: Error) -> Self {
         Self::Final(error.into())
     }
@@ -129,8 +129,9 @@ impl RequestBody {
             return Ok(());
         }
         let (mut chunks, mut start) = (body.into_data_stream(), BytesMut::new());
+        let deadline = Instant::now() + UPLOAD_TIME;
         while start.len() <= MAX_BUFFERED_BYTES {
-            let Some(chunk) = timeout(UPLOAD_PAUSE, chunks.next()).await.map_err(|_| stalled())? else {
+            let Some(chunk) = timeout_at(deadline, chunks.next()).await.map_err(|_| stalled())? else {
                 *self = Self::Buffered(start.freeze());
                 return Ok(());
             };
@@ -144,8 +145,10 @@ impl RequestBody {
 }
 
 fn stalled() -> RequestFailure {
-    let message =
-        format!("timed out reading the body: the client sent nothing for {} s", UPLOAD_PAUSE.as_secs());
+    let message = format!(
+        "timed out reading the body: the client sent less than 64 KiB in {} s",
+        UPLOAD_TIME.as_secs()
+    );
     RequestFailure::Status(StatusCode::REQUEST_TIMEOUT, invalid(message), Some((CONNECTION, "close")))
 }
 

@@ -9,7 +9,7 @@ use tidewire_core::error::{Error, ErrorKind};
 use super::NodeApi;
 use super::gate::Admission;
 use super::probes::is_node_probe;
-use super::request::{RoutedRequest, Setback};
+use super::request::{AttemptFailure, RoutedRequest};
 use crate::forwarding::{FORWARDED, Forwarded, OWNER, OwnerWait};
 use crate::http::api::add_common_headers;
 use crate::http::failure::{RequestFailure, invalid};
@@ -43,8 +43,8 @@ impl NodeApi {
         loop {
             let reason = match self.attempt(request).await {
                 Ok(response) => return Ok(response),
-                Err(Setback::Final(failure)) => return Err(failure),
-                Err(Setback::Retry(reason)) => reason,
+                Err(AttemptFailure::Final(failure)) => return Err(failure),
+                Err(AttemptFailure::Retry(reason)) => reason,
             };
             if !wait.pause(&self.stop).await {
                 self.metrics.unavailable.inc();
@@ -70,7 +70,7 @@ impl NodeApi {
         Ok(())
     }
 
-    async fn attempt(&self, request: &mut RoutedRequest) -> Result<Response, Setback> {
+    async fn attempt(&self, request: &mut RoutedRequest) -> Result<Response, AttemptFailure> {
         let local = self.local();
         if is_node_probe(&request.parts, local.is_some()) {
             let probe = self.probe(&request.parts, request.forwarded.is_some(), local.as_deref());
@@ -87,7 +87,7 @@ impl NodeApi {
         local.answer(request).await
     }
 
-    async fn attempt_as_standby(&self, request: &mut RoutedRequest) -> Result<Response, Setback> {
+    async fn attempt_as_standby(&self, request: &mut RoutedRequest) -> Result<Response, AttemptFailure> {
         let (tree, needs_token) = match self.admit(&request.parts)? {
             Admission::Preflight(response) => return Ok(self.own_response(response, request)),
             Admission::Request { tree, needs_token } => (tree, needs_token),
@@ -114,7 +114,10 @@ impl NodeApi {
             _ => None,
         };
         if home.is_none() && is_taking_over {
-            return Err(Setback::Retry(Error::new(ErrorKind::Unavailable, "this node is taking over")));
+            return Err(AttemptFailure::Retry(Error::new(
+                ErrorKind::Unavailable,
+                "this node is taking over",
+            )));
         }
         self.forward(home.unwrap_or(own), request, needs_token).await
     }

@@ -151,10 +151,18 @@ fn start(
         let names = keys.iter().map(|key| (client.database, is_list, key.clone())).collect();
         let place = Place::take(client.server.pop_queues.clone(), names);
         let pop = Arc::new(BlockedPop { client, command, place, protocol: reply.protocol });
-        Ok(pop.wait(keys, deadline, &give_up).await?.unwrap_or_else(|| {
-            reply.null_array();
-            reply
-        }))
+        if let Some(popped) = pop.clone().wait(keys, deadline, &give_up).await? {
+            return Ok(popped);
+        }
+        // A timeout says that the keys are empty, which a node without its lease cannot know.
+        if !give_up.is_cancelled() {
+            let tree = pop.client.tree.clone();
+            // Other clients must not wait behind this one in the meantime.
+            drop(pop);
+            tree.check_lease().await?;
+        }
+        reply.null_array();
+        Ok(reply)
     }))
 }
 

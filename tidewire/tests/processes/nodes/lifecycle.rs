@@ -97,18 +97,14 @@ fn a_node_waits_for_a_store_that_is_away_at_the_start() {
     let store = SharedStore::new();
     let mut node = store.node("eu", "a", "");
     assert_eq!(with_config(&node, &["site", "init"]).0, Some(0));
-    // Every request fails while the store's directory is a link to itself.
-    let (path, moved) = (store.0.path(), store.0.path().with_extension("away"));
-    std::fs::rename(path, &moved).expect("renamed");
-    std::os::unix::fs::symlink(path, path).expect("linked");
-    node.start();
-    call(&node, "GET /healthz", &[], "").check(200, "ok");
-    eventually("readiness names the problem", 20, || {
-        let readiness = call(&node, "GET /readyz", &[], "").check(503, "");
-        readiness.body.contains("shared").then_some(())
+    store.away_during(|| {
+        node.start();
+        call(&node, "GET /healthz", &[], "").check(200, "ok");
+        eventually("readiness names the problem", 20, || {
+            let readiness = call(&node, "GET /readyz", &[], "").check(503, "");
+            readiness.body.contains("shared").then_some(())
+        });
     });
-    std::fs::remove_file(path).expect("removed");
-    std::fs::rename(&moved, path).expect("renamed");
     await_takeovers(&node, 1);
     assert!(node.api().wrote("k", "v"));
 }

@@ -37,6 +37,23 @@ impl SharedStore {
         server
     }
 
+    /// Makes every request to the store fail during `outage`, by replacing its directory with a link to itself.
+    fn away_during(&self, outage: impl FnOnce()) {
+        let (path, moved) = (self.0.path(), self.0.path().with_extension("away"));
+        std::fs::rename(path, &moved).expect("renamed");
+        // A node that writes in between creates the directory again.
+        eventually("the link exists", 10, || {
+            let _absent = std::fs::remove_dir_all(path);
+            std::os::unix::fs::symlink(path, path).ok()
+        });
+        outage();
+        std::fs::remove_file(path).expect("removed");
+        eventually("the directory is back", 10, || {
+            let _absent = std::fs::remove_dir_all(path);
+            std::fs::rename(&moved, path).ok()
+        });
+    }
+
     /// Starts the owner `a` and the standby `b` of a new cluster.
     fn pair(&self, more: &str) -> [Server; 2] {
         start_cluster(["a", "b"].map(|name| self.node("eu", name, more)))

@@ -1,5 +1,6 @@
 //! The Redis port of a standby passes connections on to the owner.
 
+use super::exchange::call;
 use super::{SharedStore, await_takeovers, hand_over, start_cluster};
 use crate::processes::eventually;
 use crate::processes::redis_port::add_redis_port;
@@ -31,6 +32,31 @@ fn redis_connections_reach_the_owner_and_close_when_it_changes() {
     // A client that connects while there is no owner waits for the takeover.
     b.kill();
     RespClient::connect(port_a).check(&[("INCR n", ":4")]);
+}
+
+#[test]
+fn an_owner_that_cannot_renew_its_lease_answers_no_reads() {
+    let store = SharedStore::new();
+    let node = store.node("eu", "a", "");
+    let port = add_redis_port(&node, "");
+    let [node] = start_cluster([node]);
+    let commands = ["GET k", "KEYS *", "BLPOP jobs 0.1"];
+    let mut clients = commands.map(|_| RespClient::connect(port));
+    clients[0].check(&[("SET k v", "+OK")]);
+    store.away_during(|| {
+        eventually("the lease ends", 10, || {
+            (call(&node, "GET /readyz?owner", &[], "").status == 503).then_some(())
+        });
+        for (client, command) in clients.iter_mut().zip(commands) {
+            client.send(format!("{command}\r\n").as_bytes());
+        }
+        call(&node, "GET /v1/trees/t/streams", &[], "").check(503, "lease");
+        call(&node, "GET /v1/status", &[], "").check(200, "lease");
+        for (client, command) in clients.iter_mut().zip(commands) {
+            let reply = client.reply();
+            assert!(reply.starts_with("-ERR") && reply.contains("lease"), "{command}: {reply}");
+        }
+    });
 }
 
 #[test]

@@ -151,3 +151,28 @@ fn nodes_forward_over_tls_only_to_a_certificate_of_their_site() {
     assert!(client.starts_with("-LOADING") && client.contains("certificate"), "{client}");
     assert!(outsider.ended(10).success());
 }
+
+#[test]
+fn nodes_with_one_certificate_trust_each_other_and_a_standby_reloads_it() {
+    let (store, folder) = (SharedStore::new(), tempfile::tempdir().expect("a directory"));
+    let authority = folder.path().join("authority");
+    assert!(certificates(&["init"], &authority).0);
+    assert!(certificates(&["issue", "clients", "--dns", "127.0.0.1"], &authority).0);
+    let [certificate, key, ca] = ["clients.crt", "clients.key", "ca.crt"].map(|name| authority.join(name));
+    // Neither node is configured with the authority.
+    let nodes = ["a", "b"].map(|name| store.node("eu", name, ""));
+    let listen = format!("redis_tls = true\ncertificate = {certificate:?}\nkey = {key:?}");
+    let [_, redis] = nodes.each_ref().map(|node| add_redis_port(node, &listen));
+    let nodes = start_cluster(nodes);
+    RespClient::connect_tls(redis, &ca).check(&[("SET k v", "+OK")]);
+
+    for file in [&certificate, &key] {
+        std::fs::remove_file(file).expect("it exists");
+    }
+    assert!(certificates(&["issue", "clients", "--dns", "127.0.0.1"], &authority).0);
+    for node in &nodes {
+        node.hang_up();
+        await_log(node, "the certificate was read again", 1);
+    }
+    RespClient::connect_tls(redis, &ca).check(&[("GET k", "$1 v")]);
+}
