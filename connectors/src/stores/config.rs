@@ -96,21 +96,6 @@ fn default_timeout() -> HumanDuration {
 }
 
 impl StoreConfig {
-    /// The names of all settings.
-    pub const KEYS: &'static [&'static str] = &[
-        "type",
-        "url",
-        "path",
-        "endpoint",
-        "region",
-        "credentials",
-        "credentials_file",
-        "password_file",
-        "table",
-        "ca_file",
-        "timeout",
-    ];
-
     /// Creates the default settings for a type and a URL.
     pub fn new(kind: StoreType, url: impl Into<String>) -> Self {
         Self {
@@ -126,12 +111,5 @@ impl StoreConfig {
             ca_file: None,
             timeout: default_timeout(),
         }
-    }
-
-    /// Returns the paths that are set, so that relative ones can be resolved.
-    pub fn paths_mut(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        [&mut self.path, &mut self.credentials_file, &mut self.password_file, &mut self.ca_file]
-            .into_iter()
-            .flatten()
     }
 }

@@ -1,4 +1,4 @@
-//! [`MeteredStore`], which records the number, size and duration of a store's requests.
+//! [`StoreMetrics`], which records the number, size and duration of a store's requests.
 
 use std::sync::Arc;
 
@@ -71,25 +71,14 @@ impl Drop for RequestTimer<'_> {
 }
 
 /// Wraps a store and records its requests as metrics.
-pub struct MeteredStore {
+struct MeteredStore {
     inner: Arc<dyn Store>,
     series: [RequestSeries; 5],
     written: Counter,
     read: Counter,
 }
 
-impl std::fmt::Debug for MeteredStore {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("MeteredStore").field(&self.inner.location()).finish()
-    }
-}
-
 impl MeteredStore {
-    /// Wraps the only store of a registry. For several stores, use [`StoreMetrics::wrap`].
-    pub fn new(inner: Arc<dyn Store>, name: &str, metrics: &Metrics) -> Self {
-        StoreMetrics::new(metrics).meter(inner, name)
-    }
-
     async fn record<T>(
         &self,
         kind: RequestKind,

@@ -25,7 +25,7 @@ pub use check::{CheckDepth, check};
 pub use contract::{Latency, NamedStore, Store, Swapped, Tag};
 pub use dir::DirStore;
 pub use error::{StoreError, StoreErrorKind};
-pub use metered::{MeteredStore, StoreMetrics};
+pub use metered::StoreMetrics;
 pub use prefixed::PrefixedStore;
 pub use report::{CheckReport, CheckStep, RequestLatency};
 pub use request::{RequestKind, validate_name, validate_prefix};

@@ -31,7 +31,9 @@ pub(in crate::stores) fn parse_url(store: &StoreConfig) -> Result<Config, String
         return Err(FORM.to_owned());
     }
     if config.get_ssl_mode() == SslMode::Prefer {
-        let is_local = config.get_hosts().iter().all(is_local) && store.ca_file.is_none();
+        let is_local = config.get_hosts().iter().all(is_local)
+            && config.get_hostaddrs().iter().all(IpAddr::is_loopback)
+            && store.ca_file.is_none();
         config.ssl_mode(if is_local { SslMode::Disable } else { SslMode::Require });
     }
     if config.get_hosts().len() > 1 {

@@ -87,7 +87,7 @@ async fn needs_stores_a_wrong_secret_or_bucket_is_named() {
         assert!(error.kind() == StoreErrorKind::Invalid && error.to_string().contains("; create"), "{error}");
 
         let mut config = new_store(server);
-        config.paths_mut().for_each(|secret| secret.clone_from(&path));
+        config.credentials_file.as_mut().or(config.password_file.as_mut()).unwrap().clone_from(&path);
         let error = read_error(&config).await;
         assert_eq!(error.kind(), StoreErrorKind::Denied, "{error}");
     }

@@ -38,6 +38,7 @@ fn postgres_requires_tls_unless_it_is_local_or_told_otherwise() {
     for (address, mode) in [
         ("localhost/db", SslMode::Disable),
         ("localhost/db?sslmode=verify-full", SslMode::Require),
+        ("localhost/db?hostaddr=192.0.2.1", SslMode::Require),
         ("db.invalid/db", SslMode::Require),
         ("db.invalid/db?sslmode=disable", SslMode::Disable),
     ] {

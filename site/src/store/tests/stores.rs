@@ -51,7 +51,8 @@ async fn a_swap_in_a_directory_names_the_lock_that_it_cannot_get() {
 #[tokio::test]
 async fn a_metered_store_counts_requests_failures_and_bytes() {
     let (metrics, faulty) = (Metrics::default(), FaultyStore::new(Arc::new(MemStore::new()), 1));
-    let store = MeteredStore::new(Arc::new(faulty.clone()), "main", &metrics);
+    let named = NamedStore { name: "main".into(), store: Arc::new(faulty.clone()) };
+    let store = StoreMetrics::new(&metrics).wrap(&named).store;
     store.put("a", "four".into()).await.unwrap();
     store.get("a").await.unwrap();
     faulty.faults().set_away(true);
