@@ -75,6 +75,11 @@ impl NodeContext {
         self.update(|view| view.has_namesake = has_namesake);
     }
 
+    pub(super) fn forget_namesakes(&self) {
+        *self.namesakes.lock() = [false; 2];
+        self.update(|view| view.has_namesake = false);
+    }
+
     pub(super) fn stores(&self) -> SiteStores {
         self.stores.lock().clone()
     }

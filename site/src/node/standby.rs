@@ -70,7 +70,7 @@ pub(super) async fn stand_by(
     standby: &mut Standby,
 ) -> Result<Claimed, Error> {
     context.update(|view| view.role = Role::Standby);
-    context.set_namesake(Namesake::Standby, false);
+    context.forget_namesakes();
     let note_wanted = Notify::new();
     let watch = Watch {
         context,
