@@ -38,7 +38,7 @@ pub enum CheckDepth {
 /// at once, also on a store that is in use.
 ///
 /// # Errors
-/// Fails if a request fails. A store that responds but breaks a guarantee gives a report that has not
+/// Fails if a request fails before any guarantee is broken. A store that breaks a guarantee gives a report that has not
 /// [`passed`](CheckReport::passed).
 pub async fn check(store: &dyn Store, depth: CheckDepth, random: &Random) -> Result<CheckReport, StoreError> {
     let (rounds, writers, names) = match depth {
@@ -52,7 +52,11 @@ pub async fn check(store: &dyn Store, depth: CheckDepth, random: &Random) -> Res
     if let Err(error) = checker.run(&objects, depth).await {
         // Best effort, and concurrent so that a store that is down costs only one more timeout.
         join_all(objects.iter().map(|name| store.delete(name))).await;
-        return Err(error);
+        // A store that lets writers overlap may then fail to read their object. The broken guarantee matters more.
+        checker.steps.retain(|step| step.failure.is_some());
+        if checker.steps.is_empty() {
+            return Err(error);
+        }
     }
     let latencies = RequestKind::ALL.into_iter().filter_map(|kind| checker.latency(kind)).collect();
     Ok(CheckReport { location: store.location(), steps: checker.steps, latencies })

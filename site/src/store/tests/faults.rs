@@ -93,3 +93,13 @@ async fn the_same_seed_gives_the_same_faults() {
     assert_eq!(runs[0], runs[1]);
     assert_ne!(runs[0], runs[2]);
 }
+
+#[tokio::test]
+async fn a_failed_request_does_not_hide_that_conditions_are_ignored() {
+    let (_, store, faults) = stores(1);
+    faults.set_ignore_conditions(true);
+    faults.fail_next(RequestKind::Put, "", Fault::Before);
+    let report =
+        check(&store, CheckDepth::Short, &tidewire_core::random::Random::from_seed(1)).await.unwrap();
+    assert!(!report.passed() && report.steps.iter().all(|step| step.failure.is_some()), "{report}");
+}
