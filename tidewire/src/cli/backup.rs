@@ -67,7 +67,7 @@ impl SourceArgs {
             let tasks = Tasks::new(Threads::Inline);
             return Ok(Box::new(DirectoryBackup::new(Arc::new(RealDisk), tasks, self.path.clone())));
         };
-        let name = TreeName::new(&self.path.to_string_lossy()).map_err(|_| {
+        let name = TreeName::new(self.path.to_string_lossy()).map_err(|_| {
             let given = self.path.display();
             CommandFailure::usage(format!(
                 "{given} is not the name of a backup; with --store, give a name, not a path"
