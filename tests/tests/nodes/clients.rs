@@ -59,7 +59,7 @@ impl Client {
         }
     }
 
-    fn choose(&self) -> Kind {
+    pub(super) fn choose(&self) -> Kind {
         let is_node = self.term.is_some();
         match self.random.below(12) {
             0 => self.last_own_put().map_or(Kind::Put, Kind::Delete),

@@ -1,15 +1,16 @@
 //! The operator commands of the random simulation. They run in the background, so they overlap and are cut by faults.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::future::{BoxFuture, FutureExt};
+use futures::future::{BoxFuture, FutureExt, join_all};
 use tidewire::config::TreeConfig;
 use tidewire::site::InitOptions;
 use tidewire::{Cluster, Difference, Error, ErrorKind};
 use tidewire_core::meta::MemMeta;
 use tidewire_site::store::MemStore;
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, NODE_TREES, Opened, PEER_SITE, STORES};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::clients::Client;
 use super::invariants::check_takeover;
@@ -30,7 +31,7 @@ impl Run {
         let opened = self.pick(&opened.iter().collect::<Vec<_>>()).clone();
         let (cluster, tree) = (opened.cluster.clone(), self.pick(&NODE_TREES));
         let other_store = 1 - self.world.stores.live().map_or(0, |(at, _)| at);
-        let (name, command): (&str, Command) = match self.world.random.below(25) {
+        let (name, command): (&str, Command) = match self.world.random.below(27) {
             0..=2 => {
                 let to = self.pick(&[None, None, Some("a"), Some("b"), Some("c")]);
                 (
@@ -72,9 +73,14 @@ impl Run {
                 ("tree", change_scratch_tree(cluster, self.term(&opened), self.ledger.clone()).boxed())
             }
             22 if self.ledger.lock().exports == 0 => return self.export_and_init().await,
+            23 | 24 => ("burst", write_at_once(self.client(&opened)).boxed()),
             _ => return self.audit(),
         };
         self.issue(&opened, name, command);
+        if self.world.random.chance(0.3) {
+            let at = self.world.nodes.iter().position(|node| node.name() == opened.node);
+            self.interrupt(at.expect("it is one of the nodes"), if name == "move" { 80 } else { 20 }).await;
+        }
     }
 
     /// Runs a command until it ends or its node crashes. It may fail, but it must not hang.
@@ -134,6 +140,20 @@ impl Run {
         self.ledger.lock().count(Event::Export);
         self.start_nodes();
     }
+}
+
+/// Sends so many writes that several slots are in flight, and writers wait for room in the log.
+async fn write_at_once(client: Client) -> Result<Option<Event>, Error> {
+    let mut writes = Vec::new();
+    for index in 0..40 {
+        let client = client.clone();
+        writes.push(async move {
+            sleep(Duration::from_millis(10 * index)).await;
+            client.write(client.choose()).await
+        });
+    }
+    join_all(writes).await;
+    Ok(None)
 }
 
 async fn back_up(cluster: Cluster) -> Result<Option<Event>, Error> {

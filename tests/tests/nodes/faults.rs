@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use tidewire::ClusterId;
+use tidewire::status::NodeRole;
 use tidewire_core::disk::DiskOperation;
 use tidewire_site::store::{Fault, FaultRates, Listing, RequestKind, StoreFaults};
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, SimNode};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
+use super::SECOND;
 use super::run::Run;
 
 impl Run {
@@ -42,8 +44,9 @@ impl Run {
         if self.seed.is_multiple_of(3) && self.world.random.chance(0.3) {
             return self.ignore_the_lease().await;
         }
-        match self.world.random.below(16) {
+        match self.world.random.below(18) {
             0..=3 => self.crash(at).await,
+            16 | 17 => self.interrupt_a_takeover().await,
             4..=6 => self.pause(at),
             7..=10 => self.disturb_stores(at),
             11 => self.delay_one_request(at),
@@ -70,6 +73,37 @@ impl Run {
         self.world.nodes[at].crash(fate).await;
         if self.world.random.chance(0.7) {
             self.start_node(at);
+        }
+    }
+
+    /// Lets a node send a few more requests, and then crashes it, pauses it or makes its stores fail.
+    pub(super) async fn interrupt(&mut self, at: usize, most_requests: u64) {
+        let faults = self.world.nodes[at].store_faults();
+        let sent = || faults.iter().map(|faults| faults.counts().total()).sum::<u64>();
+        let (wanted, deadline) =
+            (sent() + self.world.random.below(most_requests), Instant::now() + 2 * SECOND);
+        while sent() < wanted && Instant::now() < deadline {
+            sleep(self.world.plan.store_delay().0).await;
+        }
+        match self.world.random.below(4) {
+            0 | 1 => self.crash(at).await,
+            2 => self.pause(at),
+            _ => self.disturb_stores(at),
+        }
+    }
+
+    /// Crashes the owner, and interrupts its successor between the claim and the first writes.
+    async fn interrupt_a_takeover(&mut self) {
+        let Some((owner, _)) = self.world.owner() else { return };
+        self.crash(owner).await;
+        let deadline = Instant::now() + 3 * self.world.plan.lease;
+        let is_taking_over =
+            |node: &SimNode| node.site_node().is_some_and(|node| node.role() != NodeRole::Standby);
+        while Instant::now() < deadline {
+            if let Some(at) = self.world.nodes.iter().position(is_taking_over) {
+                return self.interrupt(at, 90).await;
+            }
+            sleep(2 * self.world.plan.store_delay().0).await;
         }
     }
 

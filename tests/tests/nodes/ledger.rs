@@ -1,4 +1,4 @@
-//! [`Ledger`]: everything that clients have tried and were told, and what the sites have shown them.
+//! [`Ledger`]: all writes of the clients with their results, and what the sites have shown them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -197,7 +197,7 @@ impl Ledger {
         self.writes.len() - 1
     }
 
-    /// Records what the client of a write was told.
+    /// Records the result of a write.
     pub(super) fn end(&mut self, number: usize, result: &Result<(), Error>) {
         let Write { kind, term, .. } = self.writes[number];
         let (outcome, event) = match result {

@@ -32,7 +32,7 @@ const SET: &str = "set";
 const SCRATCH: &str = "scratch";
 
 const SEEDS: u64 = 6;
-const STEPS: usize = 36;
+const STEPS: usize = 30;
 
 /// Returns the key that shows whether a write happened.
 fn marker(number: usize) -> String {

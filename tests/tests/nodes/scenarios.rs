@@ -248,3 +248,28 @@ fn a_new_owner_writes_above_every_closed_timestamp() {
         run.finish().await;
     }));
 }
+
+#[test]
+#[should_panic(expected = "an_answered_write_survives_the_loss_of_every_disk")]
+fn the_checks_notice_a_store_that_loses_slots() {
+    virtual_time(Box::pin(async {
+        let (mut run, at, _) = busy_site(9, NodePlan::default()).await;
+        run.world.nodes[at].crash(DiskFate::Wiped).await;
+        let store = run.world.stores.0[0].clone();
+        let slots: Vec<String> = store.names().into_iter().filter(|name| name.contains("journal/")).collect();
+        store.remove(&slots[slots.len() - 10]);
+        run.finish().await;
+    }));
+}
+
+#[test]
+#[should_panic(expected = "a_read_is_fresh_on_every_node")]
+fn the_checks_notice_stale_reads_when_the_lease_is_ignored() {
+    virtual_time(Box::pin(async {
+        let (mut run, at, _) = busy_site(10, NodePlan { lease: 20 * SECOND, ..NodePlan::default() }).await;
+        run.world.nodes[at].store_faults()[0].set_held(true);
+        run.pass(SECOND).await;
+        run.world.nodes[(at + 1) % 3].skip_a_lease();
+        run.pass(5 * SECOND).await;
+    }));
+}
