@@ -1,9 +1,9 @@
 //! `config`: prints an example, checks a file, and shows the effective settings.
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 
 use super::CommandFailure;
 use super::file_checks::check_files;
@@ -14,21 +14,33 @@ pub(crate) enum ConfigCommand {
     /// Print a complete configuration file, with the default, unit and meaning of every setting
     Example,
     /// Check a configuration file, and print "ok" or one line per problem
-    Check {
-        /// The configuration file
-        file: PathBuf,
-    },
+    Check(FileArgs),
     /// Print the effective settings of a file and where each comes from
-    Show {
-        /// The configuration file
-        file: PathBuf,
-    },
+    Show(FileArgs),
+}
+
+/// A configuration file, given with or without `-c`.
+#[derive(Debug, Args)]
+pub(crate) struct FileArgs {
+    /// The configuration file
+    #[arg(required_unless_present = "config")]
+    file: Option<PathBuf>,
+    /// Another way to give the file, as for other commands
+    #[arg(short, long, value_name = "FILE", conflicts_with = "file")]
+    config: Option<PathBuf>,
+}
+
+impl FileArgs {
+    fn path(&self) -> &Path {
+        self.file.as_deref().or(self.config.as_deref()).expect("clap requires one of them")
+    }
 }
 
 pub(crate) fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -> Result<(), CommandFailure> {
     match command {
         ConfigCommand::Example => out.write_all(config::example_with(types).as_bytes())?,
-        ConfigCommand::Check { file } => {
+        ConfigCommand::Check(args) => {
+            let file = args.path();
             let config = config::load_with(file, types)?;
             let mut findings = check_files(&config);
             // Opening a store reads its credentials, which may exist only on the server. It sends no request.
@@ -41,7 +53,7 @@ pub(crate) fn run(command: &ConfigCommand, types: &Types, out: &mut dyn Write) -
             }
             writeln!(out, "ok")?;
         }
-        ConfigCommand::Show { file } => out.write_all(config::show_with(file, types)?.as_bytes())?,
+        ConfigCommand::Show(args) => out.write_all(config::show_with(args.path(), types)?.as_bytes())?,
     }
     Ok(())
 }

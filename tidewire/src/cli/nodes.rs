@@ -79,7 +79,7 @@ fn list(args: &ListArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
     } else if nodes.owner.is_none() && nodes.standbys.is_empty() {
         writeln!(out, "no node is running")?;
     } else {
-        write!(out, "{}", table(nodes.owner.as_ref(), &nodes.standbys))?;
+        write!(out, "{}", table(nodes.owner.as_ref(), nodes.owner_version.as_deref(), &nodes.standbys))?;
     }
     Ok(())
 }
@@ -142,15 +142,21 @@ pub(super) fn summary(node: &NodeStatus) -> String {
     std::iter::once(role).chain(takeover).map(|line| on_one_line(&line) + "\n").collect()
 }
 
-pub(super) fn table(owner: Option<&NodeOwner>, standbys: &[StandbyStatus]) -> Table {
+pub(super) fn table(
+    owner: Option<&NodeOwner>,
+    owner_version: Option<&str>,
+    standbys: &[StandbyStatus],
+) -> Table {
     let mut table = Table::new(["NODE", "ROLE", "URL", "VERSION", "TO DOWNLOAD", "LAST SEEN", "PROBLEM"]);
     let none = || "-".to_owned();
     if let Some(owner) = owner {
         let url = owner.url.clone().unwrap_or_else(none);
-        table.row([owner.name.clone(), "owner".to_owned(), url, none(), none(), none(), none()]);
+        let version = owner_version.map_or_else(none, str::to_owned);
+        table.row([owner.name.clone(), "owner".to_owned(), url, version, none(), none(), none()]);
     }
     for standby in standbys {
         let differs = standby.settings_differ.then(|| "different settings".to_owned());
+        let duplicate = standby.duplicate_setting.as_ref().map(|setting| format!("duplicate {setting}"));
         table.row([
             standby.name.clone(),
             "standby".to_owned(),
@@ -158,7 +164,7 @@ pub(super) fn table(owner: Option<&NodeOwner>, standbys: &[StandbyStatus]) -> Ta
             standby.version.clone(),
             bytes_for_people(standby.missing_bytes),
             format!("{} ago", seconds_for_people(standby.age_seconds)),
-            standby.problem.clone().or(differs).unwrap_or_else(none),
+            standby.problem.clone().or(duplicate).or(differs).unwrap_or_else(none),
         ]);
     }
     table

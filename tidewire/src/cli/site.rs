@@ -75,7 +75,7 @@ pub(crate) struct MoveArgs {
 /// The arguments of `stores reclaim`.
 #[derive(Debug, Args)]
 pub(crate) struct ReclaimArgs {
-    /// The store that the site has moved away from
+    /// The store that the site has moved away from, or was exported from
     name: String,
     /// Work on the store directly, with the settings in this file, instead of asking a server
     #[arg(short, long, value_name = "FILE")]
@@ -121,7 +121,11 @@ fn init(args: &InitArgs, types: &Types, out: &mut dyn Write) -> Result<(), Comma
             "adopted the copy in {location}{waits}. Never run it at the same time as the original"
         )?;
     } else {
-        writeln!(out, "created the site in {location}: {contents}, {uploaded} uploaded")?;
+        if transfer.trees.is_empty() {
+            writeln!(out, "created the site in {location}; the first node will create the configured trees")?;
+        } else {
+            writeln!(out, "created the site in {location}: {contents}, {uploaded} uploaded")?;
+        }
         writeln!(out, "start its nodes with `tidewire serve`")?;
     }
     Ok(())
@@ -139,6 +143,10 @@ fn export(args: &ExportArgs, types: &Types, out: &mut dyn Write) -> Result<(), C
         writeln!(
             out,
             "to serve it, remove [site] from the configuration, and set cluster.data_dir to {shown}"
+        )?;
+        writeln!(
+            out,
+            "`tidewire stores reclaim NAME -c FILE`, with the present file, deletes the data in the store"
         )?;
     }
     Ok(())

@@ -50,7 +50,7 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
         writeln!(out, "! the reasons are shown only with a token for all trees")?;
     }
     if let Some(node) = &status.node {
-        write!(out, "\n{}", nodes::table(node.owner.as_ref(), &node.standbys))?;
+        write!(out, "\n{}", nodes::table(node.owner.as_ref(), Some(&status.version), &node.standbys))?;
     }
     write!(out, "\n{}", trees_table(&status.trees))?;
     if !status.peers.is_empty() {

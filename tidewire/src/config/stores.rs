@@ -78,7 +78,10 @@ impl Types {
             return format!("there is no store {name:?}; add a [stores.NAME] section with that name");
         }
         let suggestion = hint(name, known.iter().copied());
-        format!("there is no store {name:?}{suggestion}; allowed: {}", quoted(known.into_iter()))
+        if !suggestion.is_empty() {
+            return format!("there is no store {name:?}{suggestion}");
+        }
+        format!("there is no store {name:?}; allowed: {}", quoted(known.into_iter()))
     }
 
     /// Validates one `[stores.NAME]` section, without reading any file.

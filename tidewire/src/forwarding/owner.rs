@@ -152,7 +152,9 @@ impl RemoteOwner {
             let response = connection.sender.send_request(request).await.map_err(|error| failed(&error))?;
             self.heard();
             if response.status() == StatusCode::MISDIRECTED_REQUEST {
-                return Err(self.unavailable("does not serve the cluster"));
+                return Err(
+                    self.unavailable("does not serve the site (if this persists, check its site.url)")
+                );
             }
             let body = to_bytes(Body::new(response.into_body()), MAX_PROBE_BYTES).await;
             let body = body.map_err(|error| failed(&error))?;

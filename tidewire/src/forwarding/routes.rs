@@ -1,7 +1,7 @@
 //! [`Routes`]: the owner and the trees of each cluster of the site, according to the descriptors.
 //!
-//! The node follows its own cluster's descriptor anyway. Those of other clusters are read only when a request needs
-//! them, and at most once a second, so an idle site makes no further requests to the store.
+//! The node follows its own cluster's descriptor anyway. Those of other clusters are read at the start, and then only
+//! when a request needs them and at most once a second, so an idle site makes no further requests to the store.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tidewire_core::id::ClusterId;
 use tidewire_core::latest::Latest;
 use tidewire_site::node::OwnerAddress;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::dialer::NodeDialer;
 use super::owner::RemoteOwner;
@@ -26,6 +26,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(3);
 const REFRESH_AGE: Duration = Duration::from_secs(5);
 /// A descriptor of this age is read again before it is used.
 const MAX_AGE: Duration = Duration::from_secs(30);
+
+/// The time between two searches for a cluster that has not been found yet.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What is known about a cluster.
 #[derive(Clone, Default)]
@@ -111,6 +114,13 @@ impl ClusterRoute {
         }
     }
 
+    /// Reads the descriptor until it has been found once, so that health reports a cluster that does not exist.
+    async fn look_for(&self, node: &SiteNode) {
+        while node.read_cluster(&self.id).await.is_err() {
+            sleep(SEARCH_INTERVAL).await;
+        }
+    }
+
     /// Waits for the end of a read that begins after this call.
     async fn read_again(&self) {
         let (now, mut follower) = (Instant::now(), self.snapshot.follow());
@@ -155,7 +165,9 @@ impl Routes {
             let route = ClusterRoute::new(ClusterId::new(id)?, None, &dialer);
             others.push(route.clone());
             let node = node.clone();
-            dialer.tasks.spawn("other cluster", async move { route.read_on_demand(&node).await });
+            dialer.tasks.spawn("other cluster", async move {
+                futures::future::join(route.read_on_demand(&node), route.look_for(&node)).await;
+            });
         }
         let own = ClusterRoute::new(id, Some(site.node.clone()), &dialer);
         let (route, node) = (own.clone(), node.clone());

@@ -3,8 +3,10 @@
 use std::ops::ControlFlow;
 use std::pin::pin;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use tidewire_core::error::{Error, ErrorKind};
+use tokio::time::Instant;
 
 use super::ports::NodePorts;
 use super::reload::Reloader;
@@ -16,6 +18,9 @@ use crate::config::{ClusterConfig, SiteSettings, Types};
 use crate::http::HttpConfig;
 use crate::site::SiteNode;
 use crate::status::NodeRole;
+
+/// The shortest time between two warnings that the node cannot take over.
+const LOG_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) async fn serve(
     (config, site): (ClusterConfig, SiteSettings),
@@ -163,10 +168,15 @@ impl NodeProcess<'_> {
 
 /// Stands by until this node owns the cluster. The node paces its own attempts.
 async fn acquire(node: &SiteNode) -> Result<Cluster, Error> {
+    let mut last_logged = None;
     loop {
         match node.acquire().await {
             Err(error) if error.kind() == ErrorKind::Unavailable => {
-                tracing::warn!(%error, "cannot take over at the moment; this node keeps standing by");
+                // Messages about one cause differ in the names of objects, so the log is limited by time.
+                if last_logged.is_none_or(|at: Instant| at.elapsed() >= LOG_INTERVAL) {
+                    tracing::warn!(%error, "cannot take over at the moment; this node keeps standing by");
+                    last_logged = Some(Instant::now());
+                }
             }
             acquired => return acquired,
         }

@@ -83,6 +83,8 @@ pub struct StandbyStatus {
     pub age_seconds: u64,
     /// Why it cannot take over, if it cannot.
     pub problem: Option<String>,
+    /// The setting that it wrongly shares with another node: `site.node` or `site.url`.
+    pub duplicate_setting: Option<String>,
 }
 
 /// One phase of a takeover.
@@ -100,6 +102,8 @@ pub struct TakeoverPhase {
 pub struct NodeList {
     /// The node that the descriptor names as the owner.
     pub owner: Option<NodeOwner>,
+    /// The version of the owner's program. It is known only if the list comes from the owner.
+    pub owner_version: Option<String>,
     /// The number of times that the site has changed its owner or its store.
     pub epoch: u64,
     /// The nodes that have recently announced that they stand by, sorted by name.

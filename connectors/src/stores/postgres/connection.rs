@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use futures::future::try_join_all;
 use tidewire_core::tasks::{Tasks, Threads};
 use tidewire_site::store::{StoreError, StoreErrorKind};
-use tokio_postgres::config::SslMode;
+use tokio_postgres::config::{Host, SslMode};
 use tokio_postgres::types::ToSql;
 use tokio_postgres::{Client, Config, NoTls, Row, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
@@ -127,9 +127,25 @@ impl Connector {
         format!("postgres:///{}/{}", self.config.get_dbname().unwrap_or_default(), self.table)
     }
 
+    /// Returns the hosts and ports, which the location leaves out.
+    fn address(&self) -> String {
+        let ports = self.config.get_ports();
+        let describe = |(index, host): (usize, &Host)| {
+            let port = ports.get(index).or(ports.first()).unwrap_or(&5432);
+            match host {
+                Host::Tcp(name) => format!("{name}:{port}"),
+                Host::Unix(path) => format!("{}:{port}", path.display()),
+            }
+        };
+        self.config.get_hosts().iter().enumerate().map(describe).collect::<Vec<_>>().join(", ")
+    }
+
     pub(super) async fn connect(&self) -> Result<Connection, StoreError> {
         let driver = Tasks::new(Threads::Spawn);
-        let client = self.log_in(&driver).await?;
+        let client = self
+            .log_in(&driver)
+            .await
+            .map_err(|error| StoreError::new(error.kind(), format!("server {}: {error}", self.address())))?;
         let table = format!("\"{}\"", self.table.replace('.', "\".\""));
         client.batch_execute(SESSION_SETUP).await.map_err(store_error)?;
         let state = client.query_one(SERVER_STATE, &[&table]).await.map_err(store_error)?;

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tidewire_core::error::{Error, ErrorKind};
 
 use super::node::check_store;
+use super::report::duplicate_setting;
 use super::tenure::Tenure;
 use crate::cluster::Cluster;
 #[cfg(feature = "server")]
@@ -75,7 +76,8 @@ impl Cluster {
     ///
     /// # Errors
     /// - `Invalid` without `[site]`, or if there is no such store.
-    /// - `Refused` if the store fails its check, and `Conflict` if it already has a site with this id.
+    /// - `Refused` if the store fails its check, and `Conflict` if it already has a site with this id or a standby
+    ///   has no settings for it.
     /// - `Busy` if another move is in progress, and `Unavailable` if a store cannot be reached.
     pub async fn move_store(&self, to: &str) -> Result<(), Error> {
         self.move_stores(to, None).await
@@ -159,7 +161,7 @@ fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Er
         None => {
             let rank = |standby: &&StandbyStatus| {
                 (
-                    standby.problem.is_some(),
+                    standby.problem.is_some() || standby.duplicate_setting.is_some(),
                     standby.settings_differ,
                     standby.missing_bytes,
                     standby.age_seconds,
@@ -169,6 +171,9 @@ fn choose_successor(nodes: &NodeList, wanted: Option<&str>) -> Result<String, Er
             best.ok_or_else(|| conflict("no node is standing by; start another node first".to_owned()))?
         }
     };
+    if let Some(setting) = &chosen.duplicate_setting {
+        return Err(conflict(duplicate_setting(&chosen.name, setting)));
+    }
     match &chosen.problem {
         Some(problem) => Err(conflict(format!("node {} cannot take over: {problem}", chosen.name))),
         None => Ok(chosen.name.clone()),
@@ -193,8 +198,11 @@ mod tests {
             standby("d", 900),
             standby("e", 5),
         ];
-        let nodes =
-            NodeList { owner: Some(NodeOwner { name: "a".to_owned(), url: None }), epoch: 1, standbys };
+        let nodes = NodeList {
+            owner: Some(NodeOwner { name: "a".to_owned(), url: None }),
+            standbys,
+            ..NodeList::default()
+        };
         let choose = |wanted| choose_successor(&nodes, wanted).map_err(|error| error.kind());
         assert_eq!(choose(None), Ok("e".to_owned()));
         assert_eq!(choose(Some("c")), Ok("c".to_owned()));

@@ -1,5 +1,6 @@
 //! [`SiteNode`], which stands by and opens a [`Cluster`] each time that it takes the site over.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -23,6 +24,9 @@ use crate::status::NodeRole;
 
 /// The shortest pause after a failed attempt to take over.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// How long a starting node looks for its site before it checks the store, which reports failures in more detail.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// One node of a site that is kept in a store. It outlives each [`Cluster`] that it opens.
 ///
@@ -61,6 +65,8 @@ pub(super) struct NodeState {
     pub(super) failure: Option<(Instant, Error)>,
     /// Why this process cannot take over again.
     pub(super) fatal: Option<Error>,
+    /// The other clusters that were not in the store when they were last looked for.
+    pub(super) missing_clusters: BTreeSet<ClusterId>,
 }
 
 impl Drop for NodeInner {
@@ -161,6 +167,10 @@ impl SiteNode {
         self.0.template.lock().accept_clock = false;
         self.0.state.lock().cluster = Some((Arc::downgrade(&cluster.0), lifecycle));
         cluster.start_tenure();
+        // Other clusters find a tree only through the descriptor, so this node is not ready before that names them.
+        let names: Vec<String> =
+            cluster.trees().iter().map(|tree| tree.identity().tree.to_string()).collect();
+        futures::future::join_all(names.iter().map(|name| cluster.await_published(name))).await;
         ownership.opened();
         Ok(cluster)
     }
@@ -169,6 +179,13 @@ impl SiteNode {
     async fn check_store_once(&self) -> Result<(), Error> {
         let is_checked = self.0.state.lock().is_store_checked;
         if !is_checked {
+            // The check writes to the store, and must not do so at a mistyped location.
+            let id = ClusterId::new(&self.0.template.lock().config.cluster.id)?;
+            if let Ok(Err(error)) = tokio::time::timeout(LOOKUP_TIMEOUT, self.0.node.read_cluster(&id)).await
+                && error.kind() == ErrorKind::NotFound
+            {
+                return Err(error);
+            }
             check_store(&self.0.first_store, &self.0.random).await?;
             let mut state = self.0.state.lock();
             (state.is_store_checked, state.failure) = (true, None);
@@ -200,7 +217,16 @@ impl SiteNode {
     /// Fails if the store cannot be read, or has no such cluster.
     #[doc(hidden)]
     pub async fn read_cluster(&self, id: &ClusterId) -> Result<ClusterSummary, Error> {
-        self.0.node.read_cluster(id).await
+        let read = self.0.node.read_cluster(id).await;
+        let missing = &mut self.0.state.lock().missing_clusters;
+        match &read {
+            Ok(_) => _ = missing.remove(id),
+            Err(error) if error.kind() == ErrorKind::NotFound && missing.insert(id.clone()) => {
+                tracing::warn!(cluster = %id, "a cluster in site.clusters does not exist; check its name");
+            }
+            Err(_) => {}
+        }
+        read
     }
 
     /// Leaves the site: hands it over if this node owns it, and unlocks the data directory.

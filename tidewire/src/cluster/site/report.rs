@@ -83,8 +83,23 @@ impl SiteNode {
         let causes = view.problem.into_iter().chain(last.map(|(_, error)| error.to_string()));
         let failures = causes.map(|cause| format!("node {name} cannot take over: {cause}"));
         let differs = view.settings_differ && has_other_owner;
-        let warning = differs.then(|| settings_differ(name));
-        (failures.chain(self.panics()).collect(), warning.into_iter().collect())
+        let warnings = [
+            differs.then(|| settings_differ(name)),
+            view.has_namesake.then(|| duplicate_setting(name, "site.node")),
+        ];
+        let warnings = warnings.into_iter().flatten().chain(self.missing_clusters());
+        (failures.chain(self.panics()).collect(), warnings.collect())
+    }
+
+    /// Describes the clusters in `site.clusters` that were not in the store when they were last looked for.
+    pub(crate) fn missing_clusters(&self) -> Vec<String> {
+        let describe = |id| {
+            format!(
+                "the cluster {id} in site.clusters does not exist; correct the name, or create it with \
+                 `tidewire site init`"
+            )
+        };
+        self.0.state.lock().missing_clusters.iter().map(describe).collect()
     }
 
     fn panics(&self) -> Vec<String> {
@@ -95,7 +110,9 @@ impl SiteNode {
     /// Reads the standbys from the store.
     pub(super) async fn list(&self) -> Result<NodeList, Error> {
         let notes = self.0.node.standbys().await?;
-        Ok(self.list_of(&self.view(), &notes))
+        let view = self.view();
+        let owner_version = (view.role == Role::Owner).then(|| env!("CARGO_PKG_VERSION").to_owned());
+        Ok(NodeList { owner_version, ..self.list_of(&view, &notes) })
     }
 
     fn list_of(&self, view: &NodeView, notes: &[StandbyNote]) -> NodeList {
@@ -144,6 +161,7 @@ impl Tenure {
         for standby in self.node.list_of(&view, &view.standbys).standbys {
             warnings.extend(standby_warnings(&standby));
         }
+        warnings.extend(self.node.missing_clusters());
         warnings.extend(self.postponed.lock().iter().map(|change| {
             format!(
                 "node {} took over with different settings, and waits before {change}; \
@@ -162,7 +180,15 @@ fn standby_warnings(standby: &StandbyStatus) -> impl Iterator<Item = String> + u
     let upgrade = (version != own).then(|| {
         format!("standby {name} runs version {version}, and the owner runs {own}; finish the upgrade")
     });
-    problem.into_iter().chain(upgrade).chain(standby.settings_differ.then(|| settings_differ(name)))
+    let duplicate = standby.duplicate_setting.as_ref().map(|setting| duplicate_setting(name, setting));
+    let differs = standby.settings_differ.then(|| settings_differ(name));
+    [problem, duplicate, upgrade, differs].into_iter().flatten()
+}
+
+pub(super) fn duplicate_setting(standby: &str, setting: &str) -> String {
+    format!(
+        "standby {standby} has the same {setting} as another node; give each node its own, and restart it"
+    )
 }
 
 fn settings_differ(standby: &str) -> String {
@@ -180,7 +206,15 @@ pub(super) fn node_list(
     settings: u64,
     now_ms: u64,
 ) -> NodeList {
-    let others = notes.iter().filter(|note| owner.as_ref().is_none_or(|owner| owner.name != note.name));
+    let is_owner = |note: &StandbyNote| owner.as_ref().is_some_and(|owner| owner.name == note.name);
+    let others = notes.iter().filter(|note| note.has_namesake || !is_owner(note));
+    let find_duplicate = |note: &StandbyNote| {
+        let standbys = others.clone().map(|other| (&other.name, &other.url));
+        let mut nodes = standbys.chain(owner.iter().map(|owner| (&owner.name, &owner.url)));
+        let shares_url =
+            !note.url.is_empty() && nodes.any(|(name, url)| *name != note.name && *url == note.url);
+        note.has_namesake.then_some("site.node").or(shares_url.then_some("site.url")).map(str::to_owned)
+    };
     let standby = |note: &StandbyNote| StandbyStatus {
         name: note.name.clone(),
         url: Some(note.url.clone()).filter(|url| !url.is_empty()),
@@ -189,10 +223,11 @@ pub(super) fn node_list(
         settings_differ: note.settings_checksum != settings,
         age_seconds: now_ms.saturating_sub(note.written_ms) / 1_000,
         problem: note.problem.clone(),
+        duplicate_setting: find_duplicate(note),
     };
-    let mut standbys: Vec<StandbyStatus> = others.map(standby).collect();
+    let mut standbys: Vec<StandbyStatus> = others.clone().map(standby).collect();
     standbys.sort_by(|a, b| a.name.cmp(&b.name));
-    NodeList { owner: owner.map(owner_of), epoch, standbys }
+    NodeList { owner: owner.map(owner_of), owner_version: None, epoch, standbys }
 }
 
 fn owner_of(owner: OwnerAddress) -> NodeOwner {

@@ -51,7 +51,7 @@ impl NodeApi {
         let Admission::Request { tree, needs_token } = self.admit(&request.parts)? else { return Ok(None) };
         let home = match (resource, tree) {
             (Resource::Admin(_), _) => return Ok(self.check_new_tree(api, request).await.map(|()| None)?),
-            (_, Some(tree)) => self.routes.find_home(&tree).await?,
+            (_, Some(tree)) => self.home_of_tree(&tree).await?,
             (Resource::CrossTreeBatch, _) => self.home_of_batch(api, request).await?,
             _ => match self.home_of_batch(api, request).await? {
                 Some(home) => return Err(saga_elsewhere(home).into()),
@@ -63,6 +63,18 @@ impl NodeApi {
                 self.forward(home, request, needs_token).await.map(Some)
             }
             _ => Ok(None),
+        }
+    }
+
+    /// Returns the other cluster that has a tree. While a cluster is missing, this reports an unknown tree itself,
+    /// because the usual advice to create the tree could lead to a duplicate.
+    async fn home_of_tree(&self, tree: &str) -> Result<Option<&ClusterRoute>, Error> {
+        let home = self.routes.find_home(tree).await?;
+        match self.node.missing_clusters().first() {
+            Some(missing) if home.is_none() => {
+                Err(Error::new(ErrorKind::NotFound, format!("no tree {tree:?} in this site, and {missing}")))
+            }
+            _ => Ok(home),
         }
     }
 

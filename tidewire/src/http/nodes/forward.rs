@@ -73,7 +73,11 @@ impl NodeApi {
         };
         owner.heard();
         if response.status() == StatusCode::MISDIRECTED_REQUEST {
-            return Err(self.declined(&owner, request, "does not serve the cluster"));
+            return Err(self.declined(
+                &owner,
+                request,
+                "does not serve the site (if this persists, check its site.url)",
+            ));
         }
         if !response.headers().contains_key(OWNER) {
             let problem =

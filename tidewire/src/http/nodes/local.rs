@@ -83,7 +83,7 @@ impl LocalOwner {
             biased;
             response = answering => response,
             () = abandoned => {
-                let message = "this node stopped serving the cluster before it finished the request";
+                let message = "this node stopped serving the site before it finished the request";
                 return Err(match request.is_repeatable_read() {
                     true => AttemptFailure::Retry(Error::new(ErrorKind::Unavailable, message)),
                     false => Error::outcome_unknown(format!("{message}; check whether it took effect")).into(),
@@ -100,7 +100,7 @@ impl LocalOwner {
         {
             return Err(AttemptFailure::Retry(Error::new(
                 ErrorKind::Unavailable,
-                "this node has stopped serving the cluster",
+                "this node has stopped serving the site",
             )));
         }
         lease.map_err(|error| not_processed(&error))?;

@@ -5,6 +5,7 @@ mod clusters;
 mod exchange;
 mod forwarding;
 mod lifecycle;
+mod mistakes;
 mod peers;
 mod redis;
 mod security;
