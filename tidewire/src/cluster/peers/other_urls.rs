@@ -85,10 +85,16 @@ impl Addresses {
         }
     }
 
-    /// Completes when the links to the address `own` are abandoned, because it is silent and another address answers.
-    async fn peer_moved(self: Arc<Self>, peer: ClusterId, own: usize, has_heard: Arc<AtomicBool>) {
+    /// Returns a future that completes when the links to the address `own` are abandoned, because it is silent and another address answers.
+    fn peer_moved(
+        self: Arc<Self>,
+        peer: ClusterId,
+        own: usize,
+        has_heard: Arc<AtomicBool>,
+    ) -> BoxFuture<'static, ()> {
+        // Taken now, because the token may be replaced before the link is first read.
         let abandoned = self.abandoned.lock()[own].clone();
-        let probing = async {
+        let probing = async move {
             loop {
                 sleep(QUIET).await;
                 if !has_heard.swap(false, Ordering::Relaxed) && self.take_turn() {
@@ -96,7 +102,7 @@ impl Addresses {
                 }
             }
         };
-        abandoned.run_until_cancelled(probing).await;
+        async move { abandoned.run_until_cancelled(probing).await.unwrap_or(()) }.boxed()
     }
 
     fn take_turn(&self) -> bool {
@@ -134,7 +140,7 @@ impl Transport for PeerUrls {
         let first = addresses.preferred.load(Ordering::Relaxed);
         let (index, link) = addresses.dial_any(&target.peer, first, addresses.urls.len()).await?;
         let has_heard = Arc::new(AtomicBool::new(false));
-        let moved = addresses.clone().peer_moved(target.peer.clone(), index, has_heard.clone()).boxed();
+        let moved = addresses.clone().peer_moved(target.peer.clone(), index, has_heard.clone());
         let receiver = WatchedReceiver {
             inner: link.receiver,
             addresses,
