@@ -382,8 +382,11 @@ impl Cluster {
         let trees = self.trees();
         futures::future::join_all(trees.iter().map(|tree| tree.drain(budget))).await;
         futures::join!(self.0.sinks.stop(budget), self.0.links.stop(budget));
-        for tree in &trees {
-            tree.snapshot_before_stop().await;
+        // On a node, uploading and downloading a snapshot would take longer than the replay that it saves.
+        if self.0.tenure.is_none() {
+            for tree in &trees {
+                tree.snapshot_before_stop().await;
+            }
         }
         self.0.tasks.join().await;
         let closed = self.0.clock.close().await;
