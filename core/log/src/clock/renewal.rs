@@ -20,8 +20,8 @@ pub(super) struct PendingRenewal {
 
 /// Returns the error for writes that need a new ceiling, which cannot be stored.
 pub(super) fn unstored_ceiling(cause: MetaError) -> Error {
-    let message =
-        "cannot store the clock's ceiling, so writes are rejected; check the disk that holds data_dir";
+    let message = "cannot store the clock's ceiling, so writes are rejected; \
+                   check the disk that holds data_dir, or the store if [site] is set";
     Error::new(ErrorKind::Unavailable, message).with_source(cause)
 }
 
@@ -48,7 +48,8 @@ impl HybridClock {
         error.map(unstored_ceiling).or_else(|| {
             let waited = Some(since.elapsed()).filter(|waited| *waited >= UNRESPONSIVE_AFTER)?;
             let message = format!(
-                "the metadata store has not responded for {} s, so writes hang; check the disk that holds data_dir",
+                "the metadata store has not responded for {} s, so writes hang; \
+                 check the disk that holds data_dir, or the store if [site] is set",
                 waited.as_secs()
             );
             Some(Error::new(ErrorKind::Unavailable, message))

@@ -113,8 +113,8 @@ impl FailureCause {
 
     /// The log stops, and waits no more.
     pub(super) fn shutting_down() -> Self {
-        let in_doubt = "shutting down before the disk responded: the write may have happened; \
-                        read the key after the restart to check";
+        let in_doubt = "shutting down before the storage responded: the write may have happened; \
+                        read the key after the restart or takeover to check";
         Self {
             undone: Error::shutting_down(),
             in_doubt: Error::outcome_unknown(in_doubt).caused_by_shutdown(),
