@@ -47,7 +47,7 @@ impl Balancer {
     }
 
     pub(super) fn transport(&self, node: &str) -> NodeTransport {
-        let address = ClusterId::new(&format!("{NODE_SITE}-{node}")).expect("a valid name");
+        let address = ClusterId::new(format!("{NODE_SITE}-{node}")).expect("a valid name");
         NodeTransport { balancer: self.clone(), address }
     }
 }

@@ -87,7 +87,7 @@ fn a_program_can_add_a_store_or_a_type_of_store() {
     }
     let mut types = Types::default();
     types.add_store_type("shelf", |Shelf { row }| {
-        Ok(Arc::new(MemStore::at(&format!("mem://{row}"))) as Arc<dyn Store>)
+        Ok(Arc::new(MemStore::at(format!("mem://{row}"))) as Arc<dyn Store>)
     });
     types.add_store("given", Arc::new(MemStore::at("mem://given")));
     let config =
