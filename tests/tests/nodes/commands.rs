@@ -24,6 +24,12 @@ type Command = BoxFuture<'static, Result<Option<Event>, Error>>;
 impl Run {
     /// Starts a command on a node that has the cluster open, which may have been deposed.
     pub(super) async fn random_command(&mut self) {
+        // Without this wait, most commands of a run with many faults would find no owner.
+        for _ in 0..4 {
+            if self.world.owner().is_none() {
+                self.pass(self.world.plan.lease / 2).await;
+            }
+        }
         let opened: Vec<Opened> = self.world.nodes.iter().filter_map(|node| node.opened()).collect();
         if opened.is_empty() {
             return self.audit();

@@ -106,7 +106,9 @@ pub(super) enum Event {
 }
 
 impl Event {
-    pub(super) const ALL: [Self; 26] = [
+    /// The events that random runs must reach. Their faults rarely last long enough for `StuckAndReported`, which has a
+    /// directed test.
+    pub(super) const REQUIRED: [Self; 25] = [
         Self::Takeover,
         Self::TakeoverFromLiveOwner,
         Self::WrongSuspicion,
@@ -132,7 +134,6 @@ impl Event {
         Self::TreeDeleted,
         Self::Export,
         Self::Audit,
-        Self::StuckAndReported,
     ];
 }
 

@@ -94,7 +94,7 @@ async fn simulate(seed: u64, steps: usize) -> (BTreeMap<Event, u64>, Vec<String>
 #[test]
 fn a_site_of_nodes_keeps_its_invariants() {
     let (mut seeds, mut failed) = (CoveringSeeds::new(SEEDS), Vec::new());
-    let mut totals: BTreeMap<Event, u64> = Event::ALL.map(|event| (event, 0)).into();
+    let mut totals: BTreeMap<Event, u64> = Event::REQUIRED.map(|event| (event, 0)).into();
     while let Some(seed) = seeds.next_seed(failed.is_empty() && totals.values().any(|count| *count == 0)) {
         // A long run lists all failing seeds instead of stopping at the first.
         match catch_unwind(AssertUnwindSafe(|| virtual_time(Box::pin(simulate(seed, STEPS))))) {
