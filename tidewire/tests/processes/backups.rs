@@ -213,7 +213,7 @@ fn a_backup_in_a_store_is_checked_and_restored_by_name() {
     let (code, said) = tidewire(&["stores", "check", "far", "-c", text(&config), "--json"]);
     assert!(code == Some(0) && said.contains("\"passed\":true"), "{said}");
     let (code, said) = tidewire(&["stores", "check", "near", "-c", text(&config)]);
-    assert!(code == Some(2) && said.contains("allowed: \"far\""), "{said}");
+    assert!(code == Some(2) && said.contains("did you mean \"far\"?"), "{said}");
 
     server.start();
     assert!(server.api().wrote("kept", "1"));
