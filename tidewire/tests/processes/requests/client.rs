@@ -21,7 +21,7 @@ pub(super) struct Answer {
 pub(super) fn ask(port: u16, call: &Call) -> Answer {
     let begun = now();
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    stream.set_read_timeout(Some(Duration::from_secs(20))).expect("a timeout");
+    stream.set_read_timeout(Some(Duration::from_secs(50))).expect("a timeout");
     // By HTTP/1.0, so that the answer ends with the connection.
     let mut request = format!("{} {} HTTP/1.0\r\nHost: localhost\r\n", call.method, call.target);
     for (name, value) in &call.headers {

@@ -21,6 +21,8 @@ use super::{eventually, now, pause, random};
 const AT_A_TIME: usize = 4;
 /// No answer may take longer.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// The limit for retiring a site, which waits up to 40 s for peers that earlier requests have made unreachable.
+const RETIREMENT_PATIENCE: Duration = Duration::from_secs(45);
 /// What one server and a sink into a file never get to, with the reason.
 const OUT_OF_REACH: [(&str, &str); 10] = [
     ("acknowledgeChanges", "no example knows a cursor of this log"),
@@ -73,7 +75,8 @@ fn letter(server: &Server) -> Option<[String; 3]> {
 /// Checks what holds of every answer.
 fn check(call: &Call, answer: &Answer, kinds: &BTreeSet<String>) {
     let shown = || format!("{call}\n{} {}", answer.status, String::from_utf8_lossy(&answer.body));
-    assert!(answer.took < PATIENCE, "{:?}: {}", answer.took, shown());
+    let patience = if call.target.contains("/retire") { RETIREMENT_PATIENCE } else { PATIENCE };
+    assert!(answer.took < patience, "{:?}: {}", answer.took, shown());
     assert_ne!(answer.status, 500, "{}", shown());
     if answer.status >= 400 && call.method != "HEAD" && !call.target.starts_with("/readyz") {
         let said: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
