@@ -1,4 +1,6 @@
 //! Tests of the stores: their settings, their clients against scripted servers, and real servers.
+// Clippy recognizes test code only by this exact attribute.
+#![cfg(test)]
 
 mod buckets;
 mod real;
