@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::{BoxFuture, FutureExt, join_all};
 use tidewire::config::TreeConfig;
 use tidewire::site::InitOptions;
-use tidewire::{Cluster, Difference, Error, ErrorKind};
+use tidewire::{Cluster, Difference, Error, ErrorKind, Peer};
 use tidewire_core::meta::MemMeta;
 use tidewire_site::store::MemStore;
 use tidewire_tests::nodes::{DiskFate, NODE_SITE, NODE_TREES, Opened, PEER_SITE, STORES};
@@ -117,7 +117,9 @@ impl Run {
         // A late renewal of the lease would make the export believe that a node is still running.
         self.pass(4 * self.world.plan.lease).await;
         let (node, plan, meta) = (&self.world.nodes[0], &self.world.plan, Arc::new(MemMeta::new()));
-        let ordinary = plan.config(None);
+        let mut ordinary = plan.config(None);
+        // Without its peer, the site would stop waiting for the missing parts of that peer's batches.
+        ordinary.peers.push(Peer { url: None, send: false, ..Peer::new(PEER_SITE, "") });
         let exported = node.builder().meta(meta.clone()).export_site(&ordinary.cluster.data_dir).await;
         exported.expect("the site is exported");
         assert!(self.world.stores.live().is_none(), "an exported site is still in its store");
