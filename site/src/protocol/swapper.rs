@@ -49,7 +49,7 @@ pub(super) struct ChangeRequest {
     pub(super) done: oneshot::Sender<Result<Arc<Current>, Error>>,
 }
 
-/// The fields that only inform other nodes. Nobody waits for them to be stored.
+/// The fields that only inform other nodes. No caller waits for them to be stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Announcement {
     pub(super) trees: Vec<String>,

@@ -50,7 +50,7 @@ impl Failure {
 
     pub(super) fn is_failed_condition(&self) -> bool {
         let Self::Response { status, code, .. } = self else { return false };
-        // Azure also uses 412 for a blob that somebody has leased.
+        // Azure also uses 412 for a blob that another client has leased.
         matches!(status.as_u16(), 304 | 412) && !code.starts_with("Lease")
             || code == "BlobAlreadyExists"
             || self.is_missing_object()

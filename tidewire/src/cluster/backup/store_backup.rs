@@ -144,7 +144,7 @@ impl BackupDestination for StoreBackup {
         let (bytes, tag) = self.get(&self.list_name()).await?.unzip();
         let text = bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         let highest = match text.as_deref().map(BackupList::decode) {
-            // Every backup writes its metadata anew, so the newest file has the generation of the list.
+            // Every backup writes a new metadata file, so the newest file has the generation of the list.
             Some(Ok(list)) => list.numbers().last().copied(),
             // Start above the files of the lost list, so that the commit removes them.
             None | Some(Err(_)) => self.stored_pieces().await?.into_iter().map(|(_, number)| number).max(),

@@ -73,7 +73,7 @@ impl Cluster {
         Ok(answer)
     }
 
-    /// Returns the place for the backup `name`. A store is opened anew each time, so it uses the current credentials.
+    /// Returns the place for the backup `name`. A store is reopened each time, so it uses the current credentials.
     fn backup_destination(&self, name: &str) -> Result<Box<dyn BackupDestination>, Error> {
         let config = self.0.config();
         if let Some(store) = &config.backup.store {

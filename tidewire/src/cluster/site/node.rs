@@ -102,7 +102,7 @@ impl SiteNode {
     /// - `Unavailable` if the cause may pass. Call this method again; it pauses by itself. If the cluster failed to
     ///   open, the node has released the site and leaves it to the other nodes for 30 seconds.
     /// - `NotFound` if the store has no such site. Create it with [`ClusterBuilder::init_site`].
-    /// - `Refused` if the store is unsafe to use, or if the site in it was copied, put back or exported.
+    /// - `Refused` if the store is unsafe to use, or if the site in it was copied, rolled back or exported.
     /// - Any error of [`ClusterBuilder::open`].
     pub async fn acquire(&self) -> Result<Cluster, Error> {
         let _one = self.0.acquiring.lock().await;
