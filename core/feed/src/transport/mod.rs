@@ -18,6 +18,7 @@ mod cuttable_link;
 mod cuttable_tests;
 #[cfg(any(test, feature = "test-util"))]
 mod decoders;
+mod encoding;
 mod identity;
 mod link;
 pub mod marks;
