@@ -106,7 +106,6 @@ pub struct HybridClock {
     renewing: tokio::sync::Mutex<()>,
     /// The renewal that has begun and has not succeeded yet.
     pending: parking_lot::Mutex<Option<PendingRenewal>>,
-    max_skew: Duration,
     watch: ClockWatch,
     /// Whether an operator has confirmed this clock and all timestamps written by peers.
     accepts: bool,
@@ -141,7 +140,6 @@ impl HybridClock {
             ceiling: AtomicU64::new(start.get()),
             renewing: tokio::sync::Mutex::new(()),
             pending: parking_lot::Mutex::default(),
-            max_skew,
             accepts: false,
             accepted: AtomicU64::new(accepted.get()),
         })
@@ -365,6 +363,11 @@ impl HybridClock {
         }
     }
 
+    /// Changes the skew that this site accepts.
+    pub fn set_max_skew(&self, max_skew: Duration) {
+        self.watch.set_max_skew(max_skew);
+    }
+
     /// Returns how far `remote` is ahead of the wall clock, if that exceeds the skew that this site accepts.
     pub fn excess_skew(&self, remote: Hlc) -> Option<Duration> {
         let now = self.wall_millis();
@@ -378,7 +381,7 @@ impl HybridClock {
     /// How far a reading is ahead of a time, if that is too far.
     fn excess(&self, reading: Hlc, millis: u64) -> Option<Duration> {
         let ahead = Duration::from_millis(reading.millis().saturating_sub(millis));
-        (ahead > self.max_skew).then_some(ahead)
+        (ahead > Duration::from_millis(self.watch.max_skew())).then_some(ahead)
     }
 
     /// Merges a remote reading, so that all later readings are higher. Check [`excess_skew`](Self::excess_skew) first.

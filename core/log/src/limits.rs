@@ -3,9 +3,14 @@
 //! The fields of [`Limits`] are configurable. The constants are fixed, and some of them define the valid range of a
 //! field.
 
+mod memory_bound;
+mod overrides;
+
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
+
+pub use memory_bound::MemoryBound;
+pub use overrides::LimitOverrides;
 
 /// The maximum length of a tree or site name in bytes. Names are used as directory names and metric labels.
 pub const MAX_NAME_BYTES: usize = 63;
@@ -56,6 +61,9 @@ pub const MAX_GROUP_FRAMES: usize = 60_000;
 pub const MAX_GROUPS_IN_FLIGHT: usize = 16;
 
 /// The configurable limits.
+///
+/// Some limits can be [reloaded](Self::reload) while a site runs. Each of these has a method with the name of its field.
+/// The field holds the initial value, and the method returns the current one.
 ///
 /// # Examples
 /// ```
@@ -152,6 +160,8 @@ pub struct Limits {
     pub linger: Duration,
     /// The memory limit of the process, shared by all trees.
     pub memory: Arc<MemoryBound>,
+    /// The values that reloads have set. All clones share them.
+    pub overrides: Arc<LimitOverrides>,
 }
 
 /// A retention rule for the streams under a path prefix. Only the rule with the longest matching prefix applies.
@@ -205,6 +215,7 @@ impl Default for Limits {
             reap_slots: 4096,
             linger: Duration::from_micros(50),
             memory: Arc::default(),
+            overrides: Arc::default(),
         }
     }
 }
@@ -242,166 +253,5 @@ impl Limits {
     #[doc(hidden)]
     pub fn tiny_with_small_reads() -> Self {
         Self { read_piece_bytes: 700, parallel_read_bytes: 1_000, index_interval_bytes: 300, ..Self::tiny() }
-    }
-}
-
-/// The number of record bytes between two measurements of memory usage.
-const MEMORY_LOOK_BYTES: u64 = 1024 * 1024;
-
-/// The memory limit of a process, shared by all trees of a site.
-///
-/// At the limit, trees reject writes that would make them grow, before the operating system kills the process. Usage is
-/// measured during writes, so an idle process does no work for it.
-#[derive(Debug, Default)]
-pub struct MemoryBound {
-    most: u64,
-    ceiling: u64,
-    covers_plain_trees: bool,
-    usage: Option<fn() -> Option<u64>>,
-    used: AtomicU64,
-    /// The number of record bytes since the last measurement.
-    taken: AtomicU64,
-    /// The number of bytes that are set aside for seeds, and not in use yet.
-    reserved: AtomicU64,
-    is_full: AtomicBool,
-}
-
-impl MemoryBound {
-    /// Creates a limit of `most` bytes, where zero means no limit. `usage` returns the current memory usage of the
-    /// process in bytes.
-    pub fn new(most: u64, usage: fn() -> Option<u64>) -> Self {
-        Self { most, usage: Some(usage), ..Self::default() }
-    }
-
-    /// Lets the writes of peers raise the usage above the limit by the size of the expired values, up to a total of
-    /// `ceiling` bytes.
-    ///
-    /// A site frees an expired value only after it has applied its peers' writes up to the deadline. Without a ceiling
-    /// above the limit, a site that is full of expired values can therefore stay full. The ceiling applies only to trees
-    /// with merged values, unless you also call [`including_plain_trees`](Self::including_plain_trees).
-    #[must_use]
-    pub fn with_ceiling(self, ceiling: u64) -> Self {
-        Self { ceiling, ..self }
-    }
-
-    /// Applies the [ceiling](Self::with_ceiling) to trees without merged values too.
-    #[must_use]
-    pub fn including_plain_trees(self) -> Self {
-        Self { covers_plain_trees: true, ..self }
-    }
-
-    /// Returns whether trees without merged values may exceed the limit.
-    #[doc(hidden)]
-    pub fn covers_plain_trees(&self) -> bool {
-        self.covers_plain_trees
-    }
-
-    /// Returns the limit in bytes, or zero if there is no limit.
-    pub fn most(&self) -> u64 {
-        self.most
-    }
-
-    /// Measures and returns the memory usage of the process in bytes.
-    pub fn look(&self) -> u64 {
-        self.taken.store(0, Ordering::Relaxed);
-        let used = self.usage.and_then(|usage| usage()).unwrap_or(0);
-        self.used.store(used, Ordering::Relaxed);
-        used
-    }
-
-    /// Returns the limit plus `allowance`, as far as the ceiling permits.
-    fn raised_by(&self, allowance: u64) -> u64 {
-        self.most.saturating_add(allowance).min(self.ceiling).max(self.most)
-    }
-
-    /// Measures the usage, and returns how many bytes are left below the limit plus `allowance`.
-    #[doc(hidden)]
-    pub fn room_with(&self, allowance: u64) -> u64 {
-        if self.most == 0 {
-            return u64::MAX;
-        }
-        let used = self.look().saturating_add(self.reserved.load(Ordering::Relaxed));
-        self.raised_by(allowance).saturating_sub(used)
-    }
-
-    /// Sets `bytes` aside if they fit below the limit plus `allowance`, and returns whether they do. They count as used
-    /// until they are [released](Self::release).
-    #[doc(hidden)]
-    pub fn reserve(&self, bytes: u64, allowance: u64) -> bool {
-        let limit = self.raised_by(allowance);
-        let room = if self.most == 0 { u64::MAX } else { limit.saturating_sub(self.look()) };
-        let add = |reserved: u64| reserved.checked_add(bytes).filter(|all| bytes == 0 || *all <= room);
-        self.reserved.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
-    }
-
-    /// Releases `bytes` that were [reserved](Self::reserve), because they are now in use or no longer needed.
-    #[doc(hidden)]
-    pub fn release(&self, bytes: u64) {
-        self.look();
-        self.reserved.fetch_sub(bytes, Ordering::Relaxed);
-    }
-
-    /// Accounts for `bytes` that a cache has grown by, and returns how many bytes are left below the limit.
-    #[doc(hidden)]
-    pub fn room_after(&self, bytes: u64) -> u64 {
-        if self.most == 0 {
-            return u64::MAX;
-        }
-        if self.taken.fetch_add(bytes, Ordering::Relaxed) + bytes >= MEMORY_LOOK_BYTES {
-            self.look();
-        }
-        let used = self.used.load(Ordering::Relaxed).saturating_add(self.reserved.load(Ordering::Relaxed));
-        self.most.saturating_sub(used)
-    }
-
-    /// Accounts for `bytes` of new records. Returns a message with the reason and the remedy if memory is full, and
-    /// `None` otherwise.
-    pub fn refuses(&self, bytes: u64) -> Option<String> {
-        if self.most == 0 {
-            return None;
-        }
-        let taken = self.taken.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let is_due = taken >= MEMORY_LOOK_BYTES || self.is_full.load(Ordering::Relaxed);
-        let used = if is_due { self.look() } else { self.used.load(Ordering::Relaxed) };
-        let used = used.saturating_add(self.reserved.load(Ordering::Relaxed));
-        let is_full = used >= self.most;
-        let said = is_full.then(|| {
-            format!(
-                "memory is full: the process uses {} MiB, and limits.max_memory_bytes is {} MiB, so new \
-                 values are rejected; delete keys or streams, or give the process more memory",
-                used >> 20,
-                self.most >> 20
-            )
-        });
-        if self.is_full.swap(is_full, Ordering::Relaxed) != is_full {
-            match &said {
-                Some(reason) => tracing::warn!(reason, "memory is full: new values are rejected"),
-                None => tracing::info!("memory is below the limit again: new values are accepted"),
-            }
-        }
-        said
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    static USED: AtomicU64 = AtomicU64::new(0);
-
-    #[test]
-    fn there_is_room_below_the_bound_and_without_one() {
-        let usage = || Some(USED.load(Ordering::Relaxed));
-        let (bound, none) = (MemoryBound::new(100, usage), MemoryBound::default());
-        for used in [0, 99, 100, 5_000, 99] {
-            USED.store(used, Ordering::Relaxed);
-            assert_eq!(bound.refuses(MEMORY_LOOK_BYTES).is_none(), used < 100, "{used}");
-            assert!(none.refuses(MEMORY_LOOK_BYTES).is_none());
-        }
-        USED.store(100, Ordering::Relaxed);
-        let small = (0..1_000).take_while(|_| bound.refuses(2_000).is_none()).count() as u64;
-        assert_eq!(small, MEMORY_LOOK_BYTES / 2_000, "so much comes in between two looks");
-        USED.store(99, Ordering::Relaxed);
-        assert!(bound.refuses(1).is_none(), "the first write after that is taken");
     }
 }

@@ -164,7 +164,7 @@ impl Coordinator {
         CoordinatorStatus {
             waiting: queue.waiting.len(),
             closed_trees: queue.cycle.as_ref().map(|cycle| cycle.trees.clone()).unwrap_or_default(),
-            stuck: queue.stuck(self.0.limits.commit_deadline),
+            stuck: queue.stuck(self.0.limits.commit_deadline()),
         }
     }
 
@@ -213,7 +213,7 @@ impl Coordinator {
 
     /// Waits for `future`, or returns the cause if the cycle in progress is stuck meanwhile.
     async fn unless_stuck<T>(&self, future: impl Future<Output = T>) -> Result<T, Error> {
-        let (mut future, deadline) = (std::pin::pin!(future), self.0.limits.commit_deadline);
+        let (mut future, deadline) = (std::pin::pin!(future), self.0.limits.commit_deadline());
         loop {
             if let Ok(output) = timeout(deadline / CHECKS_PER_DEADLINE, &mut future).await {
                 return Ok(output);
@@ -235,7 +235,7 @@ impl Coordinator {
         let (reply, answer) = oneshot::channel();
         {
             let mut queue = shared.queue.lock();
-            if let Some(refusal) = queue.refusal(shared.limits.commit_deadline) {
+            if let Some(refusal) = queue.refusal(shared.limits.commit_deadline()) {
                 return Err(refusal);
             }
             queue.waiting.push(Request { work, reply, _room: room });

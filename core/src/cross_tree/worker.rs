@@ -72,7 +72,7 @@ impl Worker {
         let (Some((ended, took)), true) = (self.last, self.company > 1) else { return };
         // A caller that was woken on this thread would otherwise wait while the thread blocks.
         yield_now().await;
-        if self.shared.tasks.threads() == Threads::Inline || self.shared.limits.linger.is_zero() {
+        if self.shared.tasks.threads() == Threads::Inline || self.shared.limits.linger().is_zero() {
             return;
         }
         let budget = LONGEST_GATHERING.0.min(took / 2);

@@ -16,7 +16,7 @@ pub struct LogBounds {
 impl LogBounds {
     /// Returns the default bounds, which `limits` sets for every log.
     pub fn new(limits: &Limits) -> Self {
-        Self { wal_retention: limits.wal_retention, wal_max_bytes: limits.wal_max_bytes }
+        Self { wal_retention: limits.wal_retention(), wal_max_bytes: limits.wal_max_bytes() }
     }
 
     /// Returns the age after which records may be trimmed even if they are needed, or `None` if there is no age limit.

@@ -202,6 +202,12 @@ impl Tree {
         buffers.show(tree, "recent", applied.log.recent_bytes(), limits.recent_bytes as u64);
     }
 
+    /// Applies a reloaded size to the cache of recent commits. The tree reads its other limits when it uses them.
+    #[doc(hidden)]
+    pub fn resize_cache(&self) {
+        self.0.applied.log.resize_cache(self.0.limits.recent_bytes());
+    }
+
     /// Returns the timestamp up to which each origin's writes have been applied on this site.
     pub fn frontier(&self) -> VersionVector {
         self.0.applied.shown().claimed.frontier.clone()

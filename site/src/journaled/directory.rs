@@ -48,7 +48,7 @@ impl LocalDir {
 
     /// Returns the disk space that groups leave free for the headers and footers of segments, and for small files.
     pub(super) fn spare_bytes(&self) -> u64 {
-        self.limits.segment_bytes_min
+        self.limits.segment_bytes_min()
     }
 
     pub(super) fn find_log(&self, tree: &TreeName) -> Result<Option<FoundLog>, StorageError> {

@@ -271,7 +271,7 @@ impl ClusterBuilder {
         let (metrics, dials_urls) = (new_metrics(node), self.transport.is_none());
         let (transports, certificates) = transports(self.transport, &config, &types)?;
         let (boot, link_boot) = boot_ids(&random, node);
-        let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl, &metrics);
+        let sinks = Sinks::new(meta.store(), boot, wall.clone(), limits.lease_ttl(), &metrics);
         let flows = FlowControl::new(&config.trees);
         let links = Links::new(&id, link_boot, meta.store(), transports, wall, &metrics, flows);
         let links = links.dialling_urls(dials_urls).declaring_peers_to(clock.clone());

@@ -68,7 +68,7 @@ pub(super) async fn open_clock(
     limits: &Limits,
     accept: bool,
 ) -> Result<Arc<HybridClock>, Error> {
-    let clock = HybridClock::open(wall, ceiling, limits.max_clock_skew).await?;
+    let clock = HybridClock::open(wall, ceiling, limits.max_clock_skew()).await?;
     let clock = Arc::new(if accept { clock.accepting().await? } else { clock });
     clock.declare_peers(None);
     Ok(clock)

@@ -376,7 +376,7 @@ impl Cluster {
     }
 
     pub(super) async fn stop_cleanly(&self) -> Result<(), Error> {
-        let budget = self.0.limits.drain_budget;
+        let budget = self.0.limits.drain_budget();
         self.0.links.begin_stop();
         self.0.coordinator.stop(budget).await;
         let trees = self.trees();

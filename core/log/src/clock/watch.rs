@@ -43,7 +43,8 @@ struct Known {
 /// The evidence about the wall clock of a site.
 #[derive(Debug)]
 pub(super) struct ClockWatch {
-    max_skew: u64,
+    /// In milliseconds.
+    max_skew: AtomicU64,
     doubted: AtomicBool,
     /// The wall-clock time of the last trusted sample.
     looked: AtomicU64,
@@ -62,18 +63,30 @@ fn moved_on((time, steady): (u64, u64), now: u64) -> Estimate {
     Estimate { time, drift: passed / DRIFT, is_old: false }
 }
 
+fn whole_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
 impl ClockWatch {
     /// A watch that begins now; `accepted` is up to where an operator has confirmed readings.
     pub(super) fn new(max_skew: Duration, opened: Look, accepted: u64) -> Self {
         let known = Known { opened, accepted, ..Known::default() };
-        let max_skew = u64::try_from(max_skew.as_millis()).unwrap_or(u64::MAX);
         Self {
-            max_skew,
+            max_skew: AtomicU64::new(whole_millis(max_skew)),
             doubted: AtomicBool::new(true),
             looked: AtomicU64::new(0),
             known: Mutex::new(known),
             heard: Notify::new(),
         }
+    }
+
+    /// Returns the accepted skew in milliseconds.
+    pub(super) fn max_skew(&self) -> u64 {
+        self.max_skew.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_max_skew(&self, max_skew: Duration) {
+        self.max_skew.store(whole_millis(max_skew), Ordering::Relaxed);
     }
 
     /// Returns `true` if the clock was distrusted at the last check, or must be checked again.
@@ -83,7 +96,7 @@ impl ClockWatch {
 
     /// Whether the clock was believed at the last look, and has moved little since: then no other clock is looked at.
     pub(super) fn is_near(&self, wall: u64) -> bool {
-        wall.abs_diff(self.looked.load(Ordering::Acquire)) <= self.max_skew && !self.is_doubted()
+        wall.abs_diff(self.looked.load(Ordering::Acquire)) <= self.max_skew() && !self.is_doubted()
     }
 
     /// An operator confirms the clock as it is, and the readings up to here.
@@ -150,7 +163,7 @@ impl ClockWatch {
                 .collect(),
             has_peers: known.has_peers,
             doubted_for: known.doubted_since.map_or(0, |since| now.steady.saturating_sub(since)),
-            max_skew: self.max_skew,
+            max_skew: self.max_skew(),
         };
         let doubt = judge(&evidence);
         let before = std::mem::replace(&mut known.doubt, doubt.clone());

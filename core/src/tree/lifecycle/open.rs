@@ -226,7 +226,7 @@ impl Tree {
         let unheld = recovered.state.unheld();
         let passed_over = config.tree_metrics.passed_over.get_or_create(&labels).clone();
         passed_over.inc_by(unheld.records);
-        let log = Log::new(storage.clone(), config.limits.recent_bytes);
+        let log = Log::new(storage.clone(), config.limits.recent_bytes());
         let applied = Arc::new(AppliedState::new(recovered.state, recovered.start.lsn, log));
         let consumers = Arc::new(Consumers::new(&config.tree_metrics.consumers, &config.name));
         let (seeds, now) = (recovered.seeds, config.clock.last());

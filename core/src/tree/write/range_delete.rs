@@ -28,7 +28,7 @@ impl Tree {
             // The range contains only stream keys. Pass it on, so that the write check rejects it.
             ranges.push((from, to));
         }
-        let limit = self.0.limits.range_delete_keys;
+        let limit = self.0.limits.range_delete_keys();
         self.0.applied.settle();
         let held: usize = {
             let state = self.0.applied.read();

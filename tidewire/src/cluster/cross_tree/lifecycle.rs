@@ -47,7 +47,7 @@ impl Cluster {
         self.0.coordinator.finish_recovery().await?;
         for tree in opened {
             let name = tree.identity().tree.as_str();
-            tree.drain(self.0.limits.drain_budget).await;
+            tree.drain(self.0.limits.drain_budget()).await;
             self.0.trees.remove(name);
             self.close_files(&tree).await?;
             self.0.metrics.remove_tree(name);
@@ -67,7 +67,7 @@ impl Cluster {
     /// what cannot be done otherwise.
     pub(in crate::cluster) async fn pause_batches(&self, failure: &str) -> Result<Paused, Error> {
         // The coordinator reports a stuck batch by itself. This limit covers another pause that hangs on the disk.
-        let limit = self.0.limits.commit_deadline * 2;
+        let limit = self.0.limits.commit_deadline() * 2;
         let cause = match tokio::time::timeout(limit, self.0.coordinator.pause()).await {
             Ok(Ok(paused)) => return Ok(paused),
             Ok(Err(error)) if error.is_shutting_down() => return Err(error),

@@ -233,7 +233,7 @@ impl Links {
             max_record_bytes: limits.max_record_bytes,
             // Half of what may be pending, so that local writes leave room for it.
             apply_bytes: (limits.pending_bytes as u64 / 2).max(4 * 1024),
-            relay_after: limits.relay_after,
+            relay_after: limits.relay_after(),
             apply_after,
             buffer_bytes: limits.apply_buffer_bytes,
             ..tidewire_applier::Settings::default()

@@ -199,7 +199,7 @@ impl Committer {
     /// Yields the processor while it waits.
     fn wait_for_company(&self) {
         let started = Instant::now();
-        while self.shared.expects_more(started, self.shared.limits.linger) {
+        while self.shared.expects_more(started, self.shared.limits.linger()) {
             #[cfg(test)]
             self.shared.lingers.store(true, Ordering::Relaxed);
             std::thread::yield_now();

@@ -85,7 +85,7 @@ impl WriterShared {
     /// Sleeps until the expected jobs have arrived, if that is likely to pay. Returns whether it has waited.
     pub(super) fn gather(&self) -> bool {
         let mut state = self.state.lock();
-        if !state.wants_to_gather(self.limits.linger) {
+        if !state.wants_to_gather(self.limits.linger()) {
             return false;
         }
         let (expected, complete) = (state.company, Arc::new(Condvar::new()));

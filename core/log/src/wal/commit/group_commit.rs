@@ -81,7 +81,7 @@ impl CommitRole {
             tokio::task::yield_now().await;
             let since = Instant::now();
             let factor = if shared.runner.event_loop().is_some() { LOOP_LINGER_FACTOR } else { 1 };
-            while shared.expects_more(since, shared.limits.linger * factor) {
+            while shared.expects_more(since, shared.limits.linger() * factor) {
                 tokio::task::yield_now().await;
             }
         }
@@ -150,7 +150,7 @@ impl WriterShared {
             return state.is_brief && self.last_records.load(Ordering::Relaxed) <= SMALL_GROUP;
         }
         (state.company <= 1 || state.is_brief)
-            && !state.wants_to_gather(self.limits.linger)
+            && !state.wants_to_gather(self.limits.linger())
             && self.runner.lends_threads()
     }
 

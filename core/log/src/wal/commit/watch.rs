@@ -35,11 +35,13 @@ impl Writer {
 impl WriterShared {
     /// Watches; runs until dropped.
     pub(super) async fn watch(self: &Arc<Self>) {
-        let quiet = self.limits.commit_deadline / 8;
-        // A leader that nobody polls is noticed by the next write, or here.
-        let tick = if self.runner.lends_threads() { quiet.min(NOTICE) } else { quiet };
         let mut stirred: Option<Instant> = None;
+        let mut reloads = self.limits.follow();
         loop {
+            reloads.get();
+            let quiet = self.limits.commit_deadline() / 8;
+            // A leader that nobody polls is noticed by the next write, or here.
+            let tick = if self.runner.lends_threads() { quiet.min(NOTICE) } else { quiet };
             let next = {
                 let mut state = self.state.lock();
                 if state.stirs() {
@@ -54,7 +56,8 @@ impl WriterShared {
             match next {
                 None => self.stirred.notified().await,
                 Some(at) => {
-                    tokio::time::sleep_until(at).await;
+                    // A reload may have shortened the deadline.
+                    let _reloaded = tokio::time::timeout_at(at, reloads.changed()).await;
                     self.expire();
                 }
             }
@@ -63,7 +66,7 @@ impl WriterShared {
 
     /// Abandons an overdue group or repair, and retries a failed repair when its delay has passed.
     fn expire(self: &Arc<Self>) {
-        let deadline = self.limits.commit_deadline;
+        let deadline = self.limits.commit_deadline();
         let said = format!("the disk did not respond within {} s", deadline.as_secs_f64());
         let late = StorageError::new(StorageErrorKind::Deadline, said);
         let mut state = self.state.lock();

@@ -341,7 +341,7 @@ impl Writer {
     /// Simulates a crash: abandons pending writes, and waits up to the commit deadline for the groups in flight.
     pub async fn kill(&self) {
         self.abandon();
-        let _ = tokio::time::timeout(self.0.limits.commit_deadline, self.settled()).await;
+        let _ = tokio::time::timeout(self.0.limits.commit_deadline(), self.settled()).await;
     }
 
     /// Rejects new writes and fails the pending ones, without waiting.

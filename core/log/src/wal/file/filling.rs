@@ -74,7 +74,7 @@ impl FileStorage {
     /// Returns `true` if the disk has space for the zeros and another segment. The last free space is reserved for
     /// groups. Blocks.
     pub(super) fn has_room_for(&self, zeros: &Range<u64>) -> bool {
-        let needed = (zeros.end - zeros.start).saturating_add(self.limits.segment_bytes_max);
+        let needed = (zeros.end - zeros.start).saturating_add(self.limits.segment_bytes_max());
         self.disk.available(&self.dir).is_ok_and(|free| free.is_none_or(|free| free >= needed))
     }
 }

@@ -128,8 +128,8 @@ impl FileStorage {
     pub(super) fn segment_bytes(&self, number: SegmentNumber) -> u64 {
         let doublings = u32::try_from(number.0.saturating_sub(1).min(32)).expect("at most 32");
         let grown =
-            self.limits.segment_bytes_min.saturating_mul(1_u64.checked_shl(doublings).unwrap_or(u64::MAX));
-        grown.min(self.limits.segment_bytes_max)
+            self.limits.segment_bytes_min().saturating_mul(1_u64.checked_shl(doublings).unwrap_or(u64::MAX));
+        grown.min(self.limits.segment_bytes_max())
     }
 
     /// Appends a group and makes it durable. The group becomes readable only if `done` has not been abandoned.

@@ -27,6 +27,11 @@ impl Log {
         Self { storage, recent: Recent::new(recent_bytes) }
     }
 
+    /// Changes the size of the cache, and evicts the oldest groups that no longer fit.
+    pub fn resize_cache(&self, recent_bytes: usize) {
+        self.recent.resize(recent_bytes);
+    }
+
     /// Adds an applied group to the cache.
     pub fn remember(&self, group: &Arc<Group>) {
         self.recent.push(group.clone());

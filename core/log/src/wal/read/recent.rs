@@ -12,18 +12,34 @@ use crate::record::Group;
 struct RecentGroups {
     groups: VecDeque<Arc<Group>>,
     bytes: u64,
+    bound: u64,
+}
+
+impl RecentGroups {
+    fn evict(&mut self) {
+        while self.bytes > self.bound {
+            let Some(oldest) = self.groups.pop_front() else { break };
+            self.bytes -= oldest.stored_bytes();
+        }
+    }
 }
 
 /// The end of a log, in memory.
 #[derive(Debug)]
 pub(super) struct Recent {
     kept: Mutex<RecentGroups>,
-    bound: u64,
 }
 
 impl Recent {
     pub(super) fn new(bound: usize) -> Self {
-        Self { kept: Mutex::default(), bound: bound as u64 }
+        Self { kept: Mutex::new(RecentGroups { bound: bound as u64, ..RecentGroups::default() }) }
+    }
+
+    /// Changes the bound, and drops the oldest groups over it.
+    pub(super) fn resize(&self, bound: usize) {
+        let mut kept = self.kept.lock();
+        kept.bound = bound as u64;
+        kept.evict();
     }
 
     /// Adds the group that follows the last one, and drops the oldest over the bound.
@@ -31,10 +47,7 @@ impl Recent {
         let mut kept = self.kept.lock();
         kept.bytes += group.stored_bytes();
         kept.groups.push_back(group);
-        while kept.bytes > self.bound {
-            let Some(oldest) = kept.groups.pop_front() else { break };
-            kept.bytes -= oldest.stored_bytes();
-        }
+        kept.evict();
     }
 
     /// Bytes that are kept.

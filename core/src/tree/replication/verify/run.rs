@@ -181,7 +181,7 @@ impl Tree {
                 digests: (RangeSum::digest(&ours.sums), RangeSum::digest(&theirs.sums)),
                 ..Verified::default()
             },
-            skew_ms: u64::try_from(self.0.limits.max_clock_skew.as_millis()).unwrap_or(u64::MAX),
+            skew_ms: u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX),
             ..Run::default()
         };
         let until = Instant::now() + ROUND_TIMEOUT;

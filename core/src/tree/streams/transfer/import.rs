@@ -321,7 +321,7 @@ impl Stream {
             self.path(),
             millis.div_ceil(1_000)
         );
-        let passes_soon = u128::from(millis) <= self.tree.0.limits.max_clock_skew.as_millis();
+        let passes_soon = u128::from(millis) <= self.tree.0.limits.max_clock_skew().as_millis();
         Error::new(if passes_soon { ErrorKind::Busy } else { ErrorKind::Conflict }, message)
     }
 }

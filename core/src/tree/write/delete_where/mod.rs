@@ -127,7 +127,7 @@ impl Tree {
         let (first, end) = self.bounds_of(keys)?;
         let limits = &self.0.limits;
         let (max_keys, max_bytes) =
-            (limits.range_delete_keys, limits.pending_bytes.max(limits.max_record_bytes));
+            (limits.range_delete_keys(), limits.pending_bytes.max(limits.max_record_bytes));
         let (mut candidates, mut count, mut bytes, mut first_excess) = (Vec::new(), 0, 0, None);
         let mut next = Some(first);
         while let Some(from) = next {
