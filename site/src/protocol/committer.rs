@@ -34,13 +34,13 @@ pub(super) async fn run(term: Arc<Term>) -> Resignation {
     let mut read: Option<BoxFuture<'_, Result<Confirmation, Resignation>>> = None;
     let mut last_descriptor = None;
     loop {
-        let (now, linger) = (Instant::now(), term.config.linger_on(term.current().place.latency()));
+        let (now, pace) = (Instant::now(), term.config.pace_on(term.current().place.latency()));
         let (slot, next_send, oldest_sent, needs_read) = {
             let mut queue = term.queue.lock();
-            let slot = queue.take_slot(now, linger);
+            let slot = queue.take_slot(now, pace);
             (
                 slot,
-                queue.next_send(now, linger),
+                queue.next_send(now, pace),
                 queue.oldest_sent(),
                 queue.stored_end() > queue.confirmed_end(),
             )

@@ -62,12 +62,24 @@ impl ProtocolConfig {
         (self.lease() / 4).clamp(Duration::from_millis(10), POLL_INTERVAL)
     }
 
-    pub(super) fn linger_on(&self, latency: Latency) -> Duration {
-        self.linger.unwrap_or(match latency {
-            Latency::Bucket => Duration::from_millis(100),
-            Latency::Database => Duration::ZERO,
-        })
+    pub(super) fn pace_on(&self, latency: Latency) -> Pace {
+        match latency {
+            Latency::Bucket => {
+                Pace { linger: self.linger.unwrap_or(Duration::from_millis(100)), is_serial: false }
+            }
+            Latency::Database => Pace { linger: self.linger.unwrap_or(Duration::ZERO), is_serial: true },
+        }
     }
+}
+
+/// When a slot that is not full may be sent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pace {
+    /// The minimum time since the previous slot was sent.
+    pub(super) linger: Duration,
+    /// Whether all earlier slots have to be stored first. This is group commit: a database spends most of its time on
+    /// each transaction's fixed costs, so one large slot is faster than several small ones side by side.
+    pub(super) is_serial: bool,
 }
 
 /// Returns the shortest lease that an owner can renew in time on a store of this class.

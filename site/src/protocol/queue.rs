@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::config::{SLOT_BYTES, SLOTS_IN_FLIGHT};
+use super::config::{Pace, SLOT_BYTES, SLOTS_IN_FLIGHT};
 use super::owner::OwnerStats;
 
 /// The number of withdrawn entries that are remembered. An older one counts as sent, which is the safe assumption.
@@ -130,17 +130,22 @@ impl SlotQueue {
     }
 
     /// Returns the time at which the next slot may be sent, or `None` if something else has to happen first.
-    pub(super) fn next_send(&self, now: Instant, linger: Duration) -> Option<Instant> {
+    pub(super) fn next_send(&self, now: Instant, pace: Pace) -> Option<Instant> {
         if self.waiting.is_empty() || self.holds > 0 || self.in_flight.len() >= SLOTS_IN_FLIGHT {
             return None;
         }
-        let is_full = self.waiting_bytes >= SLOT_BYTES;
-        Some(self.last_sent.filter(|_| !is_full).map_or(now, |sent| now.max(sent + linger)))
+        if self.waiting_bytes >= SLOT_BYTES {
+            return Some(now);
+        }
+        if pace.is_serial && self.stored_end() < self.next_slot {
+            return None;
+        }
+        Some(self.last_sent.map_or(now, |sent| now.max(sent + pace.linger)))
     }
 
     /// Forms the next slot if it is due. Its entries count as sent from here on.
-    pub(super) fn take_slot(&mut self, now: Instant, linger: Duration) -> Option<OutgoingSlot> {
-        if self.next_send(now, linger)? > now {
+    pub(super) fn take_slot(&mut self, now: Instant, pace: Pace) -> Option<OutgoingSlot> {
+        if self.next_send(now, pace)? > now {
             return None;
         }
         let number = self.next_slot;

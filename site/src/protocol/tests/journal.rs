@@ -41,6 +41,25 @@ async fn a_database_never_waits_for_a_timer() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn on_a_database_entries_share_a_slot_while_the_previous_one_is_being_written() {
+    let site = TestSite::with(Latency::Database, 1).await;
+    let node = site.node("a");
+    let owner = node.own().await;
+    node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
+    for _ in 0..7 {
+        submit(&owner, "entry");
+        sleep(ms(10)).await;
+    }
+    assert_eq!(owner.stats().slots_in_flight, 1);
+
+    node.faults.release();
+    for (number, entries) in [(0, 1), (1, 6)] {
+        let slot = owner.journal().confirmed().await.unwrap();
+        assert_eq!((slot.number, slot.entries.len()), (number, entries));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deposed_owner_confirms_nothing() {
     let site = TestSite::new().await;
     let (a, b) = (site.node("a"), site.node("b"));
@@ -83,13 +102,13 @@ async fn a_read_confirms_only_slots_that_were_stored_before_it_was_sent() {
 
 #[tokio::test(start_paused = true)]
 async fn a_slot_waits_for_all_earlier_ones_and_only_four_are_in_flight() {
-    let site = TestSite::with(Latency::Database, 1).await;
+    let site = TestSite::new().await;
     let node = site.node("a");
     let owner = node.own().await;
     node.faults.hold(RequestKind::Put, &owner.place().slot_name(1, 0));
     for _ in 0..7 {
         submit(&owner, "entry");
-        sleep(ms(10)).await;
+        sleep(ms(101)).await;
     }
     assert!(is_pending_for(ms(100), owner.journal().confirmed()).await);
     assert_eq!((owner.stats().slots_in_flight, owner.stats().pending_bytes), (4, 35));
