@@ -5,12 +5,14 @@
 
 mod memory_bound;
 mod overrides;
+mod round_trip;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 pub use memory_bound::MemoryBound;
 pub use overrides::LimitOverrides;
+pub use round_trip::extend_timeout;
 
 /// The maximum length of a tree or site name in bytes. Names are used as directory names and metric labels.
 pub const MAX_NAME_BYTES: usize = 63;

@@ -1,4 +1,6 @@
-//! The conformance suite for [`Transport`] implementations.
+//! The basic checks for [`Transport`] implementations. [`TransportSuite`](super::TransportSuite) runs these and more.
+//!
+//! Released programs call [`run`], and their tests must keep passing, so new checks belong in that suite.
 //!
 //! Call [`run`] from one of your tests with a function that creates a fresh pair of transports. A failed check panics
 //! with the requirement that was violated.
@@ -34,14 +36,14 @@ pub struct Sides {
 }
 
 /// Two sides with the answerer listening.
-struct ListeningPair {
-    dialler: Arc<dyn Transport>,
-    listener: Box<dyn Listener>,
-    target: DialTarget,
+pub(super) struct ListeningPair {
+    pub(super) dialler: Arc<dyn Transport>,
+    pub(super) listener: Box<dyn Listener>,
+    pub(super) target: DialTarget,
 }
 
 impl ListeningPair {
-    async fn open(sides: Sides) -> Self {
+    pub(super) async fn open(sides: Sides) -> Self {
         let listener = soon("listen", sides.answerer.listen()).await.expect("a listener starts");
         let peer = ClusterId::new("answerer").expect("a valid name");
         let target = DialTarget { peer, url: (sides.url)(&listener.address()) };
@@ -49,7 +51,7 @@ impl ListeningPair {
     }
 
     /// Opens a link whose `Hello` has been received and admitted.
-    async fn link(&mut self) -> (Link, Link) {
+    pub(super) async fn link(&mut self) -> (Link, Link) {
         let mut mine = soon("dial", self.dialler.dial(&self.target)).await.expect("a dial succeeds");
         soon("send", mine.sender.send(hello())).await.expect("a fresh link takes a frame");
         let mut theirs = soon("accept", self.listener.accept()).await.expect("a link is accepted");
@@ -60,20 +62,20 @@ impl ListeningPair {
     }
 }
 
-fn hello() -> Frame {
+pub(super) fn hello() -> Frame {
     let hello = Hello { cluster: "dialler".into(), boot_id: 1, tree: "orders".into(), ..Hello::default() };
     Frame::new(0, Body::Hello(hello))
 }
 
 /// A page with one block of a given size, filled with a pattern of its number.
-fn page(number: u64, size: usize) -> Frame {
+pub(super) fn page(number: u64, size: usize) -> Frame {
     let block = Bytes::from(vec![u8::try_from(number % 251).expect("below 251"); size]);
     let groups = vec![PageGroup { closed: number, blocks: vec![block], more: false }];
     Frame::new(number, Body::Page(Page { page_id: number, groups, ..Page::default() }))
 }
 
 #[expect(clippy::panic, reason = "a failed check is a failed test")]
-async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
+pub(super) async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     match timeout(SOON, future).await {
         Ok(value) => value,
         Err(_) => panic!("{what} took longer than {SOON:?}"),
@@ -81,7 +83,7 @@ async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 }
 
 /// The number of the next frame, which must come.
-async fn number(link: &mut Link) -> u64 {
+pub(super) async fn number(link: &mut Link) -> u64 {
     let frame = soon("receive", link.receiver.receive()).await.expect("the link must stay open");
     frame.expect("the far side has not ended the stream").session
 }
@@ -173,7 +175,7 @@ async fn a_dropped_link_ends_the_far_side(sides: Sides) {
 }
 
 /// Sends until the link is full, and returns how many pages of 1 MiB it took.
-async fn fill(link: &mut Link) -> u64 {
+pub(super) async fn fill(link: &mut Link) -> u64 {
     let mut sent = 0;
     while let Ok(result) = timeout(WHILE, link.sender.send(page(sent, 1024 * 1024))).await {
         result.expect("the link must stay open");

@@ -100,6 +100,10 @@ impl Transport for CuttableTransport {
     fn unknown_connections(&self) -> usize {
         self.inner.unknown_connections()
     }
+
+    fn round_trip(&self) -> Duration {
+        self.inner.round_trip()
+    }
 }
 
 struct CuttableListener {

@@ -189,4 +189,8 @@ impl LinkReceiver for SwitchedReceiver {
     fn identity(&self) -> Option<&PeerIdentity> {
         self.inner.as_ref().ok()?.identity()
     }
+
+    fn round_trip(&self) -> std::time::Duration {
+        self.inner.as_ref().map(|inner| inner.round_trip()).unwrap_or_default()
+    }
 }

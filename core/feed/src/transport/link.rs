@@ -1,5 +1,7 @@
 //! [`Link`]: an ordered stream of frames in each direction between two sites.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 
 use super::identity::PeerIdentity;
@@ -35,6 +37,7 @@ pub trait LinkSender: Send {
     ///
     /// # Errors
     /// Returns `Unreachable` if the link broke, and `Closed` after [`close`](Self::close). Every later call also fails.
+    /// Returns `Protocol` for a frame above the transport's size limit, in which case the link remains usable.
     async fn send(&mut self, frame: Frame) -> Result<(), LinkError>;
 
     /// Closes this direction cleanly. The remote end receives every frame that was sent, then the end of the stream.
@@ -78,5 +81,13 @@ pub trait LinkReceiver: Send {
     /// Wrappers must forward this call. The default returns `None`.
     fn identity(&self) -> Option<&PeerIdentity> {
         None
+    }
+
+    /// Returns the round trip to expect on this incoming link.
+    ///
+    /// A transport does not have to implement this, because a site uses at least
+    /// [`Transport::round_trip`](super::Transport::round_trip) for every link.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
     }
 }

@@ -5,6 +5,8 @@
 //! cuts and delays any transport ([`CuttableTransport`]), and a conformance suite for transports. The shipper dials and
 //! the applier listens, and those two define the meaning of the frames. Real transports are in the connectors crate.
 //!
+//! [`StreamLinks`] turns any byte stream into a link.
+//!
 //! A link either delivers whole frames in order or breaks. The bytes in flight on it are bounded, and a sender waits at
 //! that bound.
 
@@ -28,8 +30,12 @@ pub mod pages;
 mod protocol;
 mod reports;
 mod seam;
+mod stream;
+#[cfg(any(test, feature = "test-util"))]
+mod suite;
 pub mod wire;
 
+pub use crate::limits::extend_timeout;
 pub use cuttable::CuttableTransport;
 #[cfg(any(test, feature = "test-util"))]
 pub use decoders::DECODERS;
@@ -41,3 +47,6 @@ pub use protocol::{PROTOCOLS, Protocols, common_capabilities};
 #[doc(hidden)]
 pub use reports::ReportLink;
 pub use seam::{DialTarget, Listener, Transport};
+pub use stream::StreamLinks;
+#[cfg(any(test, feature = "test-util"))]
+pub use suite::TransportSuite;

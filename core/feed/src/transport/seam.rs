@@ -1,5 +1,7 @@
 //! [`Transport`] dials links to other sites, and its [`Listener`] accepts links from them.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 
 use super::identity::PeerIdentity;
@@ -21,8 +23,10 @@ pub struct DialTarget {
 /// An implementation must:
 ///
 /// - put a constant limit on the memory that an unknown client can make it allocate,
-/// - detect a dead peer within 30 seconds, and
-/// - pass the `conformance` suite (feature `test-util`).
+/// - detect a dead peer within 30 seconds, but keep an idle link open, and
+/// - pass `TransportSuite` (feature `test-util`, or `testing` of the `tidewire` crate).
+///
+/// [`StreamLinks`](super::StreamLinks) does all of this for any byte stream.
 ///
 /// # Examples
 ///
@@ -76,6 +80,15 @@ pub trait Transport: Send + Sync + 'static {
     /// count them.
     fn unknown_connections(&self) -> usize {
         0
+    }
+
+    /// Returns the longest round trip to expect, including time in queues. The default of zero suits round trips of up
+    /// to about a second.
+    ///
+    /// Tidewire [adds four times this value](super::extend_timeout) to each timeout that waits for a peer. The transport
+    /// may do the same with its own limits for dialling and for detecting a dead peer. Wrappers must forward this call.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
     }
 }
 

@@ -1,0 +1,183 @@
+//! Shows that the suite accepts correct transports, and names each of several deliberate mistakes.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use tokio::time::{sleep, timeout};
+
+use super::{TransportSuite, duties, liveness};
+use crate::error::{LinkError, LinkErrorKind};
+use crate::id::ClusterId;
+use crate::random::Random;
+use crate::tasks::{Tasks, Threads, panic_text};
+use crate::transport::conformance::{self, Sides};
+use crate::transport::stream::test_network::PipeTransport;
+use crate::transport::wire::Frame;
+use crate::transport::{DialTarget, Link, LinkReceiver, Listener, MemNetwork, Transport};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Mistake {
+    /// Waits forever on a silent connection.
+    NoKeepalives,
+    /// Has a read timeout, but sends no keepalives.
+    BreaksIdleLinks,
+    NoDialTimeout,
+    /// Waits for something else after taking a connection.
+    AcceptIsNotCancelSafe,
+    /// Reports a broken connection as a violation of the protocol.
+    WrongErrorKind,
+    LeavesATask,
+    ClaimsIdentities,
+}
+
+/// Adds a mistake to a transport, a listener or a receiver.
+struct Mistaken<T> {
+    inner: T,
+    mistake: Mistake,
+    tasks: Tasks,
+}
+
+impl<T> Mistaken<T> {
+    fn wrap<U>(&self, inner: U) -> Mistaken<U> {
+        Mistaken { inner, mistake: self.mistake, tasks: self.tasks.clone() }
+    }
+
+    fn link(&self, link: Link) -> Link {
+        Link { receiver: Box::new(self.wrap(link.receiver)), ..link }
+    }
+}
+
+#[async_trait]
+impl Transport for Mistaken<Arc<dyn Transport>> {
+    async fn dial(&self, target: &DialTarget) -> Result<Link, LinkError> {
+        match self.inner.dial(target).await {
+            Err(error) if self.mistake == Mistake::NoDialTimeout && error.to_string().contains("within") => {
+                std::future::pending().await
+            }
+            dialled => dialled.map(|link| self.link(link)),
+        }
+    }
+
+    async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
+        if self.mistake == Mistake::LeavesATask {
+            self.tasks.spawn("forgotten", std::future::pending());
+        }
+        Ok(Box::new(self.wrap(self.inner.listen().await?)))
+    }
+}
+
+#[async_trait]
+impl Listener for Mistaken<Box<dyn Listener>> {
+    async fn accept(&mut self) -> Result<Link, LinkError> {
+        let link = self.inner.accept().await?;
+        if self.mistake == Mistake::AcceptIsNotCancelSafe {
+            sleep(Duration::from_millis(1)).await;
+        }
+        Ok(self.link(link))
+    }
+
+    fn address(&self) -> String {
+        self.inner.address()
+    }
+
+    fn proves_identity(&self) -> bool {
+        self.mistake == Mistake::ClaimsIdentities
+    }
+
+    async fn close(&mut self) {
+        self.inner.close().await;
+    }
+}
+
+#[async_trait]
+impl LinkReceiver for Mistaken<Box<dyn LinkReceiver>> {
+    async fn receive(&mut self) -> Result<Option<Frame>, LinkError> {
+        if self.mistake == Mistake::BreaksIdleLinks {
+            let silent = |_| LinkError::new(LinkErrorKind::Unreachable, "read timeout");
+            return timeout(Duration::from_secs(25), self.inner.receive()).await.map_err(silent)?;
+        }
+        match (self.inner.receive().await, self.mistake) {
+            (Err(error), Mistake::NoKeepalives) if error.to_string().contains("received nothing") => {
+                std::future::pending().await
+            }
+            (Err(error), Mistake::WrongErrorKind) => Err(LinkError::new(LinkErrorKind::Protocol, error.to_string())),
+            (received, _) => received,
+        }
+    }
+
+    fn admitted(&mut self) {
+        self.inner.admitted();
+    }
+}
+
+fn sides_with(mistake: Mistake) -> Sides {
+    let (Sides { dialler, answerer, url }, tasks) = (PipeTransport::sides(), Tasks::new(Threads::Spawn));
+    let wrap = |inner| Arc::new(Mistaken { inner, mistake, tasks: tasks.clone() });
+    Sides { dialler: wrap(dialler), answerer: wrap(answerer), url }
+}
+
+fn paused<T>(checks: impl Future<Output = T>) -> T {
+    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(checks)
+}
+
+fn assert_fails_with(expected: &str, checks: impl FnOnce()) {
+    let panic = catch_unwind(AssertUnwindSafe(checks)).expect_err("the suite must fail");
+    let message = panic_text(panic.as_ref());
+    assert!(message.contains(expected), "expected {expected:?}, but the suite said {message:?}");
+}
+
+/// Returns a pair on a new in-memory network, and stores that network in `latest`.
+fn memory_sides(latest: &Mutex<Option<MemNetwork>>) -> Sides {
+    let network = MemNetwork::new(&Random::from_seed(1));
+    let endpoint = |name| Arc::new(network.endpoint(&ClusterId::new(name).unwrap()));
+    *latest.lock() = Some(network.clone());
+    Sides { dialler: endpoint("near"), answerer: endpoint("far"), url: str::to_owned }
+}
+
+#[test]
+fn stream_links_pass() {
+    TransportSuite::new(PipeTransport::sides).run();
+}
+
+#[test]
+fn the_memory_transport_passes_with_a_function_that_silences_it() {
+    let latest = Mutex::new(None);
+    let [near, far] = ["near", "far"].map(|name| ClusterId::new(name).unwrap());
+    let cut = || latest.lock().iter().for_each(|network: &MemNetwork| network.cut(&near, &far));
+    TransportSuite::new(|| memory_sides(&latest)).silence_with(cut).trusting_callers().run();
+}
+
+#[test]
+fn mistakes_that_involve_time_are_named() {
+    for (mistake, expected) in [
+        (Mistake::NoKeepalives, "a dead peer must be noticed"),
+        (Mistake::WrongErrorKind, "must fail with Unreachable"),
+        (Mistake::BreaksIdleLinks, "an idle link must stay open"),
+        (Mistake::NoDialTimeout, "a dial must time out"),
+        (Mistake::LeavesATask, "no task of a listener may remain"),
+    ] {
+        assert_fails_with(expected, || liveness::run(&TransportSuite::new(|| sides_with(mistake))));
+    }
+}
+
+#[test]
+fn other_mistakes_are_named() {
+    for (mistake, expected) in [
+        (Mistake::AcceptIsNotCancelSafe, "cancelled"),
+        (Mistake::ClaimsIdentities, "must give its links an identity"),
+    ] {
+        assert_fails_with(expected, || paused(duties::run(&|| sides_with(mistake), false)));
+    }
+    let latest = Mutex::new(None);
+    let unlimited_frames = || paused(duties::run(&|| memory_sides(&latest), false));
+    assert_fails_with("the size of frames must be limited", unlimited_frames);
+}
+
+/// Released programs call the basic checks, and their tests must keep passing.
+#[test]
+fn the_basic_checks_still_accept_a_transport_without_keepalives() {
+    paused(conformance::run(|| sides_with(Mistake::NoKeepalives)));
+}
