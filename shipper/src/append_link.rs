@@ -86,7 +86,9 @@ impl PeerClient {
         let lost = || {
             Error::outcome_unknown("the peer did not reply, so the items may or may not have been appended")
         };
-        timeout(ANSWER_TIMEOUT, told).await.map_err(|_| lost())?.map_err(|_| lost())?
+        // The request may have to wait for a dial, so the timeout is extended for both.
+        let limit = self.config.extended(self.config.extended(ANSWER_TIMEOUT));
+        timeout(limit, told).await.map_err(|_| lost())?.map_err(|_| lost())?
     }
 
     /// Returns the queue of the link, opening the link if necessary.
@@ -206,7 +208,7 @@ async fn exchange(
                 }
                 None => is_over = true,
             },
-            () = sleep(IDLE) => {
+            () = sleep(client.config.extended(IDLE)) => {
                 waiting.retain(|_, answer| !answer.is_closed());
                 if waiting.is_empty() {
                     jobs.close();

@@ -51,10 +51,10 @@ impl Shipper {
     /// Connects and sends the Hello. An attempt that started during a network outage may hang for seconds after the
     /// network recovers, so it is restarted if another peer is reached in the meantime.
     pub(crate) async fn greet(&mut self, log: &Arc<dyn LogView>) -> Result<DialedPeer, ShipError> {
-        let (news, began) = (self.config.news.follow(), Instant::now());
+        let (news, hangs_at) = (self.config.news.follow(), Instant::now() + self.config.extended(HANGS_AFTER));
         let hangs = async {
             news.changed().await;
-            sleep_until(began + HANGS_AFTER).await;
+            sleep_until(hangs_at).await;
         };
         tokio::select! { biased;
             greeted = self.greet_once(log) => greeted,

@@ -80,8 +80,9 @@ impl PeerClient {
     pub(crate) async fn dial(&self) -> Result<Link, ShipError> {
         let peer = &self.config.peer.peer;
         let transport: &Arc<dyn Transport> = &self.config.transport;
-        let silent = |_| ShipError::Silent { peer: peer.clone(), silence: SILENCE };
-        let dialled = timeout(SILENCE, transport.dial(&self.config.peer)).await.map_err(silent)?;
+        let silence = self.config.extended(SILENCE);
+        let silent = |_| ShipError::Silent { peer: peer.clone(), silence };
+        let dialled = timeout(silence, transport.dial(&self.config.peer)).await.map_err(silent)?;
         let link = dialled.map_err(|error| ShipError::Link { peer: peer.clone(), error })?;
         check_certificate(&self.config, link.receiver.identity())?;
         Ok(link)
@@ -95,14 +96,15 @@ impl PeerClient {
     ) -> Result<(), ShipError> {
         let peer = &self.config.peer.peer;
         let link_error = |error: LinkError| ShipError::Link { peer: peer.clone(), error };
-        let silent = |_| ShipError::Silent { peer: peer.clone(), silence: SILENCE };
+        let silence = self.config.extended(SILENCE);
+        let silent = |_| ShipError::Silent { peer: peer.clone(), silence };
         let ended =
             || ShipError::Ended { peer: peer.clone(), reason: "the response is incomplete".to_owned() };
         let Link { mut sender, mut receiver, .. } = self.dial().await?;
-        timeout(SILENCE, sender.send(request)).await.map_err(silent)?.map_err(link_error)?;
+        timeout(silence, sender.send(request)).await.map_err(silent)?.map_err(link_error)?;
         let mut parts = 0;
         loop {
-            let frame = timeout(SILENCE, receiver.receive()).await.map_err(silent)?.map_err(link_error)?;
+            let frame = timeout(silence, receiver.receive()).await.map_err(silent)?.map_err(link_error)?;
             match frame.ok_or_else(ended)?.body {
                 Some(Body::Refusal(wire::Refusal { kind, detail, retry })) => {
                     return Err(ShipError::Refused { peer: peer.clone(), kind, detail, retry });
@@ -192,6 +194,10 @@ fn violation(what: &str) -> LinkError {
 impl Replica for PeerClient {
     fn site(&self) -> &ClusterId {
         &self.config.peer.peer
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.config.transport.round_trip()
     }
 
     async fn append(&self, path: &str, append: &Append) -> Result<Appended, Error> {

@@ -12,6 +12,7 @@ use crate::compression::Compression;
 use crate::rate::RateLimit;
 
 /// The limits and timeouts of a shipper. The defaults suit anything from a local network to an intercontinental link.
+/// Each timeout is extended for the [round trip](tidewire_core::transport::Transport::round_trip) of the transport.
 ///
 /// # Examples
 ///

@@ -78,7 +78,7 @@ impl Shipper {
         Self {
             board: Arc::new(board),
             metrics,
-            config,
+            config: config.with_extended_timeouts(),
             live: None,
             asked: BTreeSet::new(),
             stand_at: Instant::now(),
@@ -217,7 +217,7 @@ impl Shipper {
         self.config.news.tell();
         let holds_lost = handshake::holds_lost_writes(log.as_ref(), welcomed);
         let after = holds_lost.then_some(LOST_WRITES_RECHECK).or(route.look_again_after(&welcomed.barred));
-        self.look_again_at = after.map(|after| Instant::now() + after);
+        self.look_again_at = after.map(|after| Instant::now() + self.config.extended(after));
         if self.board.opened(route.carried.clone(), from, &route.reasons, holds_lost) {
             route.log_reasons(&me, &peer, &welcomed.barred);
         }
@@ -415,8 +415,8 @@ impl Sink for Shipper {
                 return Ok(cursor);
             }
             // A pump whose window is full calls nothing but this.
-            match self.look_again_at {
-                Some(at) => timeout_at(at + RENEWAL, self.step()).await.map_err(|_| self.look_again())??,
+            match self.look_again_at.map(|at| at + self.config.extended(RENEWAL)) {
+                Some(at) => timeout_at(at, self.step()).await.map_err(|_| self.look_again())??,
                 None => self.step().await?,
             }
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tidewire_core::causal::Watermarks;
 use tidewire_core::id::{OriginTag, SessionNumber};
+use tidewire_core::transport::extend_timeout;
 use tokio::time::Instant;
 
 use crate::protocol::holdings::{Holdings, covered};
@@ -24,6 +25,8 @@ pub(crate) struct SourceTerms {
     pub(crate) on_demand: bool,
     /// The other origins that it offered in its Hello and that were accepted.
     pub(crate) forwarded: BTreeSet<OriginTag>,
+    /// The round trip of its link, which delays a reconnect.
+    pub(crate) round_trip: Duration,
 }
 
 /// A peer that has opened a session since this node started.
@@ -47,7 +50,7 @@ impl Source {
     }
 
     pub(crate) fn is_connected(&self, now: Instant) -> bool {
-        self.disconnected_at.is_none_or(|at| now.duration_since(at) < RECONNECT)
+        self.disconnected_at.is_none_or(|at| now.duration_since(at) < extend_timeout(RECONNECT, self.terms.round_trip))
     }
 
     /// Whether the peer forwards the writes of other sites, always or on demand.

@@ -113,6 +113,7 @@ impl ServerInner {
             is_complete,
             can_seed: is_complete && !caller.partial,
             on_demand: caller.relays,
+            round_trip: port.round_trip(),
             forwarded: port.origins().filter(|origin| *origin != caller.peer.tag()).collect(),
         };
         let (me, here) = (applier.identity().origin(), applier.target().progress().watermarks);

@@ -8,7 +8,7 @@ use tidewire_core::id::{ClusterId, Incarnation, OriginTag};
 use tidewire_core::transport::marks::{encode_vector, encode_watermarks};
 use tidewire_core::transport::pages::Page;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
-use tidewire_core::transport::{Link, LinkReceiver, LinkSender, ReportLink};
+use tidewire_core::transport::{Link, LinkReceiver, LinkSender, ReportLink, extend_timeout};
 use tokio::time::{Instant, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +16,7 @@ use crate::apply::applier::Applier;
 use crate::apply::dead_lettering::judge;
 use crate::links::announcements::Announcements;
 use crate::links::enrolling::enroll;
+pub(super) use crate::links::farewell::farewell;
 use crate::links::port::{Ending, Port};
 use crate::links::server::ServerInner;
 use crate::links::slot::Slot;
@@ -26,7 +27,7 @@ use crate::protocol::pause::{Pause, pause};
 use crate::protocol::refusal::{Refusal, RefusalKind};
 use crate::protocol::seed_front::SeedFront;
 use crate::protocol::session::{Event, Session, Standing, Terms};
-use crate::settings::{FAREWELL, HELLO_TIMEOUT, REPEAT_ACK};
+use crate::settings::{HELLO_TIMEOUT, REPEAT_ACK};
 use tidewire_core::latest::Follower;
 
 /// A caller that has passed the Hello checks.
@@ -47,9 +48,10 @@ pub(crate) enum End {
 
 /// Serves a link until it ends. `pending` is held until the caller has said who it is.
 pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: impl Sized) {
+    let hello_timeout = extend_timeout(HELLO_TIMEOUT, link.receiver.round_trip());
     let first = tokio::select! { biased;
         () = server.stop.cancelled() => return,
-        first = timeout(HELLO_TIMEOUT, link.receiver.receive()) => first,
+        first = timeout(hello_timeout, link.receiver.receive()) => first,
     };
     drop(pending);
     let admitted = match first {
@@ -79,6 +81,7 @@ pub(crate) async fn serve(mut link: Link, server: Arc<ServerInner>, pending: imp
         }
     };
     link.receiver.admitted();
+    admission.port.set_round_trip(link.receiver.round_trip());
     let (applier, slot, port) = (admission.applier.clone(), admission.slot.clone(), admission.port.clone());
     open(link, admission, &server).await;
     applier.gaps().disconnected(&port.peer, port.number, Instant::now());
@@ -426,24 +429,4 @@ async fn hand_over(applier: &Applier, port: &Arc<Port>, pending: &mut Pending) -
         pending.input = pending.page.take().map(|(page, letters)| Input::Page(page, permit, letters));
     }
     applier.submit(port, &mut pending.input).await
-}
-
-/// Sends the final frames and briefly waits for the peer to read them and close its side.
-pub(super) async fn farewell(
-    mut sender: Box<dyn LinkSender>,
-    mut receiver: Box<dyn LinkReceiver>,
-    last: Vec<Frame>,
-) {
-    let said = timeout(FAREWELL, async {
-        for frame in last {
-            sender.send(frame).await?;
-        }
-        Ok::<(), tidewire_core::error::LinkError>(())
-    });
-    if let Ok(Ok(())) = said.await {
-        sender.close().await;
-        let silence = async { while let Ok(Some(_)) = receiver.receive().await {} };
-        // Disconnect a peer that keeps sending.
-        let _ended = timeout(FAREWELL, silence).await;
-    }
 }

@@ -4,6 +4,7 @@ mod announcements;
 mod appending;
 pub(crate) mod comparing;
 mod enrolling;
+mod farewell;
 pub(crate) mod link;
 pub(crate) mod loop_guard;
 mod lost_parts;

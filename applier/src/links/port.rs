@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use tidewire_core::id::{ClusterId, Incarnation, OriginTag, SessionNumber};
+use tidewire_core::transport::extend_timeout;
 use tokio::sync::watch;
 
 use crate::admission::budget::Account;
@@ -27,6 +29,7 @@ pub(crate) struct Port {
     origins: OnceLock<BTreeMap<OriginTag, (ClusterId, Incarnation)>>,
     /// Which epoch of the tree the session belongs to.
     epoch: AtomicU64,
+    round_trip: OnceLock<Duration>,
     ending: watch::Sender<Option<Ending>>,
 }
 
@@ -37,6 +40,7 @@ impl Port {
             peer,
             origins: OnceLock::new(),
             epoch: AtomicU64::new(0),
+            round_trip: OnceLock::new(),
             ending: watch::Sender::new(None),
         }
     }
@@ -50,6 +54,21 @@ impl Port {
     pub(crate) fn carry(&self, origins: BTreeMap<OriginTag, (ClusterId, Incarnation)>) {
         // Only the first call has an effect. A new session gets a new port.
         let _first = self.origins.set(origins);
+    }
+
+    /// Sets the round trip of the session's link.
+    pub(crate) fn set_round_trip(&self, round_trip: Duration) {
+        self.round_trip.get_or_init(|| round_trip);
+    }
+
+    /// Returns the round trip of the session's link.
+    pub(crate) fn round_trip(&self) -> Duration {
+        self.round_trip.get().copied().unwrap_or_default()
+    }
+
+    /// Returns `timeout`, extended for that round trip.
+    pub(crate) fn extended(&self, timeout: Duration) -> Duration {
+        extend_timeout(timeout, self.round_trip())
     }
 
     /// Sets the epoch of the tree in which the session was admitted.

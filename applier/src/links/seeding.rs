@@ -135,6 +135,7 @@ impl Running {
         }
         let seeding = Seeding::begin(&applier, &peer);
         tracing::info!(%tree, %peer, "receiving a snapshot");
+        let silence = self.port.extended(SILENCE);
         let (mut heard, mut told) = (Instant::now(), Instant::now());
         loop {
             self.check_epoch()?;
@@ -143,8 +144,8 @@ impl Running {
                 ending = self.port.ended() => return Err(End::Here(ending)),
                 () = self.view.changed() => continue,
                 frame = self.receiver.receive() => frame,
-                () = sleep_until(heard + SILENCE) => {
-                    return Err(End::There(format!("received no snapshot data for {} s", SILENCE.as_secs())));
+                () = sleep_until(heard + silence) => {
+                    return Err(End::There(format!("received no snapshot data for {} s", silence.as_secs())));
                 }
             };
             heard = Instant::now();

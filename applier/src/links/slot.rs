@@ -161,7 +161,7 @@ impl Slot {
     /// Whether there is a session on which the peer has not fallen silent.
     pub(crate) fn is_reachable(&self) -> bool {
         let state = self.state.lock();
-        state.live.is_some() && state.heard.elapsed() < SILENT
+        state.live.as_ref().is_some_and(|port| state.heard.elapsed() < port.extended(SILENT))
     }
 
     /// Whether the peer's last session or frame was refused.
@@ -363,7 +363,7 @@ impl Slot {
                 (ReceiveState::Waiting, Some(reason))
             }
             (_, _, _, Some(explanation)) => (ReceiveState::Waiting, Some(explanation)),
-            _ if state.heard.elapsed() >= SILENT => {
+            _ if state.heard.elapsed() >= state.live.as_ref().map_or(SILENT, |port| port.extended(SILENT)) => {
                 let seconds = state.heard.elapsed().as_secs();
                 let reason =
                     format!("received nothing from {} for {seconds} s; its link may be down", self.peer);

@@ -1,12 +1,13 @@
 //! [`ShipperConfig`]: the settings and dependencies of a shipper.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidewire_core::clock::WallClock;
 use tidewire_core::feed::Cursor;
 use tidewire_core::id::{BootId, ClusterId};
 use tidewire_core::sink::RetrySignal;
-use tidewire_core::transport::{DialTarget, Transport};
+use tidewire_core::transport::{DialTarget, Transport, extend_timeout};
 
 use crate::forward::Forward;
 use crate::metrics::ShipperMetrics;
@@ -39,4 +40,19 @@ pub struct ShipperConfig {
     pub metrics: ShipperMetrics,
     /// Signalled when this peer is reached. The shipper also retries early when another peer is reached.
     pub news: RetrySignal,
+}
+
+impl ShipperConfig {
+    /// Returns `timeout`, extended for the round trip of the transport.
+    pub(crate) fn extended(&self, timeout: Duration) -> Duration {
+        extend_timeout(timeout, self.transport.round_trip())
+    }
+
+    /// Extends the timeouts in the settings for the round trip of the transport.
+    pub(crate) fn with_extended_timeouts(mut self) -> Self {
+        self.settings.welcome_timeout = self.extended(self.settings.welcome_timeout);
+        self.settings.ack_timeout = self.extended(self.settings.ack_timeout);
+        self.settings.silence_timeout = self.extended(self.settings.silence_timeout);
+        self
+    }
 }

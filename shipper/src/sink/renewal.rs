@@ -25,7 +25,7 @@ impl Shipper {
         } else {
             return Ok(());
         };
-        timeout(RENEWAL, self.arrive()).await.unwrap_or(Ok(()))?;
+        timeout(self.config.extended(RENEWAL), self.arrive()).await.unwrap_or(Ok(()))?;
         Err(why)
     }
 

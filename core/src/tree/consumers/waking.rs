@@ -87,7 +87,8 @@ impl Consumer {
             let wake_stream = self.tree.stream(&*stream);
             let late =
                 || Error::new(ErrorKind::Unavailable, format!("its home {} does not respond", info.home));
-            let appended = tokio::time::timeout(FORWARDING_TIMEOUT, wake_stream.append(event)).await;
+            let limit = self.tree.timeout_for(&info.home, FORWARDING_TIMEOUT);
+            let appended = tokio::time::timeout(limit, wake_stream.append(event)).await;
             appended.unwrap_or_else(|_| Err(late())).map_err(failed)?;
         }
         let mutation = Mutation::set(self.key(), write(&record));

@@ -61,7 +61,7 @@ impl Stream {
                     moved.changed().await;
                 }
             };
-            if let Ok(failed) = tokio::time::timeout(PATIENCE, arrives).await {
+            if let Ok(failed) = tokio::time::timeout(self.tree.timeout_for(home, PATIENCE), arrives).await {
                 failed?;
             }
         }

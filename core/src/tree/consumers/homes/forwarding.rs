@@ -149,7 +149,7 @@ impl RemoteHome<'_> {
             let message = format!(
                 "{own} is more than {} s behind {}, the home of consumer {:?}, so its workers would read outdated \
                  data; see `tidewire status` on {own}, or run the worker on the home",
-                REPLICATION_WAIT.as_secs(),
+                self.replication_wait().as_secs(),
                 self.site,
                 self.consumer.name
             );
@@ -195,9 +195,13 @@ impl RemoteHome<'_> {
         false
     }
 
+    fn replication_wait(&self) -> Duration {
+        self.consumer.tree.timeout_for(&self.site, REPLICATION_WAIT)
+    }
+
     async fn has_arrived(&self, reply: &Reply) -> bool {
         let Ok(token) = reply.token.parse::<Token>() else { return false };
-        self.consumer.tree.wait_for(&token, REPLICATION_WAIT).await.is_ok()
+        self.consumer.tree.wait_for(&token, self.replication_wait()).await.is_ok()
     }
 
     async fn send(&self, mut call: Call) -> Result<Reply, Error> {

@@ -16,6 +16,7 @@ use super::sums::{RangeSums, SumTerms};
 use crate::causal::VersionVector;
 use crate::dead_letters::DroppedWrites;
 use crate::error::{Error, ErrorKind};
+use crate::limits::extend_timeout;
 use crate::id::{ClusterId, Lsn, Version};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
@@ -36,6 +37,11 @@ const MOST_FOUND: usize = 10_000;
 pub trait Replica: Send + Sync {
     /// Returns the ID of the site.
     fn site(&self) -> &ClusterId;
+
+    /// Returns the round trip that the transport to the site states.
+    fn round_trip(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Returns the site's checksum of the live entries in each range, all at a single point in time.
     ///
@@ -139,6 +145,11 @@ impl Tree {
         find.ok_or_else(alone)?(peer)
     }
 
+    /// Returns `timeout`, extended for the round trip to a peer.
+    pub(in crate::tree) fn timeout_for(&self, peer: &str, timeout: Duration) -> Duration {
+        self.replica(peer).map_or(timeout, |replica| extend_timeout(timeout, replica.round_trip()))
+    }
+
     /// Sets the function that finds this tree's copy on a peer, given the peer's name.
     #[doc(hidden)]
     pub fn declare_replicas(
@@ -184,7 +195,7 @@ impl Tree {
             skew_ms: u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX),
             ..Run::default()
         };
-        let until = Instant::now() + ROUND_TIMEOUT;
+        let until = Instant::now() + extend_timeout(ROUND_TIMEOUT, other.round_trip());
         loop {
             let (here, there) = match self.list_both(other, &terms, &run.next()).await {
                 Ok(both) => both,
