@@ -51,18 +51,18 @@
 //! | `kafka-full`, `full` | no | TLS and SASL for Kafka, which need pkg-config and OpenSSL |
 //! | `testing` | no | The conformance suites and test doubles in [`plugin`] |
 
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod bench;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 pub mod cli;
 pub mod cluster;
 #[cfg(feature = "server")]
 mod collected;
 pub mod config;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod demo;
 pub mod feed;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod forwarding;
 #[cfg(feature = "server")]
 mod frontend;
@@ -70,9 +70,9 @@ mod frontend;
 mod history;
 #[cfg(feature = "server")]
 pub mod http;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod local;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod log_lines;
 mod memory;
 pub mod plugin;
@@ -80,9 +80,9 @@ mod record_text;
 #[cfg(feature = "server")]
 pub mod redis;
 pub mod retirement;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod serve;
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 mod server;
 pub mod site;
 pub mod status;

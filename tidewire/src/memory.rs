@@ -7,7 +7,7 @@ use tidewire_core::metrics::Metrics;
 
 /// Returns 90% of the memory available to this process, from its control group or the machine, or `None` if neither is
 /// known.
-#[cfg(any(test, all(feature = "server", feature = "grpc")))]
+#[cfg(any(test, feature = "server"))]
 pub(crate) fn share_of_what_there_is() -> Option<u64> {
     Some(available_bytes()? / 10 * 9)
 }

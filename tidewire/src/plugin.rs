@@ -3,7 +3,8 @@
 //! | To | Implement | Pass it to |
 //! |---|---|---|
 //! | deliver changes to another system | [`Sink`] | [`Cluster::add_sink`](crate::Cluster::add_sink) |
-//! | connect sites | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
+//! | connect sites over a byte stream | [`Transport`], with [`StreamLinks`] | [`ClusterBuilder::transport`] |
+//! | connect sites in another way | [`Transport`], [`Listener`], [`LinkSender`], [`LinkReceiver`] | [`ClusterBuilder::transport`] |
 //! | store the logs of trees | [`LogSource`], [`WalStorage`] | [`ClusterBuilder::log_provider`] |
 //! | keep backups, or the data of several nodes | [`Store`] | [`ClusterBuilder::named_store`] |
 //! | store files | [`Disk`], [`DiskFile`] | [`ClusterBuilder::disk`] |
@@ -116,7 +117,7 @@ pub use tidewire_core::tasks::{Begun, Tasks, Threads};
 /// The messages that sites exchange over a link.
 pub use tidewire_core::transport::wire;
 pub use tidewire_core::transport::{
-    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, Transport,
+    DialTarget, Link, LinkReceiver, LinkSender, Listener, PeerIdentity, StreamLinks, Transport, extend_timeout,
 };
 pub use tidewire_core::tree::{
     ChangeView, Consistency, Located, LogView, Progress, SeedPartners, SeedReader, Standing, TreeFeature,
@@ -129,7 +130,7 @@ pub use tidewire_core::wal::{
 };
 pub use tidewire_site::store::{Latency, Store, StoreError, StoreErrorKind, Swapped, Tag};
 
-#[cfg(all(feature = "server", feature = "grpc"))]
+#[cfg(feature = "server")]
 pub use crate::server::{Make, Server};
 
 /// Conformance suites, and in-memory and fault-injecting implementations, for testing custom components.
@@ -145,7 +146,7 @@ pub mod testing {
         conformance as sink_conformance, exactly_once as sink_exactly_once,
     };
     pub use tidewire_core::transport::conformance::{Sides, run as transport_conformance};
-    pub use tidewire_core::transport::{CuttableTransport, MemNetwork, MemTransport};
+    pub use tidewire_core::transport::{CuttableTransport, MemNetwork, MemTransport, TransportSuite};
     pub use tidewire_core::wal::{
         FaultySource, FaultyStorage, LogSourceSubject, MemSource, MemStorage, WalCall, WalFault, WalFaults,
         WalSubject, conformance as wal_conformance, log_source_conformance,

@@ -21,6 +21,7 @@ mod peers;
 mod relay;
 mod reports;
 mod rights;
+mod slow_links;
 mod stable;
 mod starting;
 mod survivors;

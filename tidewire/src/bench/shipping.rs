@@ -12,7 +12,6 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use serde::Serialize;
-use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
 use tidewire_core::disk::{Disk, DiskFile, OpenMode, RealDisk};
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
@@ -26,7 +25,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::cli::Table;
 use crate::config::Peer;
-use crate::local::{LocalSite, Quartiles};
+use crate::local::{LocalSite, Quartiles, loopback_transport};
 
 const ENTRIES: u64 = 200_000;
 const BATCH: u64 = 1_000;
@@ -177,15 +176,14 @@ struct Taken {
 
 /// A peer that acknowledges everything and stores nothing.
 struct FarEnd {
-    transport: GrpcTransport,
+    transport: Arc<dyn Transport>,
     address: String,
     state: Arc<Mutex<(String, Taken)>>,
 }
 
 impl FarEnd {
     async fn listen(tasks: &Tasks) -> Result<Self, Error> {
-        let config = GrpcConfig { listen: "127.0.0.1:0".to_owned(), ..GrpcConfig::default() };
-        let transport = GrpcTransport::new(config)?;
+        let transport = loopback_transport("127.0.0.1:0", None)?;
         let mut listener: Box<dyn Listener> = transport.listen().await?;
         let address = listener.address();
         let state = Arc::<Mutex<(String, Taken)>>::default();

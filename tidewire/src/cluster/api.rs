@@ -106,15 +106,10 @@ impl Cluster {
 
 #[async_trait]
 impl Site for Cluster {
-    #[cfg(feature = "grpc")]
     fn watch_certificate(&self, certificate: Arc<ServerCertificate>) {
         *self.0.certificates.https.lock() = Some(certificate);
     }
 
-    #[cfg_attr(
-        not(feature = "grpc"),
-        expect(unused_variables, reason = "this build watches no certificates")
-    )]
     fn watch_redis(
         &self,
         address: SocketAddr,
@@ -122,7 +117,6 @@ impl Site for Cluster {
         certificate: Option<Arc<ServerCertificate>>,
     ) {
         *self.0.redis.lock() = Some(RedisPort { address, connections });
-        #[cfg(feature = "grpc")]
         if let Some(certificate) = certificate {
             *self.0.certificates.redis.lock() = Some(certificate);
         }

@@ -209,7 +209,7 @@ impl ClusterBuilder {
     }
 
     /// Sets the plugin types that the configuration can name, in addition to the built-in ones.
-    #[cfg(all(feature = "server", feature = "grpc"))]
+    #[cfg(feature = "server")]
     #[must_use]
     pub(crate) fn types(mut self, types: Types) -> Self {
         self.types = types;

@@ -115,11 +115,12 @@ pub(super) fn transports(
     types: &Types,
 ) -> Result<(Transports, CertificateWatch), Error> {
     let certificates = CertificateWatch::default();
+    let is_built_in = given.is_none();
     let own = match given {
         Some(given) => Some(given),
         None => default_transport(config, &certificates)?,
     };
-    Ok((Transports::new(own, config, types)?, certificates))
+    Ok((Transports::new(own, config, types)?.default_on_demand(is_built_in), certificates))
 }
 
 impl Meta {

@@ -226,7 +226,7 @@ impl Cluster {
                 );
             }
         }
-        self.0.links.listen(&self.0.tasks).await?;
+        self.0.links.listen(&self.0.tasks, &config.peers).await?;
         self.enforce_retirements().await;
         for tree in self.trees() {
             self.enroll(&tree).await?;
@@ -271,6 +271,7 @@ impl Cluster {
     }
 
     /// Returns the address on which this site accepts links from peers, or `None` if it is not listening.
+    /// A site whose peers all use custom transports does not listen for gRPC.
     pub fn replication_address(&self) -> Option<String> {
         self.0.links.address()
     }

@@ -87,7 +87,7 @@ impl Cluster {
     }
 
     /// Shows the problems of a reload in health, in place of those of the previous reload.
-    #[cfg(all(feature = "server", feature = "grpc"))]
+    #[cfg(feature = "server")]
     pub(crate) fn report_reload(&self, problems: &[String]) {
         let reason = |problem| format!("the last reload failed: {problem}; then send SIGHUP again");
         *self.0.reload_problems.lock() = problems.iter().map(reason).collect();

@@ -29,7 +29,7 @@ mod trees;
 #[cfg(feature = "server")]
 pub(crate) use backup::{BackupList, BackupSource, DirectoryBackup, StoreBackup, check, restore};
 pub use builder::ClusterBuilder;
-#[cfg(all(feature = "grpc", feature = "server"))]
+#[cfg(feature = "server")]
 pub(crate) use certificates::expiry_warning;
 pub use handle::Cluster;
 pub use reload::Reloaded;

@@ -103,7 +103,7 @@ impl Cluster {
         let (of_links, of_others) = waited.split_at(links.len());
         let (of_sinks, of_others) = of_others.split_at(sinks.len());
         let (of_held, of_ahead) = of_others.split_at(held.len());
-        let stalled_links = links.iter().zip(of_links).filter(|(_, waited)| **waited >= STALLED_AFTER);
+        let stalled_links = links.iter().zip(of_links).filter(|(link, waited)| **waited >= self.0.links.timeout_for(&link.id, STALLED_AFTER));
         reasons.extend(stalled_links.filter_map(|(link, waited)| self.stalled_link(link, *waited)));
         let stalled_sinks = sinks.iter().zip(of_sinks).filter(|(_, waited)| **waited >= STALLED_AFTER);
         reasons.extend(stalled_sinks.filter_map(|(sink, waited)| stalled_sink(sink, *waited)));
@@ -182,7 +182,8 @@ impl Cluster {
     /// Describes the writes that have long been missing although other writes depend on them or a peer has them.
     fn long_waits(&self, tree: &Tree) -> Vec<String> {
         let name = &tree.identity().tree;
-        let missing = self.0.links.server().map(|server| server.missing_writes(name, STALLED_AFTER));
+        let patience = self.0.links.timeout_for_all(STALLED_AFTER);
+        let missing = self.0.links.server().map(|server| server.missing_writes(name, patience));
         missing.into_iter().flatten().map(|description| format!("tree {name}: {description}")).collect()
     }
 

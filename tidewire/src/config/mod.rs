@@ -21,7 +21,7 @@ mod problem;
 mod schema;
 mod sections;
 mod serde_names;
-#[cfg(feature = "grpc")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 mod sink_files;
 mod stores;
 #[cfg(all(test, feature = "server"))]
@@ -58,9 +58,10 @@ pub use sections::sink::{Delivery, OnPoison, OnPositionLost, SinkConfig, SinkSta
 pub use sections::site::SiteSettings;
 pub use sections::streams::{StreamRuleConfig, StreamSettings};
 pub use sections::tree::{Consistency, Merge, OnStall, TreeConfig};
-#[cfg(feature = "grpc")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 pub(crate) use sink_files::SinkFiles;
 pub use tidewire_core::units::{ByteSize, HumanDuration};
+pub(crate) use validation::transports::NO_GRPC;
 pub use tidewire_shipper::{Compression, Forward};
 pub use toml::Table;
 pub(crate) use validation::peers::{certificate_names, mistakable};

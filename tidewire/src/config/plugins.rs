@@ -62,7 +62,7 @@ pub(crate) struct Types {
 
 impl Types {
     /// Registers a type of sink. It replaces a built-in type with the same name.
-    #[cfg_attr(not(all(feature = "server", feature = "grpc")), expect(dead_code, reason = "for `Server`"))]
+    #[cfg_attr(not(feature = "server"), expect(dead_code, reason = "for `Server`"))]
     pub(crate) fn add_sink<C: DeserializeOwned>(
         &mut self,
         name: &'static str,
@@ -72,7 +72,7 @@ impl Types {
     }
 
     /// Adds a log provider.
-    #[cfg_attr(not(all(feature = "server", feature = "grpc")), expect(dead_code, reason = "for `Server`"))]
+    #[cfg_attr(not(feature = "server"), expect(dead_code, reason = "for `Server`"))]
     pub(crate) fn add_log_type<C: DeserializeOwned>(
         &mut self,
         name: &'static str,
@@ -82,7 +82,7 @@ impl Types {
     }
 
     /// Adds a transport.
-    #[cfg_attr(not(all(feature = "server", feature = "grpc")), expect(dead_code, reason = "for `Server`"))]
+    #[cfg_attr(not(feature = "server"), expect(dead_code, reason = "for `Server`"))]
     pub(crate) fn add_transport<C: DeserializeOwned>(
         &mut self,
         name: &'static str,

@@ -28,7 +28,6 @@ impl AcceptedTokens {
     }
 
     /// Replaces the tokens, unless the server started without any.
-    #[cfg(any(test, feature = "grpc"))]
     pub(crate) fn replace(&self, tokens: Vec<AccessToken>) {
         if let Some(latest) = &self.tokens {
             latest.set(tokens.into());

@@ -15,7 +15,5 @@ pub(crate) mod drain;
 pub(crate) mod listener;
 pub(crate) mod site;
 pub(crate) mod tls;
-// Only `serve` reads token files, and it needs the feature.
-#[cfg(feature = "grpc")]
 pub(crate) mod token_files;
 pub(crate) mod write_timeout;

@@ -15,7 +15,6 @@ const HANDSHAKE: u8 = 0x16;
 
 /// Reads the certificate presented to clients: `listen.certificate` if it is set, otherwise the replication
 /// certificate. Returns `None` if there is neither.
-#[cfg(feature = "grpc")]
 pub(crate) fn read_certificate(
     config: &crate::config::ClusterConfig,
 ) -> Result<Option<ServerCertificate>, tidewire_core::error::LinkError> {

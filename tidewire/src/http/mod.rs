@@ -22,8 +22,6 @@ mod failure;
 mod json;
 mod keys;
 mod metrics;
-// Only `serve` runs nodes, and it needs the feature.
-#[cfg(feature = "grpc")]
 mod nodes;
 mod openapi;
 mod path;
@@ -44,9 +42,7 @@ pub use crate::frontend::site::Site;
 #[doc(hidden)]
 pub use AdminCommand as Order;
 pub use config::HttpConfig;
-#[cfg(feature = "grpc")]
 pub(crate) use nodes::{NodeApi, NodeContext};
 pub use server::HttpServer;
 pub(crate) use server::startup::StartupListener;
-#[cfg(feature = "grpc")]
 pub(crate) use streams::{WholeCharacters, is_json};

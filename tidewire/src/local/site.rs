@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidewire_connectors::tls::{Credentials, TlsFiles};
-use tidewire_connectors::transports::grpc::{GrpcConfig, GrpcTransport};
+use tidewire_connectors::tls::TlsFiles;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::CuttableTransport;
 use tidewire_core::tree::Tree;
 use tokio::runtime::Runtime;
 
+use super::loopback_transport;
 use crate::cluster::Cluster;
 use crate::config::{ClusterConfig, Consistency, Peer, TreeConfig};
 
@@ -161,12 +161,7 @@ impl LocalSite {
 }
 
 fn transport(listen: &str, tls: Option<&TlsFiles>) -> Result<CuttableTransport, Error> {
-    let config = GrpcConfig { listen: listen.to_owned(), ..GrpcConfig::default() };
-    let mut transport = GrpcTransport::new(config)?;
-    if let Some(files) = tls {
-        transport = transport.with_tls(Arc::new(Credentials::read(files.clone())?), false);
-    }
-    Ok(CuttableTransport::new(Arc::new(transport)))
+    loopback_transport(listen, tls).map(CuttableTransport::new)
 }
 
 /// Makes every site send to every other one.

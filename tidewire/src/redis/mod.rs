@@ -13,8 +13,6 @@ mod data;
 mod error;
 mod memory;
 mod metrics;
-// Only `serve` runs nodes, and it needs the feature.
-#[cfg(feature = "grpc")]
 mod node;
 mod protocol;
 mod rights;
@@ -30,6 +28,5 @@ mod tests;
 pub use crate::frontend::access::AccessToken;
 pub use crate::frontend::site::Site;
 pub use config::RedisConfig;
-#[cfg(feature = "grpc")]
 pub(crate) use node::NodeRedisPort;
 pub use server::RedisServer;

@@ -151,7 +151,6 @@ impl RedisServer {
     }
 
     /// Returns the tokens, for a reload to replace.
-    #[cfg(feature = "grpc")]
     pub(crate) fn tokens(&self) -> Arc<crate::frontend::accepted_tokens::AcceptedTokens> {
         self.state.tokens.clone()
     }

@@ -137,7 +137,7 @@ impl Cluster {
                 waits.extend(dead_end);
                 seeded.insert(name, None);
             } else if let Some(greeted) =
-                seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < ANSWER))
+                seeded.get_mut(&name).filter(|at| at.is_none_or(|at| at.elapsed() < self.0.links.timeout_for_all(ANSWER)))
             {
                 // The peers' earlier responses predate the snapshot, so ask again.
                 if greeted.is_none() {

@@ -1,24 +1,24 @@
 //! Watches the certificates that a site uses: for its links, for HTTPS, and in its sinks.
 //!
 //! Each use has a report with the expiry of its certificates, intermediates and authorities, and with any renewal that
-//! was refused. The reports become health reasons and metrics. A build without the `grpc` feature watches only the
+//! was refused. The reports become health reasons and metrics. A build without the `grpc` and `server` features watches only the
 //! certificate that its transport reports.
 
-#[cfg(feature = "grpc")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 mod sink_files;
-#[cfg(feature = "grpc")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 mod watch;
-#[cfg(not(feature = "grpc"))]
+#[cfg(not(any(feature = "grpc", feature = "server")))]
 mod without_tls;
 
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use tidewire_core::metrics::{Labels, Metrics};
-#[cfg(feature = "grpc")]
+#[cfg(any(feature = "grpc", feature = "server"))]
 pub(super) use watch::CertificateWatch;
-#[cfg(all(feature = "grpc", feature = "server"))]
+#[cfg(feature = "server")]
 pub(crate) use watch::expiry_warning;
-#[cfg(not(feature = "grpc"))]
+#[cfg(not(any(feature = "grpc", feature = "server")))]
 pub(super) use without_tls::CertificateWatch;
 
 const DAY: u64 = 24 * 3_600;

@@ -1,4 +1,4 @@
-//! The certificate watch of a build without the `grpc` feature, which loads no certificates for its links.
+//! The certificate watch of a build without the `grpc` and `server` features, which loads no certificates.
 
 use super::show_expiry;
 use crate::cluster::handle::Cluster;

@@ -49,13 +49,13 @@ impl Links {
     }
 
     /// Whether this site presents its certificate as a client.
-    #[cfg(feature = "grpc")]
+    #[cfg(any(feature = "grpc", feature = "server"))]
     pub(in crate::cluster) fn dials_with_tls(&self) -> bool {
         self.state.lock().roll.peers().any(|(_, peer)| peer.send && peer.uses_tls())
     }
 
     /// Whether this site expects to present its certificate as a server.
-    #[cfg(feature = "grpc")]
+    #[cfg(any(feature = "grpc", feature = "server"))]
     pub(in crate::cluster) fn is_dialled_with_tls(&self) -> bool {
         self.state
             .lock()

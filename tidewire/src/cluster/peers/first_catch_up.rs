@@ -58,6 +58,9 @@ struct IncomingTree {
     /// Whether this site has an address for the peer. If not, the peer's writes may come through a relay only.
     is_dialled: bool,
     is_paused_here: bool,
+    /// [`REPLY_WAIT`] and [`UNREACHABLE_AFTER`], extended for the round trip to the peer.
+    reply_wait: Duration,
+    unreachable_after: Duration,
 }
 
 /// A peer that the site has not caught up with.
@@ -278,11 +281,11 @@ impl IncomingTree {
             )
         } else if let Some(caught_up_at) = timers.caught_up_at {
             let is_dialling = sending.is_some_and(|link| link.state == PeerState::Connecting);
-            if !is_dialling || caught_up_at.elapsed() >= REPLY_WAIT {
+            if !is_dialling || caught_up_at.elapsed() >= self.reply_wait {
                 return None;
             }
             format!("is waiting for {peer} to accept its writes to tree {tree}")
-        } else if timers.connected_at.elapsed() >= UNREACHABLE_AFTER {
+        } else if timers.connected_at.elapsed() >= self.unreachable_after {
             return Some(self.never_caught_up());
         } else if let Some(records) = self.applier.initial_backlog(peer) {
             let noun = if records == 1 { "record" } else { "records" };
@@ -323,6 +326,8 @@ impl Links {
                     applier: enrolled.applier.clone(),
                     is_dialled: peer.send,
                     is_paused_here,
+                    reply_wait: self.transports.timeout_for(peer, REPLY_WAIT),
+                    unreachable_after: self.transports.timeout_for(peer, UNREACHABLE_AFTER),
                 });
             }
         }

@@ -22,6 +22,11 @@ impl JoinedListener {
         Self { address, proves_identity, open: vec![own], joining }
     }
 
+    /// Creates a listener without a default transport. It waits for listeners to join.
+    pub(super) fn empty(joining: mpsc::Receiver<Box<dyn Listener>>) -> Self {
+        Self { address: String::new(), proves_identity: false, open: Vec::new(), joining }
+    }
+
     /// Accepts the links of another one, too.
     pub(super) fn join(&mut self, listener: Box<dyn Listener>) {
         self.open.push(listener);
@@ -44,6 +49,11 @@ impl JoinedListener {
 #[async_trait]
 impl Listener for JoinedListener {
     async fn accept(&mut self) -> Result<Link, LinkError> {
+        if self.open.is_empty()
+            && let Some(first) = self.joining.recv().await
+        {
+            self.join(first);
+        }
         while !self.open.is_empty() {
             match self.next().await {
                 Err(listener) => self.join(listener),

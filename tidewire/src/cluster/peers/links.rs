@@ -169,8 +169,11 @@ impl Links {
     }
 
     /// Starts to take links. Every peer is refused until it is allowed and its tree is enrolled.
-    pub(in crate::cluster) async fn listen(&self, tasks: &Tasks) -> Result<(), Error> {
-        let Some(listener) = self.transports.listen().await? else { return Ok(()) };
+    pub(in crate::cluster) async fn listen(&self, tasks: &Tasks, listed: &[Peer]) -> Result<(), Error> {
+        let stored = PeerRegistry::read(self.meta.as_ref()).await?;
+        let is_unlisted = |peer: &&Peer| listed.iter().all(|other| other.id != peer.id);
+        let peers: Vec<&Peer> = stored.peers().map(|(_, peer)| peer).filter(is_unlisted).chain(listed).collect();
+        let Some(listener) = self.transports.listen(&peers).await? else { return Ok(()) };
         let (cluster, news) = (self.id.clone(), self.news.clone());
         let config = ServerConfig { cluster, boot: self.boot, news };
         *self.server.lock() = Some(Server::spawn(tasks, listener, config));
@@ -197,7 +200,7 @@ impl Links {
 
     /// Where peers dial this cluster.
     pub(in crate::cluster) fn address(&self) -> Option<String> {
-        self.server.lock().as_ref().map(|server| server.address().to_owned())
+        self.server().and(self.transports.default_address())
     }
 
     /// Starts the applier of a tree, once.

@@ -13,6 +13,7 @@ mod other_urls;
 mod registry;
 mod reports;
 mod rights;
+mod round_trips;
 mod seals;
 pub(super) mod site_links;
 pub(super) mod transports;

@@ -5,6 +5,7 @@
 //! `certificate` setting.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use tidewire_core::error::LinkError;
@@ -30,7 +31,7 @@ impl Transport for NamedTransport {
     }
 
     async fn listen(&self) -> Result<Box<dyn Listener>, LinkError> {
-        Ok(Box::new(NamedListener { name: self.name.clone(), inner: self.inner.listen().await? }))
+        Ok(Box::new(NamedListener { name: Some(self.name.clone()), inner: self.inner.listen().await? }))
     }
 
     fn identity(&self) -> Option<PeerIdentity> {
@@ -40,10 +41,19 @@ impl Transport for NamedTransport {
     fn unknown_connections(&self) -> usize {
         self.inner.unknown_connections()
     }
+
+    fn round_trip(&self) -> Duration {
+        self.inner.round_trip()
+    }
+}
+
+/// Makes a listener enforce its own certificate requirement, which the applier only asks the first listener about.
+pub(super) fn enforcing_identity(inner: Box<dyn Listener>) -> Box<dyn Listener> {
+    if inner.proves_identity() { Box::new(NamedListener { name: None, inner }) } else { inner }
 }
 
 struct NamedListener {
-    name: String,
+    name: Option<String>,
     inner: Box<dyn Listener>,
 }
 
@@ -53,7 +63,7 @@ impl Listener for NamedListener {
         let link = self.inner.accept().await?;
         // If callers must authenticate, the transport's name is no substitute.
         let speaks = !self.inner.proves_identity();
-        Ok(marked(link, speaks.then_some(&self.name)))
+        Ok(marked(link, self.name.as_ref().filter(|_| speaks)))
     }
 
     fn address(&self) -> String {
@@ -96,5 +106,9 @@ impl LinkReceiver for MarkedReceiver {
 
     fn identity(&self) -> Option<&PeerIdentity> {
         self.inner.identity().or(Some(&self.unproven))
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.inner.round_trip()
     }
 }

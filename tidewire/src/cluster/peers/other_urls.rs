@@ -16,7 +16,7 @@ use tidewire_core::error::{LinkError, LinkErrorKind};
 use tidewire_core::id::ClusterId;
 use tidewire_core::transport::wire::Frame;
 use tidewire_core::transport::wire::frame::Body;
-use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport};
+use tidewire_core::transport::{DialTarget, Link, LinkReceiver, Listener, PeerIdentity, Transport, extend_timeout};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -60,6 +60,10 @@ impl PeerUrls {
 }
 
 impl Addresses {
+    fn extended(&self, timeout: Duration) -> Duration {
+        extend_timeout(timeout, self.transport.round_trip())
+    }
+
     async fn dial(&self, peer: &ClusterId, index: usize) -> (usize, Result<Link, LinkError>) {
         let target = DialTarget { peer: peer.clone(), url: self.urls[index].clone() };
         (index, self.transport.dial(&target).await)
@@ -76,7 +80,7 @@ impl Addresses {
         let (mut attempts, mut errors) = (FuturesUnordered::new(), Vec::new());
         loop {
             attempts.extend(untried.next().map(|index| self.dial(peer, index)));
-            match timeout(HEAD_START, attempts.next()).await {
+            match timeout(self.extended(HEAD_START), attempts.next()).await {
                 Ok(Some((index, Ok(link)))) => return Ok((index, link)),
                 Ok(Some((index, Err(error)))) => errors.push((index, error)),
                 Ok(None) => return Err(combined(errors)),
@@ -96,7 +100,7 @@ impl Addresses {
         let abandoned = self.abandoned.lock()[own].clone();
         let probing = async move {
             loop {
-                sleep(QUIET).await;
+                sleep(self.extended(QUIET)).await;
                 if !has_heard.swap(false, Ordering::Relaxed) && self.take_turn() {
                     self.probe(&peer, own).await;
                 }
@@ -109,7 +113,7 @@ impl Addresses {
         let (mut next_probe, now) = (self.next_probe.lock(), Instant::now());
         let is_due = *next_probe <= now;
         if is_due {
-            *next_probe = now + QUIET;
+            *next_probe = now + self.extended(QUIET);
         }
         is_due
     }
@@ -117,7 +121,7 @@ impl Addresses {
     async fn probe(&self, peer: &ClusterId, own: usize) {
         let Ok((other, _)) = self.dial_any(peer, own + 1, self.urls.len() - 1).await else { return };
         // Two addresses may lead to the same node, whose link is merely idle.
-        if !matches!(timeout(QUIET, self.dial(peer, own)).await, Ok((_, Ok(_)))) {
+        if !matches!(timeout(self.extended(QUIET), self.dial(peer, own)).await, Ok((_, Ok(_)))) {
             self.preferred.store(other, Ordering::Relaxed);
             std::mem::take(&mut self.abandoned.lock()[own]).cancel();
         }
@@ -162,6 +166,10 @@ impl Transport for PeerUrls {
 
     fn unknown_connections(&self) -> usize {
         self.0.transport.unknown_connections()
+    }
+
+    fn round_trip(&self) -> Duration {
+        self.0.transport.round_trip()
     }
 }
 

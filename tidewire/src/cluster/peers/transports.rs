@@ -5,18 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidewire_core::error::{Error, ErrorKind, LinkError};
 use tidewire_core::id::ClusterId;
-use tidewire_core::transport::{Listener, PeerIdentity, Transport};
+use tidewire_core::transport::{Listener, PeerIdentity, Transport, extend_timeout};
 use tokio::sync::mpsc;
 
 use super::joined_listener::JoinedListener;
 use super::links::Links;
-use super::named_transport::NamedTransport;
+use super::named_transport::{NamedTransport, enforcing_identity};
+use super::round_trips::listen_with_round_trip;
 use super::other_urls::PeerUrls;
-use crate::config::{ClusterConfig, Peer, Types};
+use crate::config::{ClusterConfig, NO_GRPC, Peer, Types};
 
 /// The capacity of the queue of new listeners, which is drained immediately.
 const JOINING: usize = 16;
@@ -31,6 +33,9 @@ pub(in crate::cluster) struct Transports {
     peer_urls: Mutex<BTreeMap<String, PeerUrls>>,
     /// Whether the program has transports that could be named.
     can_join: bool,
+    /// Whether the default transport only listens if a peer may need it.
+    is_on_demand: bool,
+    default_address: Mutex<Option<String>>,
     joining: Mutex<Option<mpsc::Sender<Box<dyn Listener>>>>,
 }
 
@@ -55,25 +60,68 @@ impl Transports {
             named,
             peer_urls: Mutex::default(),
             can_join: types.has_transports(),
+            is_on_demand: false,
+            default_address: Mutex::default(),
             joining: Mutex::default(),
         })
     }
 
-    /// Starts to accept links, over all of them.
-    pub(in crate::cluster) async fn listen(&self) -> Result<Option<Box<dyn Listener>>, Error> {
-        let Some(own) = &self.own else { return Ok(None) };
-        let listener = own.listen().await.map_err(listen_error)?;
-        if !self.can_join {
-            return Ok(Some(listener));
-        }
+    /// Keeps the default transport from listening while all peers use other transports. A transport that the embedding
+    /// program supplies always listens.
+    pub(in crate::cluster) fn default_on_demand(self, is_on_demand: bool) -> Self {
+        Self { is_on_demand, ..self }
+    }
+
+    /// Starts to accept links. Returns `None` if no link can ever arrive.
+    pub(in crate::cluster) async fn listen(&self, peers: &[&Peer]) -> Result<Option<Box<dyn Listener>>, Error> {
+        // A site without peers listens, so that it can be added to other sites.
+        let is_unused = !peers.is_empty() && !peers.iter().any(|peer| peer.uses_default_transport());
         let (joining, joins) = mpsc::channel(JOINING);
-        let mut joined = JoinedListener::new(listener, joins);
+        let mut joined = match self.own.as_ref().filter(|_| !(self.is_on_demand && is_unused)) {
+            Some(own) if !self.can_join => return self.listen_default(&**own).await.map(Some),
+            Some(own) => JoinedListener::new(self.listen_default(&**own).await?, joins),
+            None if self.can_join || is_unused => JoinedListener::empty(joins),
+            None => return Ok(None),
+        };
         let named = self.named.lock().clone();
         for (name, transport) in named {
             joined.join(listen(&name, &*transport).await?);
         }
         *self.joining.lock() = Some(joining);
         Ok(Some(Box::new(joined)))
+    }
+
+    async fn listen_default(&self, own: &dyn Transport) -> Result<Box<dyn Listener>, Error> {
+        let listener = listen_with_round_trip(own).await.map_err(listen_error)?;
+        *self.default_address.lock() = Some(listener.address());
+        Ok(listener)
+    }
+
+    /// Starts the listener of the default transport if `peer` is the first to need it. Calls must not overlap.
+    ///
+    /// # Errors
+    /// Fails if the transport cannot listen, or if the site is stopping.
+    pub(super) async fn listen_for(&self, peer: &Peer) -> Result<(), Error> {
+        let is_needed = peer.uses_default_transport() && self.default_address().is_none();
+        let joining = self.joining.lock().clone();
+        let (Some(own), Some(joining), true) = (&self.own, joining, is_needed) else { return Ok(()) };
+        let listener = enforcing_identity(self.listen_default(&**own).await?);
+        tracing::info!(transport = "grpc", address = listener.address(), "transport listening");
+        joining.send(listener).await.map_err(|_| Error::shutting_down())
+    }
+
+    /// Returns the address at which the default transport listens, if it does.
+    pub(super) fn default_address(&self) -> Option<String> {
+        self.default_address.lock().clone()
+    }
+
+    /// Returns `timeout`, extended for the round trip of the transport that reaches `peer`.
+    pub(in crate::cluster) fn timeout_for(&self, peer: &Peer, timeout: Duration) -> Duration {
+        let round_trip = match &peer.transport {
+            Some(name) => self.named.lock().get(name).map(|transport| transport.round_trip()),
+            None => self.own.as_ref().map(|transport| transport.round_trip()),
+        };
+        extend_timeout(timeout, round_trip.unwrap_or_default())
     }
 
     /// Starts one more while the cluster runs.
@@ -110,6 +158,9 @@ impl Transports {
 
     /// Why a peer cannot be dialled, if it names a transport that does not run.
     pub(super) fn missing(&self, peer: &Peer) -> Option<String> {
+        if self.own.is_none() && self.can_join && peer.uses_default_transport() {
+            return Some(format!("transport: {NO_GRPC}"));
+        }
         let name = peer.transport.as_ref().filter(|name| !self.named.lock().contains_key(*name))?;
         Some(format!(
             "transport: {name:?} is not running; add [transports.{name}] to the configuration file and send SIGHUP"
@@ -129,6 +180,19 @@ impl Transports {
 }
 
 impl Links {
+    /// Returns `timeout`, extended for the round trip to the peer `id`.
+    pub(in crate::cluster) fn timeout_for(&self, id: &str, timeout: Duration) -> Duration {
+        let state = self.state.lock();
+        let peer = state.roll.peers().find(|(known, _)| known.as_str() == id);
+        peer.map_or(timeout, |(_, peer)| self.transports.timeout_for(peer, timeout))
+    }
+
+    /// Returns `timeout`, extended for the longest round trip to any peer.
+    pub(in crate::cluster) fn timeout_for_all(&self, timeout: Duration) -> Duration {
+        let state = self.state.lock();
+        state.roll.peers().map(|(_, peer)| self.transports.timeout_for(peer, timeout)).max().unwrap_or(timeout)
+    }
+
     /// Starts another transport, and enables the peers that were disabled because it was missing.
     ///
     /// # Errors
@@ -167,7 +231,7 @@ async fn listen(name: &str, transport: &dyn Transport) -> Result<Box<dyn Listene
         let error = listen_error(error);
         Error::new(error.kind(), format!("the transport {name:?} cannot listen: {error}"))
     };
-    let listener = transport.listen().await.map_err(refused)?;
+    let listener = listen_with_round_trip(transport).await.map_err(refused)?;
     let proves_identity = listener.proves_identity();
     tracing::info!(transport = name, address = listener.address(), proves_identity, "transport listening");
     Ok(listener)

@@ -95,15 +95,19 @@ impl Sea {
         Self { own: MemNetwork::new(&random), ships: MemNetwork::new(&random) }
     }
 
-    /// A cluster with nothing on its disk.
-    fn builder(&self, config: ClusterConfig) -> ClusterBuilder {
+    fn types(&self) -> Types {
         let (mut types, ships) = (Types::default(), self.ships.clone());
         types.add_transport("ship", move |Berth { name }| {
             let name = ClusterId::new(&name).map_err(|error| InvalidSettings::form(error.to_string()))?;
             Ok(Arc::new(ships.endpoint(&name)) as Arc<dyn Transport>)
         });
+        types
+    }
+
+    /// A cluster with nothing on its disk.
+    fn builder(&self, config: ClusterConfig) -> ClusterBuilder {
         let id = ClusterId::new(&config.cluster.id).expect("a name");
-        let builder = Cluster::builder(config).types(types).disk(Arc::new(MemDisk::new()));
+        let builder = Cluster::builder(config).types(self.types()).disk(Arc::new(MemDisk::new()));
         let builder = builder.meta(Arc::new(MemMeta::new())).random(Random::from_seed(id.tag().get()));
         let own = Arc::new(Proving(self.own.endpoint(&id)));
         builder.transport(own).simulated(Duration::from_millis(3))
@@ -270,4 +274,62 @@ async fn a_cluster_does_not_open_without_the_transport_that_it_names() {
     assert!(refused.to_string().contains("the transport \"ship\" cannot listen"), "{refused}");
     assert_eq!(refused.exit_code(), 3, "a supervisor should retry");
     drop(listener);
+}
+
+/// Opens a site with the built-in gRPC transport in addition to `ship`.
+async fn open_with_grpc(sea: &Sea, mut config: ClusterConfig, port: std::net::SocketAddr) -> Cluster {
+    config.listen.replication = port;
+    Cluster::builder(config).types(sea.types()).in_memory().open().await.expect("opens")
+}
+
+#[tokio::test]
+async fn the_grpc_port_opens_with_the_first_peer_that_needs_it() {
+    let (sea, any_port) = (Sea::new(), ([127, 0, 0, 1], 0).into());
+    let taken = tokio::net::TcpListener::bind(any_port).await.expect("a free port");
+    let a = open_with_grpc(&sea, with_ship("a", &["c"]), any_port).await;
+    let c = open_with_grpc(&sea, with_ship("c", &["a"]), taken.local_addr().expect("bound")).await;
+    assert_eq!((a.replication_address(), c.replication_address()), (None, None));
+    arrives(&a, &[&c]).await;
+    arrives(&c, &[&a]).await;
+
+    let b = open_with_grpc(&sea, plain("b"), any_port).await;
+    let over_grpc = |site: &Cluster| {
+        Peer::new(site.id().as_str(), format!("http://{}", site.replication_address().expect("it listens")))
+    };
+    let refused = c.keep_peer(over_grpc(&b)).await.expect_err("its port is taken");
+    assert_eq!((refused.kind(), c.peers().len()), (ErrorKind::Unavailable, 1), "{refused}");
+    a.keep_peer(over_grpc(&b)).await.expect("added");
+    b.add_peer(over_grpc(&a)).await.expect("added");
+    arrives(&b, &[&a]).await;
+    stop(&[a, b, c]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_listener_that_starts_late_still_requires_certificates() {
+    /// Requires certificates, but passes on a caller that has none.
+    struct Demanding(Box<dyn Listener>);
+
+    #[async_trait]
+    impl Listener for Demanding {
+        async fn accept(&mut self) -> Result<Link, LinkError> {
+            self.0.accept().await
+        }
+
+        fn address(&self) -> String {
+            self.0.address()
+        }
+
+        fn proves_identity(&self) -> bool {
+            true
+        }
+
+        async fn close(&mut self) {}
+    }
+
+    let (id, sea) = (ClusterId::new("a").expect("a name"), Sea::new());
+    let transport = sea.own.endpoint(&id);
+    let mut listener = super::enforcing_identity(Box::new(Demanding(transport.listen().await.expect("free"))));
+    let _link = transport.dial(&DialTarget { peer: id, url: "mem://a".into() }).await.expect("dialled");
+    let accepted = listener.accept().await.expect("accepted");
+    assert_eq!(accepted.receiver.identity(), Some(&PeerIdentity::default()), "it proves no name");
 }

@@ -98,6 +98,7 @@ impl Links {
             let said = format!("peer {id} already exists; remove it first");
             return Err(Error::new(ErrorKind::Conflict, said));
         }
+        self.transports.listen_for(&peer).await?;
         self.forget_kept(id).await?;
         self.take_over(id, peer).await
     }
@@ -107,6 +108,7 @@ impl Links {
         let _one = self.changing.lock().await;
         self.check_room(id)?;
         self.check_peer(&peer)?;
+        self.transports.listen_for(&peer).await?;
         self.forget_kept(id).await?;
         self.take_over(id, peer).await
     }
@@ -131,6 +133,7 @@ impl Links {
             return Err(Error::new(ErrorKind::Conflict, said));
         }
         self.check_names(&peer)?;
+        self.transports.listen_for(&peer).await?;
         let mut note = self.note(id);
         note.kept = Some(peer);
         self.remember(id, note).await?;

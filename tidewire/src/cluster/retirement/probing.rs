@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidewire_core::id::ClusterId;
+use tidewire_core::limits::extend_timeout;
 use tidewire_core::transport::wire::{self, Frame, frame::Body};
 use tidewire_core::transport::{CertificateNames, DialTarget, Link, PROTOCOLS, Transport};
 use tidewire_core::tree::Tree;
@@ -30,6 +31,11 @@ pub(in crate::cluster) struct Probe {
 }
 
 impl Probe {
+    /// Returns the time limit for a dial and one request, each of which may take several round trips.
+    fn time_limit(&self) -> Duration {
+        extend_timeout(PROBE_TIMEOUT, self.transport.round_trip().saturating_mul(2))
+    }
+
     async fn dial(&self) -> Option<Link> {
         let link = self.transport.dial(&self.target).await.ok()?;
         let is_proven = link.receiver.identity().is_none_or(|identity| self.certificate.proven_by(identity));
@@ -47,7 +53,7 @@ impl Probe {
             link.sender.close().await;
             answer.body
         };
-        timeout(PROBE_TIMEOUT, call).await.ok()?
+        timeout(self.time_limit(), call).await.ok()?
     }
 
     /// Opens a link for forwarded appends and closes it without sending any, which has no effect on the other site.
@@ -62,7 +68,7 @@ impl Probe {
                 _ => None,
             }
         };
-        let notice = timeout(PROBE_TIMEOUT, call).await.ok()??;
+        let notice = timeout(self.time_limit(), call).await.ok()??;
         Some((self.target.peer, notice))
     }
 }

@@ -9,4 +9,4 @@ mod problems;
 mod sink_files;
 mod site;
 mod stores;
-mod transports;
+pub(super) mod transports;

@@ -4,7 +4,18 @@ use std::collections::BTreeMap;
 
 use tidewire_connectors::InvalidSettings;
 
-use crate::config::{ClusterConfig, Problem, ProviderSettings, Types};
+use crate::config::{ClusterConfig, Peer, Problem, ProviderSettings, Types};
+
+/// Why a peer without a `transport` setting is invalid in a build without the `grpc` feature.
+pub(crate) const NO_GRPC: &str =
+    "this server was built without gRPC; name one of its transports, or build it with the Cargo feature `grpc`";
+
+impl Peer {
+    /// Returns whether this peer is reached over gRPC, or over the transport that replaces it.
+    pub(crate) fn uses_default_transport(&self) -> bool {
+        self.transport.is_none()
+    }
+}
 
 impl ClusterConfig {
     /// Returns the custom transports to run: those that have a section, and those that a peer refers to.
@@ -28,6 +39,9 @@ impl ClusterConfig {
             }));
         }
         for (index, peer) in self.peers.iter().enumerate() {
+            if !cfg!(feature = "grpc") && types.has_transports() && peer.uses_default_transport() {
+                problems.push(Problem::new(format!("peers[{index}].transport"), NO_GRPC));
+            }
             let Some(name) = peer.transport.as_ref().filter(|name| !self.transports.contains_key(*name))
             else {
                 continue;

@@ -87,7 +87,6 @@ const HEADER_BYTES: usize = 64 * 1024;
 #[derive(Clone, Debug)]
 pub struct HttpServer {
     address: SocketAddr,
-    #[cfg_attr(not(feature = "grpc"), expect(dead_code, reason = "only `serve` reloads tokens"))]
     pub(crate) tokens: Arc<AcceptedTokens>,
 }
 

@@ -15,9 +15,7 @@ mod text;
 mod urls;
 mod write;
 
-#[cfg(feature = "grpc")]
 pub(super) use subscriptions::may_show_a_claim;
-#[cfg(feature = "grpc")]
 pub(crate) use text::WholeCharacters;
 pub(super) use urls::stream_path;
 

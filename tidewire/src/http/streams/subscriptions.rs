@@ -153,7 +153,6 @@ fn parts_of(path: &str) -> Option<(&str, &str, &str)> {
 const HOLDER_ACTIONS: [&str; 4] = ["ack", "release", "retry", "dead-letter"];
 
 /// Like [`Api::shows_a_claim`], without checking the signature.
-#[cfg(feature = "grpc")]
 pub(in crate::http) fn may_show_a_claim(path: &str, headers: &HeaderMap) -> bool {
     parts_of(path).is_some_and(|(_, action, _)| HOLDER_ACTIONS.contains(&action))
         && claim_tokens::sent(headers).is_some()
