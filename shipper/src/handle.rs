@@ -12,6 +12,7 @@ use tidewire_core::tree::Replica;
 
 use crate::append_link::AppendLink;
 use crate::error::ShipError;
+use crate::intermediary::Intermediary;
 use crate::peer_client::PeerClient;
 use crate::sink::{Shipper, ShipperConfig};
 use crate::status::{ShipperState, ShipperStatus, StatusBoard};
@@ -23,6 +24,7 @@ pub struct ShipperHandle {
     pump: Option<PumpHandle>,
     board: Arc<StatusBoard>,
     peer: Arc<PeerClient>,
+    intermediary: Option<Arc<dyn Intermediary>>,
 }
 
 impl std::fmt::Debug for ShipperHandle {
@@ -49,7 +51,7 @@ pub fn spawn(
     let board = shipper.board();
     let peer = Arc::new(PeerClient::new(config, log.clone(), board.clone(), AppendLink::new(tasks)));
     let pump = Pump { name, log, settings, random, checkpoint, on_durable, letters: None, news, fill: None };
-    ShipperHandle { pump: Some(pump.spawn(tasks, Box::new(shipper))), board, peer }
+    ShipperHandle { pump: Some(pump.spawn(tasks, Box::new(shipper))), board, peer, intermediary: None }
 }
 
 impl ShipperHandle {
@@ -58,7 +60,16 @@ impl ShipperHandle {
         let board = Shipper::new(config.clone(), log.clone(), checkpoint).board();
         let peer = Arc::new(PeerClient::new(config, log, board.clone(), AppendLink::default()));
         peer.stop();
-        Self { pump: None, peer, board }
+        Self { pump: None, peer, board, intermediary: None }
+    }
+
+    /// Declares that the shipper's links end at `intermediary` instead of the peer. The returned handle includes it in
+    /// the status and stops it with the shipper. Requests that need an answer from the peer are refused.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn through(self, intermediary: Arc<dyn Intermediary>) -> Self {
+        self.peer.refuse_requests();
+        Self { intermediary: Some(intermediary), ..self }
     }
 
     /// Returns the current status.
@@ -78,6 +89,10 @@ impl ShipperHandle {
                 (status.state, status.reason) = (ShipperState::Connecting, pump.error);
             }
             _ => {}
+        }
+        if let Some(intermediary) = &self.intermediary {
+            intermediary.amend(&mut status);
+            self.board.show_lag(status.lag);
         }
         status
     }
@@ -130,14 +145,19 @@ impl ShipperHandle {
         if let Some(pump) = &self.pump {
             pump.stop().await;
         }
+        if let Some(intermediary) = &self.intermediary {
+            intermediary.stop().await;
+        }
     }
 
     /// Ships the current contents of the log for at most `budget`, then stops. Returns whether the peer has received
     /// everything.
     pub async fn drain(&self, budget: Duration) -> bool {
-        match &self.pump {
-            Some(pump) => pump.drain(budget).await,
-            None => false,
-        }
+        let Some(pump) = &self.pump else { return false };
+        let Some(intermediary) = &self.intermediary else { return pump.drain(budget).await };
+        intermediary.hurry();
+        let drained = pump.drain(budget).await;
+        intermediary.stop().await;
+        drained
     }
 }

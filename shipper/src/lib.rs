@@ -70,6 +70,7 @@ mod forward;
 mod handle;
 mod handshake;
 mod holdings;
+mod intermediary;
 mod metrics;
 mod outbox;
 mod peer_client;
@@ -87,6 +88,8 @@ pub use compression::Compression;
 pub use error::ShipError;
 pub use forward::Forward;
 pub use handle::{ShipperHandle, spawn};
+#[doc(hidden)]
+pub use intermediary::Intermediary;
 pub use metrics::ShipperMetrics;
 pub use rate::RateLimit;
 pub use settings::Settings;

@@ -42,6 +42,8 @@ pub(crate) struct PeerClient {
     pub(crate) board: Arc<StatusBoard>,
     /// Set when the shipper stops, for example because the peer was paused. No request is sent after that.
     is_stopped: Arc<AtomicBool>,
+    /// Set if the peer is reached through a mailbox, so that it cannot answer.
+    is_indirect: Arc<AtomicBool>,
     /// Where appends to its streams go.
     pub(crate) appends: AppendLink,
 }
@@ -53,7 +55,12 @@ impl PeerClient {
         board: Arc<StatusBoard>,
         appends: AppendLink,
     ) -> Self {
-        Self { config, log, board, is_stopped: Arc::default(), appends }
+        Self { config, log, board, is_stopped: Arc::default(), is_indirect: Arc::default(), appends }
+    }
+
+    /// Refuses all requests because the peer is reached through a mailbox.
+    pub(crate) fn refuse_requests(&self) {
+        self.is_indirect.store(true, Ordering::Release);
     }
 
     /// Refuses all further requests. Those that were already sent still get their responses.
@@ -151,8 +158,15 @@ impl PeerClient {
 
     /// Checks that the peer is not paused and supports requests. `action` names the request in the error message.
     pub(crate) fn check_peer(&self, action: &str) -> Result<(), Error> {
-        self.check_running()?;
         let peer = &self.config.peer.peer;
+        if self.is_indirect.load(Ordering::Acquire) {
+            let message = format!(
+                "{peer} is reached through a mailbox, so it cannot {action}; that needs a live link. Send the \
+                 request to {peer} itself, or to a site that has a live link to it"
+            );
+            return Err(Error::new(ErrorKind::Refused, message));
+        }
+        self.check_running()?;
         let said = match self.board.compares() {
             Some(true) => return Ok(()),
             Some(false) => format!("{peer} runs an older version that cannot {action}: upgrade {peer}"),

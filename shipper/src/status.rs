@@ -311,10 +311,7 @@ impl StatusBoard {
             let oldest = oldest.unwrap_or_else(|| *now.noticed_ms.get_or_insert(wall));
             lag.seconds = wall.saturating_sub(oldest) / 1_000;
         }
-        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        self.metrics.lag_entries.set(gauge(lag.entries));
-        self.metrics.lag_bytes.set(gauge(lag.bytes));
-        self.metrics.lag_seconds.set(gauge(lag.seconds));
+        self.show_lag(lag);
         let caught_up = now.state == ShipperState::Streaming && entries == 0;
         ShipperStatus {
             state: if caught_up { ShipperState::CaughtUp } else { now.state },
@@ -323,6 +320,14 @@ impl StatusBoard {
             last_ack: now.last_ack.map(|at| at.elapsed()),
             sessions: now.sessions,
         }
+    }
+
+    /// Sets the gauges of the lag.
+    pub(crate) fn show_lag(&self, lag: Lag) {
+        let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
+        self.metrics.lag_entries.set(gauge(lag.entries));
+        self.metrics.lag_bytes.set(gauge(lag.bytes));
+        self.metrics.lag_seconds.set(gauge(lag.seconds));
     }
 
     /// Counts the records of origins that a relay has learned of since its last session. The next session offers them.

@@ -79,6 +79,7 @@ fn places(files: &Files, path: &str, text: &str) -> Vec<String> {
         "core",
         "shipper",
         "applier",
+        "mailbox",
         "site",
         "connectors",
         "tidewire",

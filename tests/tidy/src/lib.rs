@@ -120,6 +120,7 @@ fn the_walk_sees_every_crate() {
         "core/feed",
         "shipper",
         "applier",
+        "mailbox",
         "site",
         "connectors",
         "tidewire",

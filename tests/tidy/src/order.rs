@@ -35,6 +35,8 @@ const CRATES: &[(&str, &[&str])] = &[
     ("tests/tidy", &[]),
     ("shipper", &["tidewire-core"]),
     ("applier", &["tidewire-core"]),
+    // The applier is needed only by its tests.
+    ("mailbox", &["tidewire-core", "tidewire-shipper", "tidewire-applier"]),
     ("site", &["tidewire-core"]),
     ("connectors", &["tidewire-core", "tidewire-site"]),
     (

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::{Progress, SeedReader, TreeFeature, TreeIdentity};
-use crate::causal::{OriginMarks, Watermark};
+use crate::causal::{OriginMarks, Watermark, Watermarks};
 use crate::error::{Error, ErrorKind};
 use crate::feed::Cursor;
 use crate::id::{ClusterId, Hlc, Incarnation, Lsn, OriginTag, PartitionId};
@@ -158,6 +158,12 @@ pub trait LogView: Send + Sync + 'static {
     /// This is narrower than [`interest`](Self::interest) while the site waits for a seed after widening its interest.
     fn whole(&self) -> Option<Interest> {
         Some(self.interest())
+    }
+
+    /// Returns watermarks that any seed started from now on covers. They end before the first dead letter.
+    #[doc(hidden)]
+    fn seed_watermarks(&self) -> Watermarks {
+        self.standing().progress.watermarks
     }
 
     /// Returns whether the log was restored from a backup and is still recovering its later writes from peers.

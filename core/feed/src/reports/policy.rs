@@ -24,6 +24,8 @@ pub struct ReportPolicy {
     pub peers: BTreeMap<ClusterId, PeerRole>,
     /// The sealed sites. They do not count, and their reports are dropped.
     pub sealed: BTreeSet<ClusterId>,
+    /// The peers that cannot answer, because they are behind a one-way mailbox. They get reports, but do not count.
+    pub unheard: BTreeSet<ClusterId>,
     /// Whether the site is starting, so that more peers may follow. No write is stable until then.
     pub starting: bool,
 }
@@ -31,7 +33,9 @@ pub struct ReportPolicy {
 impl ReportPolicy {
     /// Returns whether a site never counts, whatever is heard about it.
     pub(super) fn excludes(&self, site: &ClusterId) -> bool {
-        self.sealed.contains(site) || self.peers.get(site).is_some_and(|role| !role.may_read)
+        self.sealed.contains(site)
+            || self.unheard.contains(site)
+            || self.peers.get(site).is_some_and(|role| !role.may_read)
     }
 
     /// Returns whether a site counts because of its settings, even without a report.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use super::late_removals::LateRemovals;
-use crate::causal::{OriginMarks, VersionVector};
+use crate::causal::{OriginMarks, VersionVector, Watermarks};
 use crate::contract::{
     Applied, ApplyTarget, Applying, Located, LogView, Parking, Progress, Standing, TreeFeature, TreeIdentity,
 };
@@ -279,6 +279,11 @@ impl LogView for Tree {
 
     fn whole(&self) -> Option<Interest> {
         self.0.seeds.whole()
+    }
+
+    fn seed_watermarks(&self) -> Watermarks {
+        let state = self.0.applied.read();
+        state.parked().covered(&state.progress().watermarks)
     }
 
     fn is_catching_up(&self) -> bool {

@@ -1,0 +1,283 @@
+//! The periodic work of a receiver: it stores its position, writes receipts and removes bundles that are not needed.
+
+use std::time::Duration;
+
+use prost::Message;
+use tidewire_core::causal::{OriginMarks, Watermarks};
+use tidewire_core::error::Error;
+use tidewire_core::meta::MetaChange;
+use tidewire_core::transport::marks::{decode_watermarks, encode_vector, encode_watermarks};
+use tidewire_core::transport::wire;
+use tidewire_core::tree::TreeIdentity;
+use tokio::time::Instant;
+
+use super::checks::Objection;
+use super::scan::Verdict;
+use super::task::{ReceiverParts, ReceiverTask};
+use crate::format::{BundleHeader, ENVELOPE_BYTES, Envelope, Receipt, ReportedProblem, StoredId};
+use crate::mailbox::{Channel, Mailbox, MessageId};
+use crate::marks::diverged;
+use crate::pace::Pace;
+use crate::peer::{MailboxPeer, remove_below};
+use crate::problem::Problem;
+use crate::stored;
+
+/// How long a receipt waits after a change, so that it includes the frontier that follows.
+const GATHER: Duration = Duration::from_millis(50);
+
+/// The durable state of a receiver. Losing it costs only a resend, because the tree's watermarks decide what is applied.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(super) struct StoredReceiver {
+    /// The incarnation of the local log, into which the bundles were applied.
+    #[prost(fixed64, tag = "1")]
+    incarnation: u64,
+    #[prost(message, required, tag = "2")]
+    pub(super) applied: StoredId,
+    /// The newest authentic bundle that has been read, and when.
+    #[prost(message, required, tag = "3")]
+    pub(super) newest: StoredId,
+    #[prost(uint64, optional, tag = "4")]
+    pub(super) heard_ms: Option<u64>,
+    /// The current series of receipts, and the last number that has been used.
+    #[prost(message, required, tag = "5")]
+    pub(super) last_receipt: StoredId,
+    /// Identifies the tree's current request for a seed, or is 0.
+    #[prost(fixed64, tag = "6")]
+    pub(super) seed_request: u64,
+}
+
+impl StoredReceiver {
+    fn key(peer: &MailboxPeer, me: &TreeIdentity) -> String {
+        format!("{}receiver", stored::prefix(&me.tree, &peer.peer))
+    }
+
+    pub(super) async fn load(peer: &MailboxPeer, me: &TreeIdentity) -> Result<Self, Error> {
+        let (loaded, incarnation) =
+            (stored::load::<Self>(peer.meta.as_ref(), &Self::key(peer, me)).await?, me.incarnation.get());
+        // If the tree was recreated, only the numbering of receipts continues.
+        let recreated = Self { incarnation, last_receipt: loaded.last_receipt, ..Self::default() };
+        Ok(if loaded.incarnation == incarnation { loaded } else { recreated })
+    }
+}
+
+/// When the chores are due, and what they did last.
+#[derive(Debug)]
+pub(super) struct Chores {
+    pub(super) due: Instant,
+    pub(super) rounds: u64,
+    pub(super) is_stopping: bool,
+    /// Whether the applier has sent reports with news that are in no receipt yet.
+    pub(super) has_reports: bool,
+    /// Whether the next receipt must be written even if it repeats the last.
+    owes_receipt: bool,
+    /// The earliest time for the next receipt.
+    receipt_at: Instant,
+    /// When to write a receipt that the peer is not waiting for.
+    idle: Pace,
+    /// The last receipt without the parts that change by themselves, and its watermarks.
+    last_receipt: Option<(Receipt, Watermarks)>,
+    last_stored: StoredReceiver,
+    envelope: Envelope,
+    failure: Option<Problem>,
+}
+
+impl Chores {
+    pub(super) fn new(parts: &ReceiverParts, stored: &StoredReceiver) -> Self {
+        let (settings, now) = (&parts.peer.settings, Instant::now());
+        let (from, to, channel) =
+            (parts.me.cluster.clone(), parts.peer.peer.clone(), Channel::receipts(&parts.me.tree));
+        Self {
+            due: now + settings.poll_every,
+            rounds: 0,
+            is_stopping: false,
+            has_reports: false,
+            owes_receipt: false,
+            receipt_at: now,
+            idle: Pace::new(settings.send_every, settings.idle_every),
+            last_receipt: None,
+            last_stored: stored.clone(),
+            envelope: Envelope { from, to, channel, secret: parts.peer.secret.clone(), noun: "receipt" },
+            failure: None,
+        }
+    }
+
+    /// Brings the next round forward to the earliest time for a receipt.
+    pub(super) fn hasten(&mut self) {
+        self.due = self.due.min(self.receipt_at.max(Instant::now() + GATHER));
+    }
+}
+
+impl ReceiverTask {
+    pub(super) async fn do_chores_if_due(&mut self) {
+        if self.chores.due <= Instant::now() {
+            self.do_chores().await;
+        }
+    }
+
+    pub(super) async fn do_chores(&mut self) {
+        self.inbox.refresh();
+        let failure = self.try_chores().await.err();
+        let (tree, peer, settings) = (&self.parts.me.tree, &self.parts.peer.peer, &self.parts.peer.settings);
+        let is_lasting = self.is_stall_lasting();
+        let stall = self.stall.as_mut().filter(|stall| is_lasting && !stall.is_logged);
+        let new_stall = stall.map(|stall| {
+            stall.is_logged = true;
+            &stall.problem
+        });
+        for problem in new_stall.into_iter().chain(failure.as_ref().filter(|_| self.chores.failure.is_none()))
+        {
+            tracing::warn!(%tree, %peer, %problem, "bundles from a peer are not being applied or confirmed");
+        }
+        self.chores.failure = failure;
+        self.chores.rounds += 1;
+        self.chores.due = Instant::now() + settings.poll_every;
+        self.publish();
+    }
+
+    async fn try_chores(&mut self) -> Result<(), Problem> {
+        let receipt = self.due_receipt();
+        if receipt.is_some() {
+            self.stored.last_receipt = StoredId::of(self.stored.last_receipt.get().next());
+        } else if self.parts.peer.outbox.is_none() {
+            // There are no receipts to set the pace, so this limits how often the position is stored.
+            self.chores.receipt_at = Instant::now() + self.parts.peer.settings.send_every;
+        }
+        self.stored.applied = StoredId::of(self.progress.applied);
+        if self.stored != self.chores.last_stored {
+            let key = StoredReceiver::key(&self.parts.peer, &self.parts.me);
+            let stored =
+                self.parts.peer.meta.commit(vec![MetaChange::put(key, self.stored.encode_to_vec())]).await;
+            stored.map_err(|error| Problem::unavailable("store the number of the last bundle", &error))?;
+            self.chores.last_stored = self.stored.clone();
+        }
+        let written = match receipt.zip(self.parts.peer.outbox.clone()) {
+            Some((receipt, outbox)) => self.write_receipt(outbox.as_ref(), receipt).await,
+            None => Ok(()),
+        };
+        let action = format!("read the bundles of {}", self.parts.peer.peer);
+        let swept = self.inbox.sweep(self.progress.applied).await;
+        swept
+            .map_err(|error| Problem::unavailable(&action, &error))?
+            .into_iter()
+            .for_each(|late| self.count_late(late));
+        written
+    }
+
+    /// Counts a message that has arrived after a later bundle was applied.
+    fn count_late(&mut self, late: Result<BundleHeader, Problem>) {
+        let header = match late {
+            Ok(header) => header,
+            Err(problem) => return self.reject(problem),
+        };
+        // The sender may have missed the receipts, or have gone back to lower numbers after a restore.
+        self.chores.owes_receipt = true;
+        let after = decode_watermarks(&header.after, self.parts.me.partitions).unwrap_or_default();
+        let id = MessageId { series: 0, number: header.first };
+        match diverged(&after, &self.progress.marks)
+            .map(|origin| self.object(id, &header, Objection::Diverged(origin)))
+        {
+            Some(Verdict::Blocked(problem)) => self.reject(problem),
+            _ => {
+                let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
+                tracing::debug!(%tree, %peer, number = header.first, "removing a bundle that is repeated or replaced");
+                self.parts.status.lock().repeated += 1;
+            }
+        }
+    }
+
+    /// Returns whether the stall is worth reporting. A short one is normal while a directory is being copied.
+    fn is_stall_lasting(&self) -> bool {
+        let after = self.parts.peer.settings.resend_after;
+        self.stall.as_ref().is_some_and(|stall| self.chores.is_stopping || stall.since.elapsed() >= after)
+    }
+
+    /// Builds a receipt without watermarks and frontier.
+    fn bare_receipt(&self) -> Receipt {
+        let (stall, peer) =
+            (self.stall.as_ref().filter(|_| self.is_stall_lasting()), self.parts.peer.peer.tag());
+        let covered = |marks: &Watermarks| marks.origin(peer).map_or(0, OriginMarks::covered);
+        let (applied, fed) = (covered(&self.progress.marks), covered(&self.progress.fed_marks()));
+        let welcome = self.applier.welcome.clone().map(|welcome| wire::Welcome {
+            session: 0,
+            boot_id: 0,
+            credit_bytes: 0,
+            clock_ms: 0,
+            watermarks: Vec::new(),
+            frontier: Vec::new(),
+            // The applier may also be holding writes of the peer that a relay has delivered.
+            received: Some(fed.max(welcome.received)).filter(|received| *received > applied).unwrap_or(0),
+            ..welcome
+        });
+        Receipt {
+            welcome,
+            refusal: self.applier.refusal.clone(),
+            applied: StoredId::of(self.progress.applied),
+            newest: self.stored.newest,
+            problem: stall.map(|stall| {
+                let Problem { kind, number, detail } = stall.problem.clone();
+                ReportedProblem { kind: kind.name().to_owned(), number, detail }
+            }),
+            resend_series: stall.map_or(0, |stall| stall.resend_series),
+            seed_request: self.stored.seed_request,
+            wanted: self.applier.wanted.clone(),
+        }
+    }
+
+    /// Returns the next bare receipt if it is time for one.
+    fn due_receipt(&self) -> Option<Receipt> {
+        let (receipt, chores) = (self.parts.peer.outbox.as_ref().map(|_| self.bare_receipt())?, &self.chores);
+        if receipt.welcome.is_none() && receipt.refusal.is_none() && receipt.problem.is_none() {
+            return None;
+        }
+        let last = chores.last_receipt.as_ref();
+        let is_urgent = chores.owes_receipt || last.is_none_or(|(last, _)| *last != receipt);
+        // A request is repeated, because its receipt may be lost.
+        let has_request = receipt.problem.is_some() || receipt.seed_request != 0;
+        let has_news = chores.has_reports || last.is_some_and(|(_, marks)| *marks != self.progress.marks);
+        let is_time = chores.receipt_at <= Instant::now()
+            && (is_urgent || chores.idle.is_due() && (has_news || has_request));
+        (is_time || chores.is_stopping).then_some(receipt)
+    }
+
+    async fn write_receipt(&mut self, outbox: &dyn Mailbox, bare: Receipt) -> Result<(), Problem> {
+        let (id, mut receipt) = (self.stored.last_receipt.get(), bare.clone());
+        if let Some(welcome) = &mut receipt.welcome {
+            welcome.watermarks = encode_watermarks(&self.progress.marks);
+            welcome.frontier = encode_vector(&self.applier.frontier);
+        }
+        let (settings, chores, mut body) = (&self.parts.peer.settings, &mut self.chores, Vec::new());
+        let limit = outbox.max_message_bytes().min(settings.bundle_bytes.max(1 << 20));
+        self.applier
+            .reports
+            .append_to(&mut body, limit.saturating_sub(receipt.encoded_len() + ENVELOPE_BYTES));
+        let message = chores.envelope.seal(id, &receipt, &body, false);
+        chores.receipt_at = Instant::now() + settings.send_every;
+        let written = outbox.put(&chores.envelope.channel, id, message).await;
+        chores.owes_receipt = written.is_err();
+        let action = format!("write a receipt to the mailbox of {}", self.parts.peer.peer);
+        written.map_err(|error| Problem::unavailable(&action, &error))?;
+        if chores.last_receipt.as_ref().is_none_or(|(last, _)| *last != bare) {
+            chores.idle.reset();
+        }
+        chores.idle.delay();
+        (chores.last_receipt, chores.has_reports) = (Some((bare, self.progress.marks.clone())), false);
+        remove_below(outbox, &chores.envelope.channel, id).await;
+        Ok(())
+    }
+
+    /// Starts a series of receipts above the current one and above `seen`.
+    pub(super) fn begin_receipt_series(&mut self, seen: u64) {
+        let (last, now_ms) = (self.stored.last_receipt.get(), self.parts.peer.wall.now_millis());
+        let series = stored::next_series(last.series.max(seen), now_ms, &self.parts.random);
+        self.stored.last_receipt = StoredId::of(MessageId { series, ..last });
+        self.chores.owes_receipt = true;
+    }
+
+    /// Updates the status.
+    pub(super) fn publish(&self) {
+        let stall = self.stall.as_ref().map(|stall| &stall.problem);
+        let mut status = self.parts.status.lock();
+        (status.applied, status.last_heard_ms) = (self.progress.applied.number, self.stored.heard_ms);
+        status.problem = self.read_failure.as_ref().or(stall).or(self.chores.failure.as_ref()).cloned();
+    }
+}

@@ -1,0 +1,135 @@
+//! [`Inbox`]: lists, reads and removes the bundles of one tree.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tidewire_core::error::Error;
+use tidewire_core::tasks::Tasks;
+
+use crate::format::{BundleHeader, Envelope, PackedBody};
+use crate::mailbox::{Mailbox, MessageId};
+use crate::peer::LIST_LIMIT;
+use crate::problem::{Problem, ProblemKind};
+
+/// The number of bundles that are remembered as read. Others are read once more before they are removed.
+const MAX_REMEMBERED: usize = 64 * 1024;
+/// The number of messages that one sweep reads, so that it does not hold up new bundles.
+const READS_PER_SWEEP: usize = 64;
+
+/// An authentic bundle.
+#[derive(Debug)]
+pub(super) struct Bundle {
+    pub(super) header: BundleHeader,
+    pub(super) body: PackedBody,
+}
+
+/// The result of the last call to `list`.
+#[derive(Debug)]
+struct Listing {
+    from: MessageId,
+    ids: Vec<MessageId>,
+}
+
+/// The bundles from one peer.
+pub(super) struct Inbox {
+    mailbox: Arc<dyn Mailbox>,
+    envelope: Envelope,
+    tasks: Tasks,
+    listing: Option<Listing>,
+    /// The messages that have been dealt with, and can be removed without being read.
+    handled: BTreeSet<MessageId>,
+    /// The messages of other sites, which are left in place.
+    foreign: BTreeSet<MessageId>,
+    /// Where the next sweep begins. It is above the messages that cannot be removed.
+    sweep_from: MessageId,
+}
+
+impl Inbox {
+    pub(super) fn new(mailbox: Arc<dyn Mailbox>, envelope: Envelope, tasks: Tasks) -> Self {
+        let (handled, foreign) = (BTreeSet::new(), BTreeSet::new());
+        Self { mailbox, envelope, tasks, listing: None, handled, foreign, sweep_from: MessageId::MIN }
+    }
+
+    /// Makes the next lookup ask the mailbox again.
+    pub(super) fn refresh(&mut self) {
+        self.listing = None;
+    }
+
+    /// Returns some of the lowest IDs at or above `from`, or none if there are none.
+    async fn ids_from(&mut self, from: MessageId) -> Result<&[MessageId], Error> {
+        let answers = |listing: &Listing| {
+            listing.from <= from && (listing.ids.len() < LIST_LIMIT || listing.ids.last() >= Some(&from))
+        };
+        let listing = match self.listing.take().filter(answers) {
+            Some(listing) => listing,
+            None => Listing { from, ids: self.mailbox.list(&self.envelope.channel, from, LIST_LIMIT).await? },
+        };
+        let ids = &self.listing.insert(listing).ids;
+        Ok(&ids[ids.partition_point(|id| *id < from)..])
+    }
+
+    /// Returns the lowest ID at or above `from`. The highest numbers are not valid, because nothing can follow them.
+    pub(super) async fn first_from(&mut self, from: MessageId) -> Result<Option<MessageId>, Error> {
+        let is_valid = |id: &MessageId| *id >= from && id.series < u64::MAX && id.number < u64::MAX;
+        Ok(self.ids_from(from).await?.iter().copied().find(is_valid))
+    }
+
+    /// Reads and authenticates a bundle. Returns `None` if it is not there.
+    pub(super) async fn read(&self, id: MessageId) -> Result<Option<Result<Bundle, Problem>>, Error> {
+        let Some(message) = self.mailbox.get(&self.envelope.channel, id).await? else { return Ok(None) };
+        let envelope = self.envelope.clone();
+        let opened = self.tasks.blocking(move || envelope.open::<BundleHeader>(id, &message)).await?;
+        Ok(Some(opened.map(|(header, body)| Bundle { header, body })))
+    }
+
+    /// Records that a message needs no further look before it is removed.
+    pub(super) fn mark_handled(&mut self, id: MessageId) {
+        if self.handled.len() < MAX_REMEMBERED {
+            self.handled.insert(id);
+        }
+    }
+
+    pub(super) fn mark_foreign(&mut self, id: MessageId) {
+        if self.foreign.len() < MAX_REMEMBERED {
+            self.foreign.insert(id);
+        }
+    }
+
+    /// Removes messages below `applied`. Returns those that arrived too late to be looked at before.
+    pub(super) async fn sweep(
+        &mut self,
+        applied: MessageId,
+    ) -> Result<Vec<Result<BundleHeader, Problem>>, Error> {
+        let mut listed = self.ids_from(self.sweep_from).await?.to_vec();
+        listed.retain(|id| *id < applied);
+        let (mut removable, mut late, mut end) = (Vec::new(), Vec::new(), self.sweep_from);
+        for id in listed {
+            if !self.handled.contains(&id) && !self.foreign.contains(&id) {
+                if late.len() == READS_PER_SWEEP {
+                    break;
+                }
+                let Some(bundle) = self.read(id).await? else { continue };
+                if bundle.as_ref().is_err_and(|problem| problem.kind == ProblemKind::Foreign) {
+                    self.mark_foreign(id);
+                } else {
+                    self.mark_handled(id);
+                }
+                late.push(bundle.map(|bundle| bundle.header));
+            }
+            removable.extend(Some(id).filter(|id| !self.foreign.contains(id)));
+            end = id.next();
+        }
+        if removable.is_empty() {
+            // Without this, a full listing of foreign messages would hide the others.
+            if self.foreign.len() >= LIST_LIMIT / 2 {
+                self.sweep_from = end;
+            }
+        } else if self.mailbox.remove(&self.envelope.channel, &removable).await.is_ok() {
+            self.sweep_from = MessageId::MIN;
+        } else {
+            self.sweep_from = end;
+        }
+        self.handled = self.handled.split_off(&end);
+        Ok(late)
+    }
+}

@@ -1,0 +1,290 @@
+//! Looks for the next bundle that can be applied, and names the reason if there is none.
+//!
+//! Each bundle of a series continues the previous one, so only the first authentic bundle of each series is a candidate.
+//! Suppose that bundle 5 is lost. The receiver stops at bundle 6, because the tree lacks the watermarks that it starts
+//! from. A resend begins a new series, for example with bundle 9, which starts from the watermarks after bundle 4. That
+//! one is applied, and bundles 6 to 8 are removed unused.
+
+use std::sync::Arc;
+
+use tidewire_core::id::ClusterId;
+use tidewire_core::transport::wire;
+use tokio::time::Instant;
+
+use super::checks::Objection;
+use super::task::{Interruption, RETRY, ReceiverTask};
+use crate::format::{BundleHeader, StoredId};
+use crate::mailbox::MessageId;
+use crate::pace::Pace;
+use crate::problem::{Problem, ProblemKind};
+
+/// The number of candidates that are remembered. Further ones are read again in every scan.
+const MAX_CANDIDATES: usize = 1_024;
+/// After this many unreadable messages, the rest of their series is left for later.
+const MAX_UNREADABLE: usize = 16;
+
+/// The result of trying a message.
+#[derive(Clone, Debug)]
+pub(super) enum Verdict {
+    /// Its unit was given to the applier, or was not needed.
+    Fed,
+    /// It is no longer there.
+    Gone,
+    /// The rest of its unit has not arrived, and neither has anything after that.
+    Arriving,
+    /// It is damaged or from another site.
+    Unreadable(Problem),
+    /// It needs writes that the tree lacks. The number is that of the first bundle of its unit.
+    Gap(u64),
+    /// It is authentic, but cannot be applied.
+    Blocked(Problem),
+}
+
+/// A message that could not be applied.
+#[derive(Debug)]
+pub(super) struct Candidate {
+    pub(super) header: Option<Arc<BundleHeader>>,
+    /// The last bundle of its unit that has been authenticated, and whether another follows it.
+    pub(super) verified: Option<(MessageId, bool)>,
+    verdict: Verdict,
+    retry: Pace,
+}
+
+impl Candidate {
+    fn new() -> Self {
+        Self { header: None, verified: None, verdict: Verdict::Gone, retry: Pace::new(RETRY.0, RETRY.1) }
+    }
+}
+
+/// Why the receiver is not making progress.
+#[derive(Debug)]
+pub(super) struct Stall {
+    pub(super) problem: Problem,
+    /// The newest series that a resend would have to replace, or 0 if a resend would not help.
+    pub(super) resend_series: u64,
+    pub(super) since: Instant,
+    pub(super) is_logged: bool,
+}
+
+impl ReceiverTask {
+    /// Gives the applier the next unit. Returns `false` if there is none that it can take.
+    pub(super) async fn scan(&mut self) -> Result<bool, Interruption> {
+        let mut from = self.progress.next;
+        let (mut unreadable, mut blocked) = (Vec::<(MessageId, Problem)>::new(), None);
+        let (mut resend_series, mut skipped) = (0, 0);
+        while let Some(id) = self.inbox.first_from(from).await? {
+            skipped = if id.series == from.series { skipped } else { 0 };
+            from = MessageId { series: id.series + 1, number: 0 };
+            let problem = match self.try_candidate(id).await? {
+                Verdict::Fed => {
+                    (self.stall, self.read_failure) = (None, None);
+                    self.retry_gaps();
+                    self.publish();
+                    return Ok(true);
+                }
+                Verdict::Arriving => continue,
+                Verdict::Gone => {
+                    from = id.next();
+                    continue;
+                }
+                Verdict::Unreadable(problem) => {
+                    skipped += 1;
+                    from = if skipped < MAX_UNREADABLE { id.next() } else { from };
+                    unreadable.extend(Some((id, problem)).filter(|_| unreadable.len() < MAX_UNREADABLE));
+                    continue;
+                }
+                Verdict::Gap(first) => self.name_gap(id, first, &unreadable),
+                Verdict::Blocked(problem) => problem,
+            };
+            if !matches!(problem.kind, ProblemKind::Refused | ProblemKind::Unsupported) {
+                resend_series = id.series;
+            }
+            blocked.get_or_insert(problem);
+        }
+        if blocked.is_none() {
+            // Nothing shows whether the damaged messages contained writes, so they are assumed to.
+            let damaged = unreadable.iter().find(|(_, problem)| problem.kind != ProblemKind::Foreign);
+            resend_series = damaged.map_or(0, |(id, _)| id.series);
+            blocked = damaged.or(unreadable.first()).map(|(_, problem)| problem.clone());
+        }
+        self.read_failure = None;
+        self.set_stall(blocked, resend_series);
+        Ok(false)
+    }
+
+    /// Tries a message, unless it has failed too recently.
+    async fn try_candidate(&mut self, id: MessageId) -> Result<Verdict, Interruption> {
+        if let Some(known) = self.candidates.get(&id).filter(|known| !known.retry.is_due()) {
+            return Ok(known.verdict.clone());
+        }
+        let mut candidate = self.candidates.remove(&id).unwrap_or_else(Candidate::new);
+        let outcome = self.try_unit(id, &mut candidate).await;
+        if let Ok(verdict) = &outcome {
+            if let Verdict::Unreadable(problem) = verdict {
+                self.remember_unreadable(id, problem, matches!(candidate.verdict, Verdict::Unreadable(_)));
+            }
+            match verdict {
+                Verdict::Fed | Verdict::Gone | Verdict::Arriving => {}
+                _ => candidate.retry.delay(),
+            }
+            candidate.verdict = verdict.clone();
+        }
+        // A unit in flight is remembered too, so that the waits keep growing if the applier refuses it again.
+        if id > self.progress.applied && self.candidates.len() < MAX_CANDIDATES {
+            self.candidates.insert(id, candidate);
+        }
+        outcome
+    }
+
+    fn remember_unreadable(&mut self, id: MessageId, problem: &Problem, is_counted: bool) {
+        if problem.kind == ProblemKind::Foreign {
+            self.inbox.mark_foreign(id);
+        } else {
+            self.inbox.mark_handled(id);
+        }
+        if !is_counted {
+            self.reject(problem.clone());
+        }
+    }
+
+    /// Counts and logs a message that is damaged or from another site.
+    pub(super) fn reject(&self, problem: Problem) {
+        let (tree, peer) = (&self.parts.me.tree, &self.parts.peer.peer);
+        tracing::warn!(%tree, %peer, %problem, "ignoring a message in a mailbox");
+        let mut status = self.parts.status.lock();
+        status.rejected += 1;
+        status.last_rejected = Some(problem);
+    }
+
+    /// Lets the bundles that were waiting for earlier writes be tried again at once.
+    fn retry_gaps(&mut self) {
+        let waiting = self.candidates.values_mut().filter(|known| matches!(known.verdict, Verdict::Gap(_)));
+        waiting.for_each(|known| known.retry.reset());
+    }
+
+    /// Records that the applier has refused the unit that begins with `id`, or a frame outside of any unit in flight.
+    pub(super) fn blame(&mut self, id: Option<MessageId>, refusal: &wire::Refusal) {
+        let problem = self.refused(id.unwrap_or(self.progress.applied), refusal);
+        let Some(id) = id else { return self.reject(problem) };
+        let candidate = self.candidates.entry(id).or_insert_with(Candidate::new);
+        // After a gap, the next try compares the watermarks itself and names the missing bundle.
+        candidate.verdict = if refusal.kind == "gap" { Verdict::Arriving } else { Verdict::Blocked(problem) };
+        candidate.retry.delay();
+    }
+
+    pub(super) fn refused(&self, id: MessageId, refusal: &wire::Refusal) -> Problem {
+        let (number, peer, wire::Refusal { kind, detail, .. }) = (id.number, &self.parts.peer.peer, refusal);
+        Problem::new(
+            ProblemKind::Refused,
+            number,
+            format!("bundle {number} from {peer} is refused ({kind}): {detail}"),
+        )
+    }
+
+    /// Records that an authentic bundle has been read.
+    pub(super) fn note_heard(&mut self, id: MessageId, header: &BundleHeader) {
+        if id > self.stored.newest.get() {
+            (self.stored.newest, self.stored.heard_ms) =
+                (StoredId::of(id), Some(self.parts.peer.wall.now_millis()));
+            self.chores.hasten();
+        }
+        if header.receipt_series > self.stored.last_receipt.get().series {
+            // This site was restored, and the peer would ignore receipts below those that it has read.
+            self.begin_receipt_series(header.receipt_series);
+        }
+    }
+
+    /// Names what is missing before bundle `id`, whose unit begins with bundle `first`.
+    fn name_gap(&self, id: MessageId, first: u64, unreadable: &[(MessageId, Problem)]) -> Problem {
+        let (expected, peer) = (self.progress.last_fed().number + 1, &self.parts.peer.peer);
+        let missing = if first < id.number { expected.min(first) } else { expected };
+        if missing >= id.number {
+            let detail = format!(
+                "bundle {} from {peer} continues from writes that this site no longer has",
+                id.number
+            );
+            return Problem::new(ProblemKind::Missing, 1, detail);
+        }
+        let in_its_place = unreadable.iter().find(|(of, _)| of.number == missing);
+        in_its_place
+            .map_or_else(|| missing_bundles(peer, missing, id.number - 1), |(_, problem)| problem.clone())
+    }
+
+    pub(super) fn object(&self, id: MessageId, header: &BundleHeader, objection: Objection) -> Verdict {
+        let (peer, me) = (&self.parts.peer.peer, &self.parts.me.cluster);
+        let (kind, what) = match objection {
+            Objection::Gap => return Verdict::Gap(header.first),
+            Objection::Diverged(origin) => {
+                let names =
+                    header.hello.forwarded.iter().filter_map(|origin| ClusterId::new(&origin.name).ok());
+                let site =
+                    names.into_iter().find(|name| name.tag() == origin).unwrap_or_else(|| peer.clone());
+                let what = format!(
+                    "contradicts writes of {site} that {me} has, so {site} is running on an older copy of its data; \
+                     restore the newest copy there, or run `tidewire peers reseed` there"
+                );
+                (ProblemKind::Diverged, what)
+            }
+            Objection::Interest(interest) => {
+                (ProblemKind::Interest, format!("contains only {interest}, but {me} holds more keys"))
+            }
+            Objection::Needs(name) => {
+                (ProblemKind::Unsupported, format!("needs the capability {name:?}; upgrade {me}"))
+            }
+            Objection::SeedDeclined => {
+                let what = format!(
+                    "begins a snapshot, but {me} is receiving another one, or does not allow {peer} to forward writes"
+                );
+                (ProblemKind::Refused, what)
+            }
+            Objection::Malformed(error) => (
+                ProblemKind::Unsupported,
+                format!("cannot be decoded ({error}); upgrade {me}, or report a bug"),
+            ),
+        };
+        Verdict::Blocked(Problem::new(kind, id.number, format!("bundle {} from {peer} {what}", id.number)))
+    }
+
+    fn set_stall(&mut self, problem: Option<Problem>, resend_series: u64) {
+        let refusal = self.applier.refusal.as_ref().filter(|_| self.session.is_none());
+        let problem = problem.or_else(|| refusal.map(|refusal| self.refused(self.progress.applied, refusal)));
+        let before = self.stall.take();
+        self.stall = problem.map(|mut problem| {
+            self.add_advice(&mut problem);
+            let same = before.filter(|before| {
+                (before.problem.kind, before.problem.number) == (problem.kind, problem.number)
+            });
+            let (since, is_logged) =
+                same.map_or((Instant::now(), false), |same| (same.since, same.is_logged));
+            Stall { problem, resend_series, since, is_logged }
+        });
+        self.publish();
+    }
+
+    fn add_advice(&self, problem: &mut Problem) {
+        let (peer, me, number) = (&self.parts.peer.peer, &self.parts.me.cluster, problem.number.unwrap_or(1));
+        let resend = format!("run `tidewire peers resend {me} --from {number}` on {peer}");
+        let advice = match problem.kind {
+            ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered | ProblemKind::Interest
+                if self.parts.peer.outbox.is_some() =>
+            {
+                format!("a receipt asks {peer} to send the writes again")
+            }
+            ProblemKind::Missing | ProblemKind::Truncated | ProblemKind::Altered => {
+                format!("deliver it again, or {resend}")
+            }
+            ProblemKind::Interest => format!("correct the interest of the mailbox on {peer}, and {resend}"),
+            _ => return,
+        };
+        problem.detail = format!("{}; {advice}", problem.detail);
+    }
+}
+
+pub(super) fn missing_bundles(peer: &ClusterId, first: u64, last: u64) -> Problem {
+    let detail = if first == last {
+        format!("bundle {first} from {peer} is missing")
+    } else {
+        format!("bundle {first} from {peer} is missing, and those up to {last} are missing or unreadable")
+    };
+    Problem::new(ProblemKind::Missing, first, detail)
+}

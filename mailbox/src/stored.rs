@@ -1,0 +1,44 @@
+//! The keys of senders and receivers in the metadata store, and how a new series of messages is chosen.
+
+use prost::Message;
+use tidewire_core::error::Error;
+use tidewire_core::id::{ClusterId, TreeName};
+use tidewire_core::meta::{MetaChange, MetaStore};
+use tidewire_core::random::Random;
+
+/// Returns the prefix of all keys for one tree and peer.
+pub(crate) fn prefix(tree: &TreeName, peer: &ClusterId) -> String {
+    format!("mailbox/{tree}/{peer}/")
+}
+
+/// Reads a stored value. A missing or unreadable one counts as the default, which is safe: it can only cause bundles to
+/// be sent or read again.
+pub(crate) async fn load<M: Message + Default>(meta: &dyn MetaStore, key: &str) -> Result<M, Error> {
+    let value = meta.get(key).await?.unwrap_or_default();
+    Ok(M::decode(value).unwrap_or_else(|error| {
+        tracing::warn!(key, %error, "cannot read the stored state of a mailbox; starting over");
+        M::default()
+    }))
+}
+
+/// Returns a series above `last`.
+///
+/// A restored site has forgotten its latest series. The time keeps the new series above it, and the random bits keep two
+/// copies of a site apart.
+pub(crate) fn next_series(last: u64, now_ms: u64, random: &Random) -> u64 {
+    let millis = now_ms.max((last >> 16) + 1).min(u64::MAX >> 17);
+    millis << 16 | random.below(1 << 16)
+}
+
+/// Removes the stored state of a tree's sender and receiver for one peer, or for all peers. Stop them first.
+///
+/// # Errors
+/// Fails if the metadata store cannot be read or written.
+pub async fn forget(meta: &dyn MetaStore, tree: &TreeName, peer: Option<&ClusterId>) -> Result<(), Error> {
+    let prefix = peer.map_or_else(|| format!("mailbox/{tree}/"), |peer| prefix(tree, peer));
+    let keys = meta.list(&prefix).await?;
+    if !keys.is_empty() {
+        meta.commit(keys.into_iter().map(|(key, _)| MetaChange::delete(key)).collect()).await?;
+    }
+    Ok(())
+}
