@@ -108,6 +108,19 @@ groups:
         annotations:
           summary: "Two sites are using the ID {{ $labels.origin }}, and {{ $labels.instance }} is refusing one of them"
           description: Stop the node that is a copy of the other. See docs/recovery.md.
+      - alert: TidewireSitesDiffer
+        expr: tidewire_differences > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} keys of {{ $labels.tree }} differ between {{ $labels.instance }} and {{ $labels.peer }}"
+          description: Run `tidewire verify` to list them. See docs/repair.md.
+      - alert: TidewireNotVerified
+        expr: tidewire_last_verified_seconds > 2 * tidewire_verify_interval_seconds
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not compared {{ $labels.tree }} with {{ $labels.peer }} for {{ $value | humanizeDuration }}"
+          description: Run `tidewire status` to see why the last attempt failed.
       - alert: TidewireLogGrows
         expr: tidewire_wal_retained_bytes > 10 * 2^30 and deriv(tidewire_wal_retained_bytes[1h]) > 0
         for: 30m

@@ -47,6 +47,8 @@ pub(crate) struct PeerWelcome {
     pub(crate) features: Vec<TreeFeature>,
     /// Whether its trees can be compared.
     pub(crate) compares: bool,
+    /// Whether it sends values for a repair.
+    pub(crate) serves_repairs: bool,
     /// Whether it accepts announcements of the records that this site has.
     pub(crate) takes_holdings: bool,
     /// Whether it accepts a forwarded append in several parts.
@@ -90,6 +92,7 @@ pub(crate) fn hello(
         (partial, wire::PARTIAL),
         (true, wire::STREAMS),
         (true, wire::VERIFY),
+        (true, wire::REPAIR),
         (true, wire::HOLDINGS),
         (true, wire::APPEND_PARTS),
         (true, wire::CONSUMERS),
@@ -195,6 +198,7 @@ pub(crate) fn answer(frame: Frame, peer: &ClusterId, me: &TreeIdentity) -> Resul
         knows_streams: supports(wire::STREAMS),
         features: TreeFeature::all().filter(|feature| supports(feature.name())).collect(),
         compares: supports(wire::VERIFY),
+        serves_repairs: supports(wire::REPAIR),
         levels: supports(wire::LEVELLING),
         takes_holdings: supports(wire::HOLDINGS),
         joins_appends: supports(wire::APPEND_PARTS),

@@ -29,7 +29,7 @@ use crate::status::StatusBoard;
 
 /// The response timeout. A peer that is still computing a response sends a keep-alive every few seconds.
 const SILENCE: Duration = Duration::from_secs(15);
-/// Bytes of keys that an answer may have.
+/// Bytes of keys and values that an answer may have.
 const MOST_BYTES: usize = 64 * 1024 * 1024;
 /// The bytes of a sum: 16, and 4 of the count.
 const SUM_BYTES: usize = 20;
@@ -133,12 +133,23 @@ impl PeerClient {
         }
     }
 
-    fn request(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Frame {
+    async fn ask_for_entries(&self, request: Frame) -> Result<Listing, Error> {
+        let (mut answer, mut bytes) = (Listing::default(), 0);
+        let take = |body| match body {
+            Body::RangeEntries(part) => take_entries(&mut answer, part, &mut bytes),
+            _ => Err(violation("expected range entries in the response")),
+        };
+        self.ask(request, take).await.map_err(failed)?;
+        Ok(answer)
+    }
+
+    fn request(&self, terms: &SumTerms, ranges: &BTreeSet<u32>, keys: &[Bytes]) -> Frame {
         let request = wire::DigestRequest {
             hello: Some(self.hello(&terms.interest)),
             bits: terms.ranges.bits(),
             at_ms: terms.at_ms,
             ranges: ranges.iter().copied().collect(),
+            keys: keys.to_vec(),
         };
         Frame::new(0, Body::DigestRequest(request))
     }
@@ -240,7 +251,7 @@ impl Replica for PeerClient {
             Body::RangeDigests(part) => take_sums(&mut answer, part, terms.ranges.count()),
             _ => Err(violation("expected range sums in the response")),
         };
-        self.ask(self.request(terms, &BTreeSet::new()), take).await.map_err(failed)?;
+        self.ask(self.request(terms, &BTreeSet::new(), &[]), take).await.map_err(failed)?;
         Ok(answer)
     }
 
@@ -249,13 +260,22 @@ impl Replica for PeerClient {
             return Ok(Listing::default());
         }
         self.check_peer("compare trees")?;
-        let (mut answer, mut bytes) = (Listing::default(), 0);
-        let take = |body| match body {
-            Body::RangeEntries(part) => take_entries(&mut answer, part, &mut bytes),
-            _ => Err(violation("expected range entries in the response")),
-        };
-        self.ask(self.request(terms, ranges), take).await.map_err(failed)?;
-        Ok(answer)
+        self.ask_for_entries(self.request(terms, ranges, &[])).await
+    }
+
+    fn check_repair_support(&self) -> Result<(), Error> {
+        let (peer, action) = (&self.config.peer.peer, "send values for a repair");
+        self.check_peer(action)?;
+        if self.board.serves_repairs() {
+            return Ok(());
+        }
+        let message = format!("{peer} runs an older version that cannot {action}: upgrade {peer}");
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    async fn list_keys(&self, terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
+        self.check_repair_support()?;
+        self.ask_for_entries(self.request(terms, &BTreeSet::new(), keys)).await
     }
 }
 
@@ -288,21 +308,31 @@ fn take_entries(
         to: range.end,
     });
     answer.deleted.extend(deleted.inspect(|range| *bytes += range.from.len() + range.to.len()));
-    let entries = part.entries.into_iter().map(|entry| ListedKey {
-        version: version(entry.origin, entry.hlc),
-        key: entry.key,
-        value: entry.value,
-        deadline_ms: (entry.deadline_ms > 0).then_some(entry.deadline_ms),
-        contributions: entry.contributions,
-    });
-    answer.rows.extend(
-        entries.inspect(|row| *bytes += row.key.len() + row.contributions.len() + size_of::<ListedKey>()),
-    );
+    for entry in part.entries {
+        *bytes +=
+            entry.key.len() + entry.contributions.len() + entry.stored_value.len() + size_of::<ListedKey>();
+        if entry.key.is_empty() {
+            let row = answer.rows.last_mut().ok_or_else(|| violation("the response continues no entry"))?;
+            let mut value = Vec::from(std::mem::take(&mut row.stored_value));
+            value.extend_from_slice(&entry.stored_value);
+            row.stored_value = value.into();
+            continue;
+        }
+        answer.rows.push(ListedKey {
+            version: version(entry.origin, entry.hlc),
+            key: entry.key,
+            value: entry.value,
+            deadline_ms: (entry.deadline_ms > 0).then_some(entry.deadline_ms),
+            contributions: entry.contributions,
+            stored_value: entry.stored_value,
+        });
+    }
     if *bytes > MOST_BYTES {
         return Err(violation("the response has too many entries"));
     }
     if part.last {
         answer.ranges = part.ranges.into_iter().collect();
+        answer.answered_keys = part.answered_keys as usize;
         answer.reach = Reach {
             frontier: decode_vector(&part.frontier)?,
             claimed: decode_vector(&part.claimed)?,

@@ -95,6 +95,8 @@ struct CurrentStatus {
     holds_lost_writes: bool,
     /// Whether the peer's trees can be compared, by its last answer.
     compares: Option<bool>,
+    /// Whether the peer sends values for a repair.
+    serves_repairs: bool,
     /// The watermarks in the last Welcome, if the peer sends no reports.
     older_peer_marks: Option<Watermarks>,
     /// Whether the peer accepts a forwarded append in several parts, by its last answer.
@@ -140,6 +142,7 @@ impl StatusBoard {
             left_out: None,
             holds_lost_writes: false,
             compares: None,
+            serves_repairs: false,
             older_peer_marks: None,
             joins_appends: false,
             serves_consumers: false,
@@ -190,6 +193,14 @@ impl StatusBoard {
     /// Returns whether the peer serves forwarded consumer requests.
     pub(crate) fn serves_consumers(&self) -> bool {
         self.now.lock().serves_consumers
+    }
+
+    pub(crate) fn set_serves_repairs(&self, serves_repairs: bool) {
+        self.now.lock().serves_repairs = serves_repairs;
+    }
+
+    pub(crate) fn serves_repairs(&self) -> bool {
+        self.now.lock().serves_repairs
     }
 
     pub(crate) fn set_older_peer_marks(&self, marks: Option<Watermarks>) {

@@ -4,6 +4,7 @@
 //! bytes and seconds are numbers.
 
 mod batches;
+mod comparisons;
 mod consumers;
 mod node;
 mod sink_owners;
@@ -20,6 +21,7 @@ use crate::config::{Peer, TreeConfig};
 use crate::retirement::RetirementStatus;
 
 pub use batches::{HeldPartStatus, SagaStatus};
+pub use comparisons::ComparisonStatus;
 pub use consumers::UnattendedConsumerStatus;
 pub use node::{NodeList, NodeOwner, NodeRole, NodeStatus, StandbyStatus, TakeoverPhase};
 pub use sink_owners::{OwnedSink, SinkTakeover};
@@ -259,6 +261,9 @@ pub struct TreeStatus {
     /// The links between other sites, according to their reports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remote_links: Vec<SiteLink>,
+    /// The last comparison with each peer, if the tree sets `verify_every`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub comparisons: Vec<ComparisonStatus>,
 }
 
 /// The status of a named reader, and the amount of log retained for it.

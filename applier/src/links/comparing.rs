@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{BufMut, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::record::Interest;
@@ -25,6 +25,8 @@ const ALIVE: Duration = Duration::from_secs(3);
 const SUMS_PER_FRAME: usize = 12_000;
 /// Bytes of entries in a frame.
 const FRAME_BYTES: usize = 256 * 1024;
+/// The size of the pieces of a value. A whole value may be larger than the largest frame that the peer accepts.
+const VALUE_PIECE_BYTES: usize = 128 * 1024;
 /// The maximum encoded size of an entry, excluding its keys.
 const ENTRY_BYTES: usize = 64;
 
@@ -46,6 +48,8 @@ struct Question {
     tree: Tree,
     terms: SumTerms,
     ranges: BTreeSet<u32>,
+    /// The keys whose values a repair needs.
+    keys: Vec<Bytes>,
 }
 
 /// Answers a request, and ends the link.
@@ -125,16 +129,25 @@ fn understand(request: &wire::DigestRequest, link: &Link, server: &ServerInner) 
     let common = caller.interest.common(&tree.interest());
     let none = || Refusal::new(RefusalKind::Interest, "the two sites hold no keys in common");
     let terms = SumTerms { ranges, at_ms: request.at_ms, interest: common.ok_or_else(none)? };
-    Ok(Question { caller, tree, terms, ranges: request.ranges.iter().copied().collect() })
+    Ok(Question {
+        caller,
+        tree,
+        terms,
+        ranges: request.ranges.iter().copied().collect(),
+        keys: request.keys.clone(),
+    })
 }
 
 /// Builds the response. Returns `None` if the caller has disconnected.
 async fn make(question: &Question, sender: &mut Box<dyn LinkSender>) -> Option<Result<Vec<Frame>, Error>> {
-    let Question { tree, terms, ranges, .. } = question;
-    let (sums, waiting) = (ranges.is_empty(), Frame::new(0, pending(ranges.is_empty())));
+    let Question { tree, terms, ranges, keys, .. } = question;
+    let sums = ranges.is_empty() && keys.is_empty();
+    let waiting = Frame::new(0, pending(sums));
     let work = async {
         if sums {
             tree.range_sums(terms).await.map(|sums| digests(&sums))
+        } else if !keys.is_empty() {
+            tree.list_keys(terms, keys).await.map(|listing| entries(&listing))
         } else {
             tree.list_ranges(terms, ranges).await.map(|listing| entries(&listing))
         }
@@ -193,6 +206,10 @@ fn entries(listing: &Listing) -> Vec<Frame> {
         take(&mut next, range.from.len() + range.to.len());
     }
     for row in &listing.rows {
+        let mut pieces =
+            row.stored_value.chunks(VALUE_PIECE_BYTES).map(|piece| row.stored_value.slice_ref(piece));
+        let stored_value = pieces.next().unwrap_or_default();
+        let size = row.key.len() + row.contributions.len() + stored_value.len();
         next.entries.push(wire::EntryVersion {
             key: row.key.clone(),
             origin: row.version.origin.get(),
@@ -200,8 +217,14 @@ fn entries(listing: &Listing) -> Vec<Frame> {
             value: row.value,
             deadline_ms: row.deadline_ms.unwrap_or_default(),
             contributions: row.contributions.clone(),
+            stored_value,
         });
-        take(&mut next, row.key.len() + row.contributions.len());
+        take(&mut next, size);
+        for stored_value in pieces {
+            let size = stored_value.len();
+            next.entries.push(wire::EntryVersion { stored_value, ..Default::default() });
+            take(&mut next, size);
+        }
     }
     let wire::RangeEntries { deleted, entries, .. } = next;
     // The list of dropped writes may be as large as a frame of entries, so they do not share one.
@@ -218,6 +241,7 @@ fn entries(listing: &Listing) -> Vec<Frame> {
             reaped: listing.reach.reaped.get(),
             clock_ms: listing.reach.clock_ms,
             dropped: listing.reach.dropped.clone(),
+            answered_keys: u32::try_from(listing.answered_keys).unwrap_or(u32::MAX),
             last: true,
             ..wire::RangeEntries::default()
         }),

@@ -9,10 +9,7 @@ pub struct Frame {
     #[prost(uint64, tag = "1")]
     pub session: u64,
     /// The content of the frame. Numbers 9 and 16 are reserved for a snapshot request within a session and for repair.
-    #[prost(
-        oneof = "frame::Body",
-        tags = "2, 3, 4, 5, 6, 28, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19"
-    )]
+    #[prost(oneof = "frame::Body", tags = "2, 3, 4, 5, 6, 28, 7, 8, 10, 11, 12, 13, 14, 15, 17, 18, 19")]
     pub body: ::core::option::Option<frame::Body>,
 }
 /// Nested message and enum types in `Frame`.
@@ -712,6 +709,10 @@ pub struct DigestRequest {
     /// The ranges whose entries are requested. If it is empty, the sums of all ranges are requested.
     #[prost(uint32, repeated, tag = "4")]
     pub ranges: ::prost::alloc::vec::Vec<u32>,
+    /// If this is not empty, the entries of these keys are requested with their values, instead of sums or ranges. Needs
+    /// the capability "repair".
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 /// The sums over the live entries of each range, all taken at the same moment.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -730,7 +731,7 @@ pub struct RangeDigests {
     #[prost(uint32, tag = "4")]
     pub part: u32,
 }
-/// Entries without their values.
+/// The entries of the requested ranges or keys.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RangeEntries {
     /// The requested ranges that fit completely into the reply. This field and all fields up to `dropped` are set in the
@@ -764,6 +765,9 @@ pub struct RangeEntries {
     /// Number of the frame, as in RangeDigests.
     #[prost(uint32, tag = "10")]
     pub part: u32,
+    /// If keys were requested, how many of them the reply covers, counted from the first. Set in the last frame.
+    #[prost(uint32, tag = "11")]
+    pub answered_keys: u32,
 }
 /// A range delete.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -781,7 +785,7 @@ pub struct DeletedKeys {
     #[prost(uint64, tag = "4")]
     pub hlc: u64,
 }
-/// An entry without its value.
+/// An entry in a reply to a DigestRequest.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EntryVersion {
     /// The key.
@@ -804,6 +808,9 @@ pub struct EntryVersion {
     /// is replaced by its 64-bit xxh3, little-endian.
     #[prost(bytes = "bytes", tag = "6")]
     pub contributions: ::prost::bytes::Bytes,
+    /// If keys were requested, the value. A long value continues in the following entries, whose keys are empty.
+    #[prost(bytes = "bytes", tag = "7")]
+    pub stored_value: ::prost::bytes::Bytes,
 }
 /// Atomically appends items to a stream.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -26,6 +26,7 @@ pub struct TreeMetrics {
     ranges: Family<Labels, Gauge>,
     reaped: Family<Labels, Counter>,
     dropped: Family<Labels, Counter>,
+    repaired: Family<Labels, Counter>,
     pub(super) passed_over: Family<Labels, Counter>,
     gc: GcMetrics,
     pub(super) streams: StreamMetrics,
@@ -40,6 +41,7 @@ pub(super) struct TreeGauges {
     pub(super) trimmed: Counter,
     /// Counts the keys that were removed because they left the interest.
     pub(super) dropped: Counter,
+    pub(super) repaired: Counter,
     pub(super) gc: GcMetrics,
     tombstones: Gauge,
     ranges: Gauge,
@@ -61,6 +63,7 @@ impl TreeGauges {
             physical: metrics.physical.get_or_create(&labels).clone(),
             trimmed: metrics.trimmed.get_or_create(&labels).clone(),
             dropped: metrics.dropped.get_or_create(&labels).clone(),
+            repaired: metrics.repaired.get_or_create(&labels).clone(),
             gc: metrics.gc.clone(),
             tombstones: metrics.tombstones.get_or_create(&labels).clone(),
             ranges: metrics.ranges.get_or_create(&labels).clone(),
@@ -121,6 +124,7 @@ impl TreeMetrics {
                 "tidewire_interest_dropped_keys",
                 "Keys removed because they are outside this site's interest, at startup or later",
             ),
+            repaired: metrics.counters("tidewire_repaired_keys", "Keys that a repair has changed on this site"),
             passed_over: metrics.counters(
                 "tidewire_interest_passed_over_records",
                 "Log records ignored because their keys are outside this site's interest, at startup or later",

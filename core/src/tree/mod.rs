@@ -70,6 +70,7 @@ pub use replication::verify::{
     DeletedRange, Difference, KeyDifference, KeyRanges, ListedKey, Listing, RangeSum, RangeSums, Reach,
     Replica, SumTerms, Verified,
 };
+pub use replication::verify::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 #[doc(hidden)]
 pub use sagas::{FailedStep, SagaHost, SagaLocks, SagaPart};
 pub use sagas::{Saga, SagaInfo, SagaState};

@@ -3,9 +3,10 @@
 use std::fmt::Debug;
 
 use tidewire::retirement::{RetireOptions, RetirementState};
-use tidewire::{ConsumerState, Difference, Error, KeyDifference};
+use tidewire::{ConsumerState, Error, KeyDifference};
 use tokio::time::timeout;
 
+use super::repairs::is_unexpected;
 use super::run::{Fate, Run};
 use super::steps::Step;
 use super::{CONSUMER, SECOND, SINK, TREE};
@@ -87,6 +88,7 @@ impl Run {
             Step::Reseed => self.reseed(at, other),
             Step::Gc => self.issue(plain, |_| true, async move { cluster.gc(TREE, false).await.map(drop) }),
             Step::Verify => self.verify(at, other),
+            Step::Repair => self.repair(at, other),
             _ => return None,
         }
         Some(())
@@ -232,7 +234,7 @@ impl Run {
         let arguments = format!("against {peer}");
         let command = async move {
             let found = tree.verify(peer.as_str()).await?;
-            let is_real = |key: &&KeyDifference| key.difference != Some(Difference::DeadLetter);
+            let is_real = |key: &&KeyDifference| is_unexpected(key);
             differences.lock().extend(found.differences.iter().filter(is_real).map(|key| format!("{key:?}")));
             Ok::<_, Error>((found.keys, found.differences.len()))
         };

@@ -12,6 +12,7 @@ mod ledger;
 mod merged;
 mod partial_site;
 mod recovery;
+mod repairs;
 mod run;
 mod sagas;
 mod steps;
@@ -52,6 +53,7 @@ fn excluded_steps() -> BTreeSet<Step> {
 async fn simulate(seed: u64, excluded: &BTreeSet<Step>) -> BTreeSet<Step> {
     let mut run = Run::new(seed);
     run.begin().await;
+    run.rewrite_probe(0).await;
     for _ in 0..ROUNDS {
         run.begin_round();
         for _ in 0..STEPS_PER_ROUND {

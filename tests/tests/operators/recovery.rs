@@ -48,6 +48,7 @@ impl Run {
                     self.attend_to_streams(at);
                     self.attend_to_sink(at, is_late);
                     self.attend_to_sagas(at);
+                    self.rewrite_probe(at).await;
                 }
             }
             self.share_drops();

@@ -108,6 +108,8 @@ pub(super) struct Run {
     pub(super) dropped_earlier: BTreeSet<Vec<u8>>,
     /// A long wait costs as much as a whole round, so a run has only one.
     pub(super) has_waited: bool,
+    /// Whether the key that repairs damage has been written since it was last damaged.
+    pub(super) has_intact_probe: bool,
     /// The name of a third tree that all sites are to have for a while.
     pub(super) scratch_tree: Option<String>,
     pub(super) ledger: Arc<Mutex<Ledger>>,
@@ -148,6 +150,7 @@ impl Run {
             was_sink_reset: false,
             dropped_earlier: BTreeSet::new(),
             has_waited: false,
+            has_intact_probe: false,
             scratch_tree: None,
             ledger: Arc::default(),
             merged_random: Random::from_seed(!seed),

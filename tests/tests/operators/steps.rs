@@ -45,6 +45,8 @@ pub(super) enum Step {
     Reseed,
     Gc,
     Verify,
+    /// Damages a key, and repairs it from another site.
+    Repair,
     Batch,
     /// Cuts the link of one tree, and writes a batch whose other part arrives.
     CutTree,
@@ -61,7 +63,7 @@ pub(super) enum Step {
 }
 
 /// Each step with its weight. A step that is not possible at the moment is drawn again.
-const STEPS: [(Step, usize); 31] = [
+const STEPS: [(Step, usize); 32] = [
     (Step::Cut, 4),
     (Step::Heal, 4),
     (Step::Delay, 2),
@@ -93,6 +95,7 @@ const STEPS: [(Step, usize); 31] = [
     (Step::Reseed, 2),
     (Step::Gc, 2),
     (Step::Verify, 2),
+    (Step::Repair, 3),
 ];
 
 /// The steps that concern trees and their contents, with their weights. One of them precedes each of the other steps.

@@ -19,6 +19,7 @@ mod on_demand;
 mod parts;
 mod peers;
 mod relay;
+mod repair;
 mod reports;
 mod rights;
 mod slow_links;

@@ -1,5 +1,7 @@
 //! [`Client`], the blocking HTTP client that commands use to talk to a server.
 
+mod waiting;
+
 use std::io::{BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,6 +15,7 @@ use ureq::http::uri::Authority;
 use ureq::http::{HeaderMap, Request, Response, Uri};
 use ureq::{Agent, Body, RequestBuilder, Timeout};
 
+pub(super) use self::waiting::wait;
 use super::replicas::ReplicaArgs;
 use super::{CommandFailure, connector};
 
@@ -364,12 +367,6 @@ impl Client {
         response.body_mut().as_reader().read_to_end(&mut bytes).map_err(|error| self.lost(&error))?;
         Ok(bytes)
     }
-}
-
-/// Sleeps for `millis` milliseconds.
-pub(super) fn wait(millis: u64) {
-    #[expect(clippy::disallowed_methods, reason = "the command line has no runtime, and waits")]
-    std::thread::sleep(Duration::from_millis(millis));
 }
 
 /// Reads the access token. A server's token file may contain several, of which this is the first.

@@ -123,7 +123,7 @@ enum Command {
     /// List and manage the consumers of streams
     #[command(subcommand)]
     Consumers(ConsumersCommand),
-    /// Compare a tree with a peer's copy, without stopping writes, and list the keys that differ
+    /// Compare a tree with a peer's copy, without stopping writes, and list or repair the keys that differ
     Verify(VerifyArgs),
     /// Back up a running server, or check a backup
     Backup(BackupArgs),

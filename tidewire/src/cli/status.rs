@@ -70,6 +70,9 @@ pub(crate) fn status(connection: &Connection, out: &mut dyn Write) -> Result<(),
     if status.trees.iter().any(|tree| !tree.consumers_without_worker.is_empty()) {
         write!(out, "\n{}", super::consumers::unattended_table(&status.trees))?;
     }
+    if status.trees.iter().any(|tree| !tree.comparisons.is_empty()) {
+        write!(out, "\n{}", super::verify::comparisons_table(&status.trees))?;
+    }
     if !status.sinks.is_empty() {
         writeln!(out)?;
         write!(out, "{}", sinks::table(&status.sinks))?;

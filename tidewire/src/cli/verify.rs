@@ -1,5 +1,7 @@
 //! The `verify` command: compares a tree with a peer's copy and lists the keys that differ.
 
+mod repair;
+
 use std::io::Write;
 use std::process::ExitCode;
 
@@ -10,7 +12,8 @@ use super::CommandFailure;
 use super::client::{Client, Connection, tree_path};
 use super::closed_pipe::IgnoreClosedPipe;
 use super::printable::on_one_line;
-use super::table::{Table, counted};
+use super::table::{Table, counted, seconds_for_people};
+use crate::status::TreeStatus;
 
 /// The arguments of `verify`.
 #[derive(Debug, Args)]
@@ -20,6 +23,18 @@ pub(crate) struct VerifyArgs {
     /// The id of the peer to compare with
     #[arg(long)]
     peer: String,
+    /// Repair the keys that are wrong on this site, using the peer's data
+    #[arg(long)]
+    repair: bool,
+    /// Show what the repair would do, without changing anything
+    #[arg(long, requires = "repair")]
+    dry_run: bool,
+    /// The site that is right about keys that are corrupt, or either deleted or lost
+    #[arg(long, requires = "repair", value_name = "SITE", value_parser = ["here", "there"])]
+    prefer: Option<String>,
+    /// Allow the repair to change more than 1,000 keys
+    #[arg(long, requires = "repair")]
+    force: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -36,6 +51,7 @@ struct Answer {
 struct Found {
     key: Option<String>,
     key_base64: Option<String>,
+    description: Option<String>,
     reason: Option<String>,
     here: Option<Side>,
     there: Option<Side>,
@@ -52,11 +68,14 @@ const UNKNOWN: u8 = 3;
 
 /// Runs `verify`. The exit code is 1 if a key differs, and 3 if none differs but the comparison was incomplete.
 pub(crate) fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode, CommandFailure> {
+    let mut out = IgnoreClosedPipe(out);
+    if args.repair {
+        return repair::repair(args, &mut out);
+    }
     let client = Client::new(&args.connection)?;
     let query = [("peer", args.peer.as_bytes())];
-    let raw = client.order("POST", &tree_path(&args.tree, "verify"), &query, None)?;
+    let raw = client.post_slow(&tree_path(&args.tree, "verify"), &query)?;
     let answer = Answer::deserialize(&raw).map_err(|error| client.not_understood(&error))?;
-    let mut out = IgnoreClosedPipe(out);
     if args.connection.json {
         writeln!(out, "{raw}")?;
     } else {
@@ -64,6 +83,16 @@ pub(crate) fn verify(args: &VerifyArgs, out: &mut dyn Write) -> Result<ExitCode,
     }
     out.flush()?;
     Ok(ExitCode::from(code(&answer)))
+}
+
+impl Found {
+    /// Returns the key, the reason, and the last write on each site, as cells of a table.
+    fn cells(&self) -> [String; 4] {
+        let encoded = || format!("base64:{}", self.key_base64.as_deref().unwrap_or_default());
+        let key = self.description.clone().or_else(|| self.key.clone()).unwrap_or_else(encoded);
+        let reason = self.reason.as_deref().unwrap_or("in flight").replace('_', " ");
+        [on_one_line(&key), reason, side(self.here.as_ref()), side(self.there.as_ref())]
+    }
 }
 
 impl Answer {
@@ -96,13 +125,15 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
     let mut has_rows = false;
     for found in rows {
         has_rows = true;
-        let encoded = || format!("base64:{}", found.key_base64.as_deref().unwrap_or_default());
-        let reason = found.reason.as_deref().unwrap_or("in flight").replace('_', " ");
-        let key = found.key.clone().unwrap_or_else(encoded);
-        table.row([on_one_line(&key), reason, side(found.here.as_ref()), side(found.there.as_ref())]);
+        table.row(found.cells());
     }
     if has_rows {
         text += &table.to_string();
+    }
+    if !answer.differences.is_empty() {
+        text += &format!(
+            "to see what a repair would do, run `tidewire verify {tree} --peer {peer} --repair --dry-run`\n"
+        );
     }
     if !answer.on_their_way.is_empty() {
         let writes = counted(answer.on_their_way.len() as u64, "write");
@@ -115,6 +146,26 @@ fn text(tree: &str, peer: &str, answer: &Answer) -> String {
             &format!("about {} more keys could not be compared; run the command again\n", answer.left_out);
     }
     text
+}
+
+/// Lists the last results of the scheduled comparisons, for `status`.
+pub(super) fn comparisons_table(trees: &[TreeStatus]) -> Table {
+    let mut table =
+        Table::new(["VERIFIED TREE", "PEER", "EVERY", "LAST RESULT", "DIFFERENCES", "LAST ERROR"]);
+    for tree in trees {
+        for comparison in &tree.comparisons {
+            let age = comparison.age_seconds.map(|age| format!("{} ago", seconds_for_people(age)));
+            table.row([
+                tree.name.clone(),
+                on_one_line(&comparison.peer),
+                seconds_for_people(comparison.every_seconds),
+                age.unwrap_or_else(|| "none yet".to_owned()),
+                comparison.age_seconds.map_or_else(|| "-".to_owned(), |_| comparison.differences.to_string()),
+                on_one_line(comparison.error.as_deref().unwrap_or("-")),
+            ]);
+        }
+    }
+    table
 }
 
 fn side(side: Option<&Side>) -> String {
@@ -162,8 +213,14 @@ mod tests {
         assert_eq!((code(&answer(0)), code(&answer(4))), (0, 3));
         assert!(text("orders", "b", &answer(0)).starts_with("orders: no difference"));
         assert!(text("orders", "b", &answer(4)).starts_with("not everything was compared"));
-        let in_flight =
-            Found { key: Some("k".into()), key_base64: None, reason: None, here: None, there: None };
+        let in_flight = Found {
+            key: Some("k".into()),
+            key_base64: None,
+            description: None,
+            reason: None,
+            here: None,
+            there: None,
+        };
         let behind = Answer { on_their_way: vec![in_flight], ..answer(0) };
         assert_eq!(code(&behind), 3);
         assert!(text("orders", "b", &behind).starts_with("not everything was compared"));

@@ -188,6 +188,7 @@ impl Site for Cluster {
             AdminCommand::Nodes(action) => self.act_on_nodes(action).await,
             AdminCommand::Backup { name } => self.backup(&name).await,
             AdminCommand::Verify { tree, peer } => self.verify_as_json(&tree, &peer).await,
+            AdminCommand::Repair { tree, peer, options } => self.repair_as_json(&tree, &peer, &options).await,
             order @ (AdminCommand::StreamHome { .. }
             | AdminCommand::ConsumerHome { .. }
             | AdminCommand::LeftOut { .. }

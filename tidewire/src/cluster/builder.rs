@@ -317,6 +317,7 @@ impl ClusterBuilder {
             restored: RestoreState::default(),
             retirements: Retirements::default(),
             first_catch_up: FirstCatchUp::default(),
+            comparisons: Arc::default(),
             started: Instant::now(),
             tenure,
         })

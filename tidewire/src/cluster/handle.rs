@@ -39,6 +39,7 @@ use super::stall_timers::StallTimers;
 use super::stalls::Delivery;
 use super::trees::log_providers::LogProviders;
 use super::trees::registry::TreeRegistry;
+use super::trees::verification::ScheduledComparisons;
 use crate::config::{self, ClusterConfig, Types};
 use crate::memory;
 
@@ -110,6 +111,7 @@ pub(super) struct Inner {
     pub(super) restored: RestoreState,
     pub(super) retirements: Retirements,
     pub(super) first_catch_up: FirstCatchUp,
+    pub(super) comparisons: Arc<ScheduledComparisons>,
     pub(super) started: Instant,
     /// The ownership under which the cluster runs, if the site is kept in a store.
     pub(super) tenure: Option<Tenure>,
@@ -245,6 +247,7 @@ impl Cluster {
         self.watch_progress();
         self.start_sinks().await?;
         self.watch_retirements();
+        self.start_scheduled_comparisons();
         Ok(())
     }
 
@@ -291,6 +294,7 @@ impl Cluster {
         memory::show(&self.0.limits.memory, &self.0.metrics);
         self.0.links.show_buffers(&self.0.buffers);
         self.show_certificates();
+        self.show_comparisons();
         self.0.redis.lock().iter().for_each(|port| port.show(&self.0.metrics));
         self.0.links.show_unknown(&self.0.metrics);
         self.0.sinks.show_buffers(&self.0.buffers);

@@ -160,6 +160,7 @@ impl Cluster {
             .chain(self.dead_letter_reasons(sinks))
             .chain(self.0.sinks.troubles())
             .chain(self.paused_consumers())
+            .chain(self.difference_reasons())
             .collect();
         let state =
             if state == HealthState::Ok && !reasons.is_empty() { HealthState::Degraded } else { state };
@@ -221,6 +222,7 @@ impl Cluster {
             dead_letters: dead_letters_by_origin(tree),
             dead_letters_reason: self.tree_letters_reason(tree),
             remote_links: self.remote_links(tree, links),
+            comparisons: self.0.comparisons.status(&tree.identity().tree),
         }
     }
 }

@@ -53,7 +53,7 @@ impl Cluster {
     ///
     /// - added, changed and removed peers
     /// - new trees, new transports, and new or changed sinks
-    /// - the `interest` and `canary` settings of trees
+    /// - the `interest`, `canary` and `verify_every` settings of trees
     /// - `wal_retention` and `wal_max_bytes`
     /// - new stores, if the site runs on [nodes](crate::site)
     /// - the contents of certificate files, and of the secret files of sinks
@@ -170,6 +170,9 @@ impl Cluster {
             }
             if std::mem::replace(&mut known.wal_max_bytes, tree.wal_max_bytes) != tree.wal_max_bytes {
                 set("wal_max_bytes");
+            }
+            if std::mem::replace(&mut known.verify_every, tree.verify_every) != tree.verify_every {
+                set("verify_every");
             }
             if std::mem::replace(&mut known.canary, tree.canary) != tree.canary {
                 set("canary");

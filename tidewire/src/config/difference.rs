@@ -7,8 +7,8 @@ use super::ClusterConfig;
 /// Returns the keys that have changed and take effect only after a restart, in order.
 ///
 /// A reload can apply the following, so they are not listed: peers, new trees, new or changed sinks, new transports,
-/// `interest`, `canary`, `wal_retention` and `wal_max_bytes`. Access tokens are not listed either, because only `serve`
-/// uses them, and it reloads them itself.
+/// `interest`, `canary`, `verify_every`, `wal_retention` and `wal_max_bytes`. Access tokens are not listed either,
+/// because only `serve` uses them, and it reloads them itself.
 pub(crate) fn needs_restart(running: &ClusterConfig, wanted: &ClusterConfig) -> Vec<String> {
     let mut keys = Vec::new();
     compare_transports(running, wanted, &mut keys);
@@ -40,7 +40,7 @@ fn compare(path: &str, running: &Table, wanted: &Table, keys: &mut Vec<String>) 
         // Plugins name their own keys, under `log.NAME` and `transports.NAME`, so the place matters too.
         let is_tree = path.starts_with("trees[") && path.ends_with(']');
         let is_taken_over = match name.as_str() {
-            "interest" | "canary" => is_tree,
+            "interest" | "canary" | "verify_every" => is_tree,
             "wal_retention" | "wal_max_bytes" => is_tree || path == "log",
             "token_file" => path == "listen",
             _ => false,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use tidewire_core::feed::KeyRange;
-use tidewire_core::tree::Start;
+use tidewire_core::tree::{RepairOptions, Start};
 
 use crate::config::Peer;
 use crate::retirement::RetireOptions;
@@ -158,6 +158,15 @@ pub enum AdminCommand {
         tree: String,
         /// The ID of the peer.
         peer: String,
+    },
+    /// Repairs the keys of a tree that are wrong on this site, using a peer's copy.
+    Repair {
+        /// The name of the tree.
+        tree: String,
+        /// The ID of the peer.
+        peer: String,
+        /// How to proceed.
+        options: RepairOptions,
     },
     /// Lists the trees and their settings.
     ListTrees,

@@ -252,6 +252,7 @@ impl Api {
             (Resource::Trace(tree), _) => self.trace(&tree, query).await?,
             (Resource::Backup, _) => self.backup(query).await?,
             (Resource::Verify(tree), _) => self.verify(&tree, query).await?,
+            (Resource::Repair(tree), _) => self.repair(&tree, query).await?,
             (Resource::Export(tree), _) => self.export(self.tree(&tree)?, query).await?,
             (Resource::Import(tree), _) => {
                 self.import_replicated(&self.tree(&tree)?, (special, query), body).await?

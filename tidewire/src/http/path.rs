@@ -47,6 +47,8 @@ pub(super) enum Resource {
     Digest(String),
     /// Comparing a tree with that of a peer.
     Verify(String),
+    /// Repairing a tree with the data of a peer.
+    Repair(String),
     /// Exporting the streams and consumers of a tree.
     Export(String),
     /// Importing streams and consumers into a tree.
@@ -97,6 +99,7 @@ impl Resource {
         match path.strip_prefix("/v1/admin/trees/").and_then(|rest| rest.split_once('/')) {
             Some((tree, "snapshot")) => return Ok(Self::Snapshot(named(tree)?)),
             Some((tree, "gc")) => return Ok(Self::Gc(named(tree)?)),
+            Some((tree, "repair")) => return Ok(Self::Repair(named(tree)?)),
             _ => {}
         }
         if let Some(rest) = path.strip_prefix("/v1/admin/") {
@@ -152,6 +155,7 @@ impl Resource {
             | Self::Trace(tree)
             | Self::Digest(tree)
             | Self::Verify(tree)
+            | Self::Repair(tree)
             | Self::Export(tree)
             | Self::Import(tree)
             | Self::Streams(tree)
@@ -166,7 +170,7 @@ impl Resource {
     /// Returns the role that a token needs for this resource and method.
     pub(super) fn role(&self, method: &Method) -> Role {
         match self {
-            Self::Snapshot(_) | Self::Gc(_) | Self::Backup | Self::Admin(_) => Role::Admin,
+            Self::Snapshot(_) | Self::Gc(_) | Self::Repair(_) | Self::Backup | Self::Admin(_) => Role::Admin,
             Self::Stream(..) if method == Method::DELETE => Role::Admin,
             Self::Key(..) | Self::Keys(_) | Self::Batch(_) | Self::Stream(..) if !method.is_safe() => {
                 Role::Write
@@ -187,6 +191,7 @@ impl Resource {
             Self::Keys(_) => "GET, HEAD, DELETE",
             Self::Batch(_) | Self::Verify(_) | Self::Snapshot(_) | Self::Gc(_) | Self::Backup => "POST",
             Self::Reader(..) | Self::Import(_) | Self::DeleteWhere(_) | Self::CrossTreeBatch => "POST",
+            Self::Repair(_) => "POST",
             Self::Sagas(resource) if resource.is_write() => "POST",
             Self::Admin(resource) => resource.methods(),
             _ => "GET, HEAD",

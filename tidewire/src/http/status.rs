@@ -29,6 +29,7 @@ GET             /v1/trees/{tree}/export       streams and consumers as JSON line
 POST            /v1/admin/trees/{tree}/snapshot   write a snapshot, so the next start replays less
 POST            /v1/admin/backup?name=        write a backup to backup.dir or backup.store
 POST            /v1/admin/trees/{tree}/gc?dry_run=   trim unneeded log records and report the result
+POST            /v1/admin/trees/{tree}/repair?peer=  &dry_run= &prefer=here|there &force= repairs keys from that peer
 GET POST        /v1/admin/trees               POST .../{tree}/set, DELETE .../{tree}?force=
 GET             /v1/status                    trees, peers, sinks, health; /v1/status/history: the last hour
 GET POST        /v1/admin/sinks               POST .../{name}/pause|resume|restart|change|reset|accept|resend|skip, DELETE .../{name}

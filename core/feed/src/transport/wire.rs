@@ -32,6 +32,9 @@ pub const STREAMS: &str = "streams";
 /// The capability of a site that answers digest requests, so that trees can be compared.
 pub const VERIFY: &str = "verify";
 
+/// The capability of a site that answers requests for individual keys with their values, so that a peer can be repaired.
+pub const REPAIR: &str = "repair";
+
 /// The capability of a shipper that announces how many records it has of each origin.
 pub const HOLDINGS: &str = "holdings";
 

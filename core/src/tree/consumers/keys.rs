@@ -110,3 +110,16 @@ fn parse_part(suffix: &[u8]) -> Option<Part<'_>> {
     let number = u64::from_be_bytes(number.try_into().ok()?);
     Some(Part::Skipped(path, StreamPosition { epoch: StreamEpoch::from_bytes(epoch)?, number }))
 }
+
+/// Says in words what a key of a consumer holds. Returns `None` for any other key.
+pub(in crate::tree) fn describe_consumer_key(key: &[u8]) -> Option<String> {
+    let (name, _, part) = parse(key)?;
+    Some(match part {
+        Part::Consumer => format!("consumer {name:?}"),
+        Part::Checkpoint(path) => format!("position of consumer {name:?} in stream {path:?}"),
+        Part::Skipped(path, item) => {
+            format!("item {} of stream {path:?}, skipped by consumer {name:?}", item.number)
+        }
+        Part::Failover => format!("failover of consumer {name:?}"),
+    })
+}

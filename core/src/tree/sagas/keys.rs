@@ -38,3 +38,18 @@ impl SagaKeys {
         [&SAGA_KEYS[..], b"p", &self.suffix, &step.to_be_bytes()].concat().into()
     }
 }
+
+/// Says in words what a key of a saga holds. Returns `None` for any other key.
+pub(in crate::tree) fn describe_saga_key(key: &[u8]) -> Option<String> {
+    let (kind, suffix) = key.strip_prefix(&SAGA_KEYS[..])?.split_first()?;
+    let name = String::from_utf8_lossy(&suffix[..memchr::memchr(0, suffix)?]);
+    match kind {
+        b'r' => Some(format!("saga {name:?}")),
+        b'o' => Some(format!("open marker of saga {name:?}")),
+        b'p' => Some(format!(
+            "step {} of saga {name:?}",
+            u32::from(u16::from_be_bytes(*suffix.last_chunk()?)) + 1
+        )),
+        _ => None,
+    }
+}

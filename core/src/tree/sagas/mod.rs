@@ -22,5 +22,6 @@ mod tests;
 
 pub use handle::Saga;
 pub use host::{SagaHost, SagaLocks, SagaPart};
+pub(super) use keys::describe_saga_key;
 pub use record::{SagaInfo, SagaState};
 pub use update::FailedStep;

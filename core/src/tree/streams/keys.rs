@@ -90,3 +90,21 @@ pub(super) fn parse(key: &[u8]) -> Option<(&str, StreamEpoch, &[u8])> {
     let (epoch, rest) = rest[1..].split_at_checked(12)?;
     Some((std::str::from_utf8(path).ok()?, StreamEpoch::from_bytes(epoch)?, rest))
 }
+
+/// Says in words what a key of a stream holds. Returns `None` for any other key.
+pub(in crate::tree) fn describe_stream_key(key: &[u8]) -> Option<String> {
+    let (path, _, rest) = parse(key)?;
+    let what = match rest.split_first()? {
+        (part, []) if *part == Part::Record as u8 => "settings".to_owned(),
+        (part, []) if *part == Part::State as u8 => "state".to_owned(),
+        (part, _) if *part == Part::Fork as u8 => "fork".to_owned(),
+        (part, name) if *part == Part::Producer as u8 => {
+            format!("producer {:?}", String::from_utf8_lossy(name))
+        }
+        (part, number) if *part == Part::Item as u8 => {
+            format!("item {}", u64::from_be_bytes(number.try_into().ok()?))
+        }
+        _ => "internal key".to_owned(),
+    };
+    Some(format!("{what} of stream {path:?}"))
+}

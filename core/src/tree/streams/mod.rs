@@ -47,7 +47,7 @@ pub(super) use failover::FailoverRank;
 pub use fork::{Fork, ForkPart, ForkedFrom};
 pub use handle::{Stream, StreamInfo, StreamOptions};
 pub(super) use json::quoted;
-pub(super) use keys::{MAX_PATH_BYTES, path_of_state};
+pub(super) use keys::{MAX_PATH_BYTES, describe_stream_key, path_of_state};
 pub(super) use metrics::StreamMetrics;
 pub use position::{StreamEpoch, StreamPosition};
 pub use reader::{StreamItem, StreamReader, StreamStart};

@@ -21,6 +21,4 @@ mod reseed;
 pub(super) mod stability;
 mod stream_homes;
 mod trace;
-mod verification;
-#[cfg(feature = "server")]
-mod verification_json;
+pub(super) mod verification;

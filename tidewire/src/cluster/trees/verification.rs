@@ -1,11 +1,17 @@
 //! Compares a tree with a peer's copy, and allows peers with read access to do the same.
 
+#[cfg(feature = "server")]
+mod json;
+mod repair;
+mod schedule;
+
 use std::sync::{Arc, Weak};
 
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::{ClusterId, TreeName};
 use tidewire_core::tree::{Replica, Tree};
 
+pub(in crate::cluster) use self::schedule::ScheduledComparisons;
 use crate::cluster::handle::{Cluster, Inner};
 use crate::cluster::peers::links::Links;
 

@@ -83,6 +83,10 @@ settings! {
         /// How often the replication latency to each peer is measured, even without writes. "0s" turns this off.
         #[listed_after(consistency)]
         pub canary: HumanDuration = seconds(0),
+        /// How often the tree is compared with each peer, such as "6h". Differences are reported, but not repaired.
+        #[bounds(between(seconds(5), hours(24 * 365)).or_zero())]
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub verify_every: Option<HumanDuration> = None,
         /// Overrides log.wal_retention for this tree.
         #[bounds(retention_bounds())]
         #[serde(skip_serializing_if = "Option::is_none")]

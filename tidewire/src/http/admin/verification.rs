@@ -1,7 +1,8 @@
-//! The endpoint that compares a tree with a peer's copy.
+//! The endpoints that compare a tree with a peer's copy, and repair it.
 
 use axum::response::Response;
 use tidewire_core::error::Error;
+use tidewire_core::tree::{Prefer, RepairOptions};
 
 use crate::frontend::admin_command::AdminCommand;
 use crate::http::api::Api;
@@ -11,11 +12,32 @@ use crate::http::query::Query;
 
 impl Api {
     pub(in crate::http) async fn verify(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
-        let peer = Query::parse(query, &["peer"])?.take_text("peer")?;
-        let peer =
-            peer.ok_or_else(|| invalid("peer is missing; set it to the id of the site to compare with"))?;
+        let peer = take_peer(&mut Query::parse(query, &["peer"])?)?;
         self.tree(tree)?;
         let found = self.site.carry_out(AdminCommand::Verify { tree: tree.to_owned(), peer }).await?;
         Ok(json_answer(&found))
     }
+
+    pub(in crate::http) async fn repair(&self, tree: &str, query: Option<&str>) -> Result<Response, Error> {
+        let mut query = Query::parse(query, &["peer", "dry_run", "prefer", "force"])?;
+        let peer = take_peer(&mut query)?;
+        let prefer = match query.take_text("prefer")?.as_deref() {
+            None => None,
+            Some("here") => Some(Prefer::Here),
+            Some("there") => Some(Prefer::There),
+            Some(other) => return Err(invalid(format!("prefer must be here or there, not {other:?}"))),
+        };
+        let options =
+            RepairOptions { dry_run: query.take_flag("dry_run")?, prefer, force: query.take_flag("force")? };
+        self.tree(tree)?;
+        let report =
+            self.site.carry_out(AdminCommand::Repair { tree: tree.to_owned(), peer, options }).await?;
+        Ok(json_answer(&report))
+    }
+}
+
+fn take_peer(query: &mut Query) -> Result<String, Error> {
+    query
+        .take_text("peer")?
+        .ok_or_else(|| invalid("peer is missing; set it to the id of the site to compare with"))
 }

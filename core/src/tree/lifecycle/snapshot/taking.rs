@@ -7,6 +7,7 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -29,6 +30,10 @@ const LOCKS_PER_CHUNK: usize = 4;
 const CHUNKS_PER_STEP: usize = 4;
 /// The size of an entry without its key and value.
 const ENTRY_BYTES: u64 = 33;
+
+/// Adds the next entries to a chunk. The arguments and the result are those of [`read_some`].
+type ReadEntries =
+    Arc<dyn Fn(&AppliedState, &mut ChunkBuilder, Option<&[u8]>, usize) -> (Option<Bytes>, u64) + Send + Sync>;
 
 /// The result of [`Tree::snapshot`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,6 +143,19 @@ impl Tree {
     }
 
     async fn write_snapshot(&self, header: &SnapshotHeader, pace: u64) -> Result<SnapshotInfo, Error> {
+        let read = |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
+            read_some(applied, chunk, &Interest::all(), after, most)
+        };
+        self.write_snapshot_with(header, pace, Arc::new(read)).await
+    }
+
+    /// Writes and registers a snapshot whose entries come from `read`. The caller must hold the `writing` lock.
+    pub(in crate::tree) async fn write_snapshot_with(
+        &self,
+        header: &SnapshotHeader,
+        pace: u64,
+        read: ReadEntries,
+    ) -> Result<SnapshotInfo, Error> {
         let tasks = &self.0.tasks;
         let (snapshots, first, chunk_bytes) =
             (self.0.snapshots.clone(), header.clone(), self.0.limits.snapshot_chunk_bytes);
@@ -145,9 +163,9 @@ impl Tree {
         let mut writer = tasks.blocking(move || begin(&snapshots, &first, chunk_bytes, needed)).await??;
         let mut after: Option<Bytes> = None;
         loop {
-            let (applied, step) = (self.0.applied.clone(), Instant::now());
+            let (applied, read, step) = (self.0.applied.clone(), read.clone(), Instant::now());
             let (back, last, bytes) = tasks
-                .blocking(move || fill(&applied, writer, after))
+                .blocking(move || fill(&applied, &read, writer, after))
                 .await?
                 .map_err(|error| self.failed(error))?;
             (writer, after) = (back, last);
@@ -229,19 +247,14 @@ fn begin(
 /// of bytes read.
 fn fill(
     applied: &AppliedState,
+    read: &ReadEntries,
     mut writer: SnapshotWriter,
     mut after: Option<Bytes>,
 ) -> io::Result<(SnapshotWriter, Option<Bytes>, u64)> {
     let mut bytes = 0;
     let chunk_bytes = writer.chunk_bytes();
     while bytes < (chunk_bytes * CHUNKS_PER_STEP) as u64 {
-        let (last, added) = read_some(
-            applied,
-            writer.chunk(),
-            &Interest::all(),
-            after.as_deref(),
-            chunk_bytes / LOCKS_PER_CHUNK,
-        );
+        let (last, added) = read(applied, writer.chunk(), after.as_deref(), chunk_bytes / LOCKS_PER_CHUNK);
         writer.settle();
         bytes += added;
         after = last;

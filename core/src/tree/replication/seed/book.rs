@@ -284,6 +284,23 @@ impl SeedBook {
         self.imported.store(record.imported().get(), Ordering::SeqCst);
     }
 
+    /// Durably records that the snapshots before `number` lack a repair. Unlike the completion of a seed, this
+    /// leaves any request for a seed in place.
+    ///
+    /// Call [`finish_repair`](Self::finish_repair) afterwards, even on error. Until then backups fail, because they
+    /// might combine the new record with an older snapshot.
+    pub(in crate::tree) async fn require_snapshot(self: &Arc<Self>, number: u64) -> Result<(), Error> {
+        self.set_joining(true);
+        self.change(move |record| record.base = Some(number)).await
+    }
+
+    /// Records that the state in memory contains the repair. Call this while holding the lock of the state.
+    pub(in crate::tree) fn finish_repair(&self) {
+        self.has_joined();
+        self.next_epoch();
+        self.set_joining(false);
+    }
+
     pub(super) fn set_joining(&self, joining: bool) {
         self.joining.store(joining, Ordering::SeqCst);
     }

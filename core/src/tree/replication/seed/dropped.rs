@@ -43,7 +43,7 @@ impl Tree {
             tracing::warn!(
                 tree = %self.0.identity.tree,
                 writes = more,
-                "the sender of a seed had dropped writes, so this site lacks them too; reseed from a site that has them"
+                "the sender of a seed had dropped writes, so this site lacks them too; run `tidewire verify --repair` with a site that has them"
             );
         }
         Ok(())

@@ -80,7 +80,7 @@ impl Tree {
     }
 
     /// Takes a second snapshot in the background, so that the tree survives damage to the first.
-    fn take_another_snapshot(&self) {
+    pub(in crate::tree) fn take_another_snapshot(&self) {
         let tree = self.clone();
         let name = format!("snapshot after a seed of {}", self.0.identity.tree);
         self.0.tasks.spawn(name, async move {

@@ -6,7 +6,9 @@
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::descriptions::describe;
 use super::difference::{Difference, Shown, Side, Verdict, judge};
+use super::run::KeyDifference;
 use crate::id::{Hlc, Version};
 use crate::record::merged::{Contribution, FORMAT_VERSION, HiddenKey, Part, Removal, contributions};
 use crate::tree::replication::contribution_pairs::pairs;
@@ -28,7 +30,7 @@ pub(super) fn hashed(encoded: &[u8]) -> Bytes {
 }
 
 /// Returns the key under which an entry is reported: the key of a merged value, followed by the name of the element.
-pub(super) fn reported_key(key: &Bytes) -> Bytes {
+fn reported_key(key: &Bytes) -> Bytes {
     match HiddenKey::parse(key) {
         None => key.clone(),
         Some(HiddenKey { key, part: Part::Own, .. }) => key.into_owned().into(),
@@ -46,6 +48,15 @@ pub(super) struct Mismatch {
     pub(super) shown: [Option<Shown>; 2],
 }
 
+impl Mismatch {
+    /// Returns the mismatch of the entry with this stored key, as it is reported.
+    pub(super) fn describe(&self, key: &Bytes) -> KeyDifference {
+        let [here, there] = self.shown.map(|shown| shown.map(|shown| (shown.version, shown.value.is_some())));
+        let difference = if let Verdict::Found(difference) = self.verdict { Some(difference) } else { None };
+        KeyDifference { key: reported_key(key), description: describe(key), difference, here, there }
+    }
+}
+
 /// Compares two listed entries. Returns a real difference if there is one, and otherwise the oldest write in transit.
 ///
 /// `sides` returns the progress of both sites, given the write that one of them lacks.
@@ -54,29 +65,35 @@ pub(super) fn compare<'a>(
     there: &[u8],
     sides: impl Fn(Version) -> [Side<'a>; 2],
 ) -> Option<Mismatch> {
-    let mismatches = pairs(here, there).filter_map(|(here, there)| {
-        let mut shown = [value_of(here, there), value_of(there, here)];
-        let mut is_corrupt = false;
-        let removals = here.zip(there).filter(|(here, there)| {
-            here.is_live() && shown[0] == shown[1] && here.removed_total() != there.removed_total()
-        });
-        if let Some((here, there)) = removals {
-            // The totals are the same, but different parts of them are removed.
-            let [ours, theirs] = [here, there].map(|total| total.removal.map(|removal| removal.up_to));
-            is_corrupt = ours == theirs;
-            shown =
-                [removal_of(here).filter(|_| ours >= theirs), removal_of(there).filter(|_| theirs >= ours)];
-        }
-        let missing = shown.iter().flatten().map(|shown| shown.version).max()?;
-        let [one, two] = sides(missing);
-        // The removal point of a live total is never reaped.
-        let reaped = |side: &Side<'_>| if removals.is_some() { Hlc::ZERO } else { side.reaped };
-        let one = Side { shown: shown[0], reaped: reaped(&one), ..one };
-        let two = Side { shown: shown[1], reaped: reaped(&two), ..two };
-        let verdict = if is_corrupt { Verdict::Found(Difference::Corrupt) } else { judge(&one, &two) };
-        (verdict != Verdict::Equal).then_some(Mismatch { verdict, missing, shown })
-    });
+    let mismatches = pairs(here, there).filter_map(|(here, there)| compare_one(here, there, &sides));
     mismatches.min_by_key(|mismatch| (mismatch.verdict == Verdict::OnItsWay, mismatch.missing))
+}
+
+/// Compares the two states of one contribution. Returns `None` if they are equivalent.
+pub(super) fn compare_one<'a>(
+    here: Option<Contribution<'_>>,
+    there: Option<Contribution<'_>>,
+    sides: impl Fn(Version) -> [Side<'a>; 2],
+) -> Option<Mismatch> {
+    let mut shown = [value_of(here, there), value_of(there, here)];
+    let mut is_corrupt = false;
+    let removals = here.zip(there).filter(|(here, there)| {
+        here.is_live() && shown[0] == shown[1] && here.removed_total() != there.removed_total()
+    });
+    if let Some((here, there)) = removals {
+        // The totals are the same, but different parts of them are removed.
+        let [ours, theirs] = [here, there].map(|total| total.removal.map(|removal| removal.up_to));
+        is_corrupt = ours == theirs;
+        shown = [removal_of(here).filter(|_| ours >= theirs), removal_of(there).filter(|_| theirs >= ours)];
+    }
+    let missing = shown.iter().flatten().map(|shown| shown.version).max()?;
+    let [one, two] = sides(missing);
+    // The removal point of a live total is never reaped.
+    let reaped = |side: &Side<'_>| if removals.is_some() { Hlc::ZERO } else { side.reaped };
+    let one = Side { shown: shown[0], reaped: reaped(&one), ..one };
+    let two = Side { shown: shown[1], reaped: reaped(&two), ..two };
+    let verdict = if is_corrupt { Verdict::Found(Difference::Corrupt) } else { judge(&one, &two) };
+    (verdict != Verdict::Equal).then_some(Mismatch { verdict, missing, shown })
 }
 
 /// Describes a contribution as if it were a key. `other` is its state on the other site.

@@ -1,5 +1,7 @@
 //! Test helpers that damage the in-memory state of a running tree without affecting its log or its peers.
 
+use bytes::Bytes;
+
 use crate::id::{Hlc, Version};
 use crate::record::merged::is_merged_key;
 use crate::tree::Tree;
@@ -21,6 +23,35 @@ impl Tree {
     /// `false` if the key has no entry.
     pub fn lose_write(&self, key: &[u8]) -> bool {
         self.damage(key, |entry| Some((b"lost".to_vec(), Version { hlc: Hlc::new(1), ..entry.version })))
+    }
+
+    /// Removes the in-memory entry of a key without leaving a tombstone. Returns `false` if the key has no entry.
+    pub fn lose_key(&self, key: &[u8]) -> bool {
+        self.0.applied.write().remove_entry(key)
+    }
+
+    /// Returns a function that reverts the in-memory entry of a key to its current state, which loses any write or
+    /// delete in between. Returns `None` if the key has no entry.
+    pub fn save_entry(&self, key: &[u8]) -> Option<impl FnOnce() + use<>> {
+        let state = self.0.applied.read();
+        let entry = state.find(key)?;
+        let (tree, key, value) = (self.clone(), key.to_vec(), entry.value().map(<[u8]>::to_vec));
+        let (deadline_ms, version, lsn) = (entry.deadline_ms(), entry.version, entry.lsn);
+        Some(move || {
+            tree.0.applied.write().overwrite(&NewEntry::new(
+                &key,
+                value.as_deref(),
+                deadline_ms,
+                version,
+                lsn,
+            ));
+        })
+    }
+
+    /// Returns the keys of all entries that have a value, including internal keys.
+    pub fn stored_keys(&self) -> Vec<Bytes> {
+        let entries = self.0.applied.read().export(None, usize::MAX);
+        entries.into_iter().filter(|entry| entry.value.is_some()).map(|entry| entry.key).collect()
     }
 
     fn damage(&self, key: &[u8], damaged: impl Fn(Entry<'_>) -> Option<(Vec<u8>, Version)>) -> bool {

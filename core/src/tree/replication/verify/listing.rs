@@ -38,7 +38,7 @@ pub struct Reach {
     pub dropped: Bytes,
 }
 
-/// An entry without its value.
+/// An entry in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedKey {
     /// The key.
@@ -51,10 +51,12 @@ pub struct ListedKey {
     pub deadline_ms: Option<u64>,
     /// For an entry of a merged value, its encoded contributions with hashes in place of their values. Otherwise empty.
     pub contributions: Bytes,
+    /// The value, in a listing of individual keys. Otherwise empty.
+    pub stored_value: Bytes,
 }
 
 impl ListedKey {
-    fn of(entry: Entry<'_>) -> Self {
+    pub(super) fn of(entry: Entry<'_>) -> Self {
         let deadline_ms = entry.deadline_ms();
         let hash = |value: &[u8]| {
             let mut hasher = Xxh3::new();
@@ -72,6 +74,7 @@ impl ListedKey {
                 .filter(|_| is_merged_key(entry.key()))
                 .map(hashed)
                 .unwrap_or_default(),
+            stored_value: Bytes::new(),
         }
     }
 
@@ -102,6 +105,8 @@ pub struct Listing {
     pub deleted: Vec<DeletedRange>,
     /// The entries, including tombstones.
     pub rows: Vec<ListedKey>,
+    /// In a listing of individual keys, how many of the requested keys it covers. Otherwise zero.
+    pub answered_keys: usize,
 }
 
 /// A listing under construction, limited in size.
@@ -186,11 +191,11 @@ impl Tree {
         let whole = ranges.iter().copied();
         let whole = whole.filter(|range| wanted.get(*range as usize).is_some_and(|wanted| *wanted));
         let rows = rows.into_values().flatten().collect();
-        Ok((Listing { ranges: whole.collect(), reach, deleted, rows }, took, bytes as u64))
+        Ok((Listing { ranges: whole.collect(), reach, deleted, rows, answered_keys: 0 }, took, bytes as u64))
     }
 
     /// Captures the progress of this site. No more tombstones are removed until the guard is dropped.
-    async fn reach(&self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
+    pub(super) async fn reach(&self, terms: &SumTerms) -> (Reach, Vec<DeletedRange>, ReapGuard) {
         // Get the promise before reading the state. Any later write has a higher HLC.
         let closed = self.local_closed().await;
         let (own, clock_ms) = (self.0.identity.origin(), self.0.clock.shown_millis());

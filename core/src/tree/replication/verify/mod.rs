@@ -6,15 +6,18 @@
 //! checked again (`run`).
 //!
 //! The sites therefore need no common point in time, and a broken link causes no false differences. `pace` limits the
-//! cost of comparisons.
+//! cost of comparisons, and `repair` fixes the keys that differ.
 
 mod contributions;
 #[cfg(any(test, feature = "test-util"))]
 mod damage;
+mod descriptions;
 mod difference;
+mod key_listing;
 mod listing;
 mod pace;
 mod ranges;
+mod repair;
 mod run;
 mod sums;
 
@@ -28,6 +31,7 @@ pub(in crate::tree) use listing::Collected;
 pub use listing::{DeletedRange, ListedKey, Listing, Reach};
 pub(in crate::tree) use pace::ComparisonPace;
 pub use ranges::{KeyRanges, RangeSum};
+pub use repair::{KeyRepair, Prefer, RepairOptions, RepairOutcome, RepairReport};
 pub(in crate::tree) use run::FindReplica;
 pub use run::{KeyDifference, Replica, Verified};
 pub(in crate::tree) use sums::Era;

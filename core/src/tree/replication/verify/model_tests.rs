@@ -1,9 +1,12 @@
 //! Compares three modeled sites, with independent links, deletes and reaping, while writes continue. A correct system
-//! never shows a difference, and a lost write is found once writes have stopped.
+//! never shows a difference, and a lost write is found once writes have stopped. A repair that runs during the same
+//! schedules changes no correct site, and removes the differences that a lost write has left.
 
 use std::collections::BTreeMap;
 
+use super::contributions::Mismatch;
 use super::difference::{Difference, Shown, Side, Verdict, judge};
+use super::repair::{Decision, Prefer, decide};
 use crate::causal::VersionVector;
 use crate::id::{Hlc, OriginTag, Version};
 use crate::random::Random;
@@ -131,7 +134,7 @@ impl World {
     }
 
     fn list(&mut self, site: usize, steps: bool) -> Listed {
-        self.reading[site] = true;
+        let was_reading = std::mem::replace(&mut self.reading[site], true);
         let frontier = (0..).zip(self.frontier[site]);
         let frontier = frontier.map(|(origin, hlc)| (OriginTag::new(origin), Hlc::new(hlc))).collect();
         let (reaped, mut rows) = (Hlc::new(self.reaped[site]), State::new());
@@ -141,27 +144,83 @@ impl World {
                 self.step();
             }
         }
-        self.reading[site] = false;
+        self.reading[site] = was_reading;
         Listed { frontier, reaped, rows }
     }
 }
 
-fn found(one: &Listed, two: &Listed) -> Vec<u64> {
+fn compare(one: &Listed, two: &Listed, key: u64) -> Mismatch {
     let side = |listed: &'_ Listed, key| {
         let row: Option<&(Version, bool)> = listed.rows.get(&key);
         row.map(|(version, live)| Shown { version: *version, value: live.then_some(1), fades: false })
     };
+    let [one, two] = [one, two].map(|listed| Side {
+        shown: side(listed, key),
+        frontier: &listed.frontier,
+        claimed: &listed.frontier,
+        reaped: listed.reaped,
+        dropped: false,
+    });
+    Mismatch { verdict: judge(&one, &two), missing: Version::default(), shown: [one.shown, two.shown] }
+}
+
+fn found(one: &Listed, two: &Listed) -> Vec<u64> {
     let differs = |key: &u64| {
-        let [one, two] = [one, two].map(|listed| Side {
-            shown: side(listed, *key),
-            frontier: &listed.frontier,
-            claimed: &listed.frontier,
-            reaped: listed.reaped,
-            dropped: false,
-        });
-        matches!(judge(&one, &two), Verdict::Found(Difference::Different | Difference::DeletedOrLost))
+        matches!(
+            compare(one, two, *key).verdict,
+            Verdict::Found(Difference::Different | Difference::DeletedOrLost)
+        )
     };
     (0..KEYS).filter(differs).collect()
+}
+
+/// Repairs site 1 from site 0 while all sites keep running. Returns the number of changed keys.
+fn repair(world: &mut World, prefer: Option<Prefer>) -> usize {
+    world.reading[1] = true;
+    let here = world.list(1, true);
+    let there = world.list(0, true);
+    world.steps(40);
+    let mut changed = 0;
+    for key in 0..KEYS {
+        let entry = match decide(&compare(&here, &there, key), false, prefer) {
+            Some(Decision::TakeNewer | Decision::TakePreferred) => there.rows[&key],
+            Some(Decision::Delete) => (here.rows[&key].0, false),
+            Some(Decision::Leave(_)) | None => continue,
+        };
+        if world.state[1].get(&key).is_none_or(|(version, _)| *version <= entry.0) {
+            world.state[1].insert(key, entry);
+            changed += 1;
+        }
+    }
+    world.reading[1] = false;
+    changed
+}
+
+#[test]
+fn a_model_of_three_sites_is_repaired_without_losing_a_write_or_a_delete() {
+    let mut repaired = 0;
+    for seed in 0..500 {
+        let mut world = World::new(seed);
+        world.steps(90);
+        assert_eq!(repair(&mut world, Some(Prefer::There)), 0, "seed {seed}: a correct site was changed");
+
+        world.cut = None;
+        quiet(&mut world);
+        world.write(0);
+        world.deliver(1, 0, true);
+        quiet(&mut world);
+        repaired += repair(&mut world, Some(Prefer::There));
+        // A key is skipped while a delete that may concern it is in transit, so it can take another run.
+        for _ in 0..3 {
+            quiet(&mut world);
+            repaired += repair(&mut world, Some(Prefer::There));
+        }
+        quiet(&mut world);
+        let values =
+            |site: usize| world.state[site].iter().filter(|(_, (_, live))| *live).collect::<Vec<_>>();
+        assert_eq!(values(1), values(2), "seed {seed}");
+    }
+    assert!(repaired > 20, "{repaired} keys were repaired");
 }
 
 fn quiet(world: &mut World) {

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::contributions::{self, Mismatch, reported_key};
+use super::contributions::{self, Mismatch};
 use super::difference::{Difference, Shown, Side, Verdict, judge};
 use super::listing::{ListedKey, Listing, Reach};
 use super::ranges::{KeyRanges, RangeSum};
@@ -29,8 +29,8 @@ const RANGES_AT_ONCE: usize = 8_192;
 const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The number of differences at which a comparison stops. Such a tree should be reseeded.
-const MOST_FOUND: usize = 10_000;
+/// The number of differences at which a comparison stops, and the most that one repair handles.
+pub(super) const MOST_FOUND: usize = 10_000;
 
 /// Access to the same tree on another site.
 #[async_trait]
@@ -54,6 +54,24 @@ pub trait Replica: Send + Sync {
     /// # Errors
     /// Fails for the same reasons as [`range_sums`](Self::range_sums).
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error>;
+
+    /// Checks that the site can send entries with their values.
+    ///
+    /// # Errors
+    /// Returns `Unavailable` if the site runs an older version, or if its version is not known yet.
+    fn check_repair_support(&self) -> Result<(), Error> {
+        Err(Error::new(ErrorKind::Unavailable, format!("{} cannot send values for a repair", self.site())))
+    }
+
+    /// Lists the site's entries of the leading `keys`, with their values. [`Listing::answered_keys`] says how many keys
+    /// the listing covers, which is at least one.
+    ///
+    /// # Errors
+    /// Fails for the same reasons as [`range_sums`](Self::range_sums), and if a key is outside the site's interest.
+    async fn list_keys(&self, _terms: &SumTerms, keys: &[Bytes]) -> Result<Listing, Error> {
+        let message = format!("cannot request the values of {} keys from {}", keys.len(), self.site());
+        Err(Error::new(ErrorKind::Unavailable, message))
+    }
 
     /// Appends to a stream whose home is that site. If the future is dropped, the append may or may not happen.
     ///
@@ -89,6 +107,8 @@ pub trait Replica: Send + Sync {
 pub struct KeyDifference {
     /// The key. For an element of a collection, it is followed by the byte `0x1F` and the name of the element.
     pub key: Bytes,
+    /// What an internal key holds, such as `item 7 of stream "events"`. `None` for an ordinary key.
+    pub description: Option<String>,
     /// How the key differs, or `None` if the newer write is still being replicated.
     pub difference: Option<Difference>,
     /// The version of the key's last write on this site, and whether the key has a live value. `None` if this site has
@@ -116,6 +136,14 @@ pub struct Verified {
     pub here: VersionVector,
     /// The HLC up to which the other site had applied each origin's writes.
     pub there: VersionVector,
+}
+
+/// The result of a comparison, with the details that a repair needs.
+pub(super) struct Comparison {
+    pub(super) verified: Verified,
+    pub(super) terms: SumTerms,
+    /// The stored keys of the entries that differ.
+    pub(super) differing: Vec<Bytes>,
 }
 
 /// Finds the tree of a peer.
@@ -162,6 +190,15 @@ impl Tree {
     /// Like [`verify`](Self::verify), but compares with any [`Replica`].
     #[doc(hidden)]
     pub async fn compare(&self, other: &dyn Replica) -> Result<Verified, Error> {
+        Ok(self.compare_entries(other).await?.verified)
+    }
+
+    /// Returns how far the clocks of two sites may be apart.
+    pub(super) fn max_skew_ms(&self) -> u64 {
+        u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX)
+    }
+
+    pub(super) async fn compare_entries(&self, other: &dyn Replica) -> Result<Comparison, Error> {
         let at_ms = self.0.clock.shown_millis();
         let ranges = {
             let state = self.0.applied.read();
@@ -192,7 +229,7 @@ impl Tree {
                 digests: (RangeSum::digest(&ours.sums), RangeSum::digest(&theirs.sums)),
                 ..Verified::default()
             },
-            skew_ms: u64::try_from(self.0.limits.max_clock_skew().as_millis()).unwrap_or(u64::MAX),
+            skew_ms: self.max_skew_ms(),
             ..Run::default()
         };
         let until = Instant::now() + extend_timeout(ROUND_TIMEOUT, other.round_trip());
@@ -201,13 +238,13 @@ impl Tree {
                 Ok(both) => both,
                 // One site needs a long pause, so return the results so far.
                 Err(error) if error.kind() == ErrorKind::Busy && !run.seen.is_empty() => {
-                    return Ok(run.finish(terms.ranges));
+                    return Ok(run.finish(terms));
                 }
                 Err(error) => return Err(error),
             };
             run.compare(terms.ranges, &here, &there)?;
             if run.open.is_empty() || Instant::now() >= until || run.result.differences.len() >= MOST_FOUND {
-                return Ok(run.finish(terms.ranges));
+                return Ok(run.finish(terms));
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -227,15 +264,15 @@ impl Tree {
 }
 
 /// One site's listing, indexed by key.
-struct Shows<'l> {
-    reach: &'l Reach,
-    rows: BTreeMap<&'l [u8], &'l ListedKey>,
+pub(super) struct Shows<'l> {
+    pub(super) reach: &'l Reach,
+    pub(super) rows: BTreeMap<&'l [u8], &'l ListedKey>,
     deleted: RangeTombstones,
-    dropped: DroppedWrites,
+    pub(super) dropped: DroppedWrites,
 }
 
 impl<'l> Shows<'l> {
-    fn of(listing: &'l Listing) -> Result<Self, Error> {
+    pub(super) fn of(listing: &'l Listing) -> Result<Self, Error> {
         let mut deleted = RangeTombstones::default();
         for range in &listing.deleted {
             deleted.insert(&range.from, &range.to, RangeDeletion { version: range.version, lsn: Lsn::ZERO });
@@ -267,7 +304,7 @@ impl<'l> Shows<'l> {
     }
 
     /// Compares a key with the other site's. Returns `None` if there is nothing to compare.
-    fn mismatch(&self, other: &Self, key: &[u8], times: (u64, u64)) -> Option<Mismatch> {
+    pub(super) fn mismatch(&self, other: &Self, key: &[u8], times: (u64, u64)) -> Option<Mismatch> {
         if is_merged_key(key) {
             let [here, there] = [self, other]
                 .map(|site| site.rows.get(key).map(|row| &row.contributions[..]).unwrap_or_default());
@@ -280,7 +317,7 @@ impl<'l> Shows<'l> {
         Some(Mismatch { verdict, missing, shown })
     }
 
-    fn side(&self, key: &[u8], shown: Option<Shown>, newest: Version) -> Side<'_> {
+    pub(super) fn side(&self, key: &[u8], shown: Option<Shown>, newest: Version) -> Side<'_> {
         Side {
             shown,
             frontier: &self.reach.frontier,
@@ -300,6 +337,7 @@ struct Run {
     /// The keys with writes in transit, each with its newest version at the first check.
     waiting: BTreeMap<Bytes, (Version, KeyDifference)>,
     result: Verified,
+    differing: Vec<Bytes>,
     /// How far clocks may be apart.
     skew_ms: u64,
 }
@@ -330,21 +368,14 @@ impl Run {
                 self.waiting.extend(before.map(|before| (key, before)));
                 continue;
             }
-            let Some(Mismatch { verdict, missing, shown: [our, their] }) =
-                ours.mismatch(&theirs, &key, times)
-            else {
-                continue;
-            };
-            let seen = |shown: Option<Shown>| shown.map(|shown| (shown.version, shown.value.is_some()));
-            let found = |difference| KeyDifference {
-                key: reported_key(&key),
-                difference,
-                here: seen(our),
-                there: seen(their),
-            };
+            let Some(mismatch) = ours.mismatch(&theirs, &key, times) else { continue };
+            let Mismatch { verdict, missing, shown: [our, their] } = mismatch;
             match verdict {
                 Verdict::Equal => {}
-                Verdict::Found(difference) => self.result.differences.push(found(Some(difference))),
+                Verdict::Found(_) => {
+                    self.result.differences.push(mismatch.describe(&key));
+                    self.differing.push(key);
+                }
                 Verdict::OnItsWay => {
                     let first = before.map_or(missing, |(first, _)| first);
                     // Both sites have that write or a later one.
@@ -356,7 +387,7 @@ impl Run {
                         [our, their].iter().all(|shown| shown.is_some_and(|shown| shown.version >= first))
                     };
                     if !arrived {
-                        let found = found(None);
+                        let found = mismatch.describe(&key);
                         self.waiting.insert(key, (first, found));
                         waits.insert(range);
                     }
@@ -369,13 +400,14 @@ impl Run {
         Ok(())
     }
 
-    fn finish(mut self, ranges: KeyRanges) -> Verified {
+    fn finish(mut self, terms: SumTerms) -> Comparison {
         let unknown = self.open.difference(&self.seen).count() as u64;
         // A range that differs has at least one key, even if this site has none.
-        self.result.left_out = (unknown * self.result.keys).div_ceil(ranges.count() as u64).max(unknown);
+        self.result.left_out =
+            (unknown * self.result.keys).div_ceil(terms.ranges.count() as u64).max(unknown);
         self.result.differences.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         self.result.on_their_way = self.waiting.into_values().map(|(_, found)| found).collect();
         self.result.on_their_way.sort_by(|one, other| one.key.cmp(&other.key));
-        self.result
+        Comparison { verified: self.result, terms, differing: self.differing }
     }
 }

@@ -14,7 +14,7 @@ use crate::tree::tests::{Site, ready_groups};
 use crate::tree::{ApplyTarget, Tree};
 
 /// The other tree, without a link between the two.
-struct Near(Tree);
+pub(super) struct Near(pub(super) Tree);
 
 #[async_trait]
 impl Replica for Near {
@@ -29,10 +29,18 @@ impl Replica for Near {
     async fn list_ranges(&self, terms: &SumTerms, ranges: &BTreeSet<u32>) -> Result<Listing, Error> {
         self.0.list_ranges(terms, ranges).await
     }
+
+    fn check_repair_support(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    async fn list_keys(&self, terms: &SumTerms, keys: &[bytes::Bytes]) -> Result<Listing, Error> {
+        self.0.list_keys(terms, keys).await
+    }
 }
 
 /// Applies what a tree has written since, and its promise.
-async fn ship(from: &Tree, to: &Tree, sent: &mut usize) {
+pub(super) async fn ship(from: &Tree, to: &Tree, sent: &mut usize) {
     let groups = ready_groups(from).await;
     let (me, new) = (from.identity(), groups[*sent..].to_vec());
     *sent = groups.len();

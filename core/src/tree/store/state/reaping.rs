@@ -153,6 +153,13 @@ impl State {
         ((end < self.entries.len()).then_some(end), dropped)
     }
 
+    /// Removes the entry of a key, to simulate damage. Returns whether there was one.
+    #[cfg(any(test, feature = "test-util"))]
+    pub(in crate::tree) fn remove_entry(&mut self, key: &[u8]) -> bool {
+        let slot = self.slot(KeyTag::of(key), key);
+        slot.inspect(|slot| self.take_out(*slot as usize)).is_some()
+    }
+
     pub(super) fn take_out(&mut self, slot: usize) {
         let entry = self.entries.get(slot);
         let known = u32::try_from(slot).expect("slots are counted in 32 bits");

@@ -77,6 +77,7 @@ function details(status, history, tree, redraw) {
     heldParts(tree),
     openSagas(tree),
     stability(status, tree),
+    scheduledComparisons(tree),
     comparison(status, tree, redraw));
 }
 
@@ -105,6 +106,21 @@ function stability(status, tree) {
 
 const fact = (name, value) => el('div', null, el('dt', null, name), el('dd', null, String(value)));
 
+const repairHint = (tree, peer) => [el('p', null, `To see what a repair from ${peer} would do, run:`),
+  copied(command(['verify', tree, '--peer', peer, '--repair', '--dry-run']))];
+
+function scheduledComparisons({ name, comparisons }) {
+  if (!comparisons?.length) return undefined;
+  const result = ({ age_seconds: age, differences: keys }) => {
+    if (typeof age !== 'number') return 'none yet';
+    return el('span', null, keys ? badge('warn', many(keys, 'differing key')) : badge('good', 'Identical'), ` ${span(age)} ago`);
+  };
+  const rows = comparisons.map((last) => [last.peer, span(last.every_seconds), result(last), last.error ?? '\u2014']);
+  return el('div', null,
+    table('Scheduled comparisons', ['Peer', 'Every', 'Last result', 'Last error'], rows, comparisons.map(({ peer }) => peer)),
+    comparisons.filter((last) => last.differences).flatMap(({ peer }) => repairHint(name, peer)));
+}
+
 function comparison(status, tree, redraw) {
   const peers = [...new Set(status.peers.filter((link) => link.tree === tree.name).map((link) => link.id))];
   if (!peers.length) return undefined;
@@ -123,6 +139,7 @@ function comparison(status, tree, redraw) {
     el('summary', null, 'Compare with another site'),
     el('div', { class: 'buttons' }, peers.map((peer) => el('button', { type: 'button', onclick: () => compare(peer) }, `Compare with ${peer}`))),
     known && el('div', { role: 'status' }, known.said ?? [differences(known), digests(status.cluster, known)]),
+    known?.found?.differences.length > 0 && el('div', null, repairHint(tree.name, known.peer)),
     copied(command(['verify', tree.name, '--peer', known?.peer ?? peers[0]])));
 }
 
@@ -135,7 +152,7 @@ function differences({ peer, found: { keys, differences: all, left_out: more } }
   if (!all.length && more > 0) return el('p', null, badge('warn', 'Incomplete'), ` About ${many(more, 'key')} could not be compared with ${peer}. No differences were found in the rest.`);
   if (!all.length) return el('p', null, badge('good', 'Identical'), ` ${peer} has the same data (${many(keys, 'key')} compared).`);
   const side = (write) => (write ? `${exactMoment(millisOf(write.version))} from ${write.version.split('@')[1]}${write.has_value ? '' : ', deleted'}` : 'never written');
-  const rows = all.map((key) => [visible(key.key ?? `base64:${key.key_base64}`), String(key.reason ?? '').replaceAll('_', ' '), side(key.here), side(key.there)]);
+  const rows = all.map((key) => [visible(key.description ?? key.key ?? `base64:${key.key_base64}`), String(key.reason ?? '').replaceAll('_', ' '), side(key.here), side(key.there)]);
   return [table(`Differences from ${peer}: ${more > 0 ? 'at least ' : ''}${many(all.length, 'key')}`, ['Key', 'Reason', 'Last write on this site', `Last write on ${peer}`], rows),
     more > 0 && el('p', null, `About ${many(more, 'more key')} could not be compared.`)];
 }

@@ -1,4 +1,4 @@
-//! Formats the result of a tree comparison as JSON.
+//! Formats the result of a comparison or a repair as JSON.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use tidewire_connectors::json::text_or_base64;
 use tidewire_core::causal::VersionVector;
 use tidewire_core::error::{Error, ErrorKind};
 use tidewire_core::id::Version;
-use tidewire_core::tree::{KeyDifference, Tree, Verified};
+use tidewire_core::tree::{KeyDifference, KeyRepair, RepairOptions, RepairOutcome, Tree, Verified};
 
 use crate::cluster::handle::Cluster;
 use crate::record_text::version_text;
@@ -18,6 +18,7 @@ impl Cluster {
         let there_is_none = || Error::new(ErrorKind::NotFound, format!("no tree {tree:?} on {}", self.id()));
         let open = self.find_tree(tree).ok_or_else(there_is_none)?;
         let found = open.verify(peer).await?;
+        self.0.comparisons.record(tree, peer, found.differences.len(), found.left_out);
         tracing::info!(
             tree,
             peer,
@@ -26,6 +27,33 @@ impl Cluster {
             "compared with a peer"
         );
         Ok(shown(&open, peer, &found))
+    }
+
+    /// Repairs a tree with a peer's data and returns the report as JSON.
+    pub(in crate::cluster) async fn repair_as_json(
+        &self,
+        tree: &str,
+        peer: &str,
+        options: &RepairOptions,
+    ) -> Result<Value, Error> {
+        let open = self.find_tree(tree).ok_or_else(|| self.no_tree(tree))?;
+        let report = self.repair(tree, peer, options).await?;
+        let with_outcome = |key: &KeyRepair| {
+            let mut shown = shown_key(&open, &key.found);
+            shown["outcome"] = key.outcome.name().into();
+            shown
+        };
+        Ok(json!({
+            "site": self.id().as_str(),
+            "tree": tree,
+            "peer": peer,
+            "dry_run": report.dry_run,
+            "compared": report.compared,
+            "repaired": report.count(RepairOutcome::Repaired),
+            "remaining": report.remaining(),
+            "left_out": report.left_out,
+            "keys": report.keys.iter().map(with_outcome).collect::<Vec<_>>(),
+        }))
     }
 }
 
@@ -58,6 +86,9 @@ fn shown_key(tree: &Tree, found: &KeyDifference) -> Value {
     let mut shown = json!({"here": side(found.here), "there": side(found.there)});
     if let Some(difference) = found.difference {
         shown["reason"] = difference.name().into();
+    }
+    if let Some(description) = &found.description {
+        shown["description"] = description.as_str().into();
     }
     match text_or_base64(&found.key) {
         (Some(key), _) => shown["key"] = key.into(),

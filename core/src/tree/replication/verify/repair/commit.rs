@@ -1,0 +1,174 @@
+//! Makes the changes of a repair durable, and then visible all at once.
+//!
+//! The steps are ordered so that a crash leaves the tree either unchanged or fully repaired:
+//!
+//! 1. Take the next seed number. Sinks and change readers then fetch the repaired entries, also after a restart.
+//! 2. Write a snapshot of the repaired state. The repair has happened once this file exists.
+//! 3. Name that snapshot in the seed record, so that the tree never falls back to an older one.
+//! 4. Apply the changes in memory.
+//!
+//! The frontier and the watermarks do not change, because they already cover the repaired writes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use super::change::{EntryChange, EntryChanges};
+use crate::contract::TreeFeature;
+use crate::error::Error;
+use crate::id::{ClusterId, Version};
+use crate::record::is_saga_key;
+use crate::record::merged::is_merged_key;
+use crate::tree::Tree;
+use crate::tree::lifecycle::snapshot::{ChunkBuilder, EntryView, cannot_write};
+use crate::tree::replication::verify::sums::Era;
+use crate::tree::store::{EntryImage, NewEntry, ReapGuard};
+use crate::tree::write::applied_state::AppliedState;
+
+/// How many times faster than a routine snapshot the snapshot of a repair is written. An operator is waiting for it.
+const SPEEDUP: u64 = 4;
+
+impl Tree {
+    /// Applies the changes, and returns the keys that they changed. Runs to completion even if the future is dropped.
+    pub(super) async fn commit_repair(
+        &self,
+        changes: EntryChanges,
+        era: Era,
+        guard: ReapGuard,
+        peer: ClusterId,
+    ) -> Result<BTreeSet<Bytes>, Error> {
+        let tree = self.clone();
+        let commit = async move {
+            let changed = tree.store_and_apply(Arc::new(changes), &era).await?;
+            drop(guard);
+            tree.0.gauges.repaired.inc_by(changed.len() as u64);
+            for (_, version) in &changed {
+                let origin = tree.origin_name(version.origin);
+                tracing::info!(tree = %tree.0.identity.tree, %peer, origin, hlc = %version.hlc, "repaired a key");
+            }
+            // Remove the repaired writes from the list of dropped writes. After a failure, the collector does that.
+            tree.forget_outlived().await;
+            tree.take_another_snapshot();
+            Ok(changed.into_iter().map(|(key, _)| key).collect())
+        };
+        self.0.tasks.finish(format!("repair of {}", self.0.identity.tree), commit).await
+    }
+
+    async fn store_and_apply(
+        &self,
+        changes: Arc<EntryChanges>,
+        era: &Era,
+    ) -> Result<Vec<(Bytes, Version)>, Error> {
+        // This lock keeps out seeds, replays of dead letters and other repairs.
+        let _one = self.0.snapshots.writing.lock().await;
+        self.check_era(era)?;
+        self.check_memory(changes.values().map(EntryChange::bytes).sum())?;
+        if let Some(refusal) = self.0.writer.closure_refusal() {
+            return Err(refusal);
+        }
+        if changes.keys().any(|key| is_merged_key(key)) {
+            self.adopt_feature(TreeFeature::Merge).await?;
+            // An increment must not continue a total of this site that is about to be corrected.
+            self.0.merging.instances.await_seed(self.0.clock.last());
+        }
+        if changes.keys().any(|key| is_saga_key(key)) {
+            self.adopt_feature(TreeFeature::CrossTree).await?;
+        }
+        self.0.seeds.count_replay(true).await?;
+        self.store_repaired_state(&changes).await?;
+        let changed = Arc::new(Mutex::new(Vec::new()));
+        let (tree, result) = (self.clone(), changed.clone());
+        self.before_next_round(Box::new(move || *result.lock() = tree.apply_in_memory(&changes))).await;
+        Ok(std::mem::take(&mut *changed.lock()))
+    }
+
+    /// Writes a snapshot that contains the changes, and retires the older snapshots.
+    async fn store_repaired_state(&self, changes: &Arc<EntryChanges>) -> Result<(), Error> {
+        let (snapshots, changes) = (self.0.snapshots.clone(), changes.clone());
+        let number = snapshots.next_number();
+        let (header, _reading) = self.snapshot_header(number);
+        let pace = self.0.limits.snapshot_bytes_per_second.saturating_mul(SPEEDUP);
+        let read = move |applied: &AppliedState, chunk: &mut ChunkBuilder, after: Option<&[u8]>, most| {
+            read_repaired(applied, &changes, chunk, after, most)
+        };
+        if let Err(error) = self.write_snapshot_with(&header, pace, Arc::new(read)).await {
+            // The file may be complete, and a restart would then show a repair that has failed.
+            let remove = move || snapshots.take_back(number).map_err(|error| cannot_write(&snapshots, error));
+            if self.0.tasks.blocking(remove).await?? {
+                self.store_snapshots().await?;
+            }
+            return Err(error);
+        }
+        match self.0.seeds.require_snapshot(number).await {
+            Ok(()) => self.0.tasks.blocking(move || snapshots.drop_below(number)).await,
+            // The repair is durable without this step, so it has to become visible too.
+            Err(error) => {
+                tracing::warn!(
+                    tree = %self.0.identity.tree,
+                    %error,
+                    "cannot retire the snapshots from before a repair; later snapshots will replace them"
+                );
+                Ok(())
+            }
+        }
+    }
+
+    /// Applies the changes under one lock, and notifies everything that follows the tree. Returns the changed keys
+    /// with their new versions.
+    fn apply_in_memory(&self, changes: &EntryChanges) -> Vec<(Bytes, Version)> {
+        let mut changed = Vec::new();
+        let stream_bytes = {
+            let mut state = self.0.applied.decide();
+            for (key, change) in changes {
+                let Some(EntryImage { value, version, lsn, deadline_ms, .. }) = change.resolve(key, &state)
+                else {
+                    continue;
+                };
+                state.overwrite(&NewEntry::new(key, value.as_deref(), deadline_ms, version, lsn));
+                changed.push((key.clone(), version));
+            }
+            self.0.seeds.finish_repair();
+            state.stream_bytes()
+        };
+        self.0.streams.set_bytes(stream_bytes);
+        self.0.consumers.wake_all();
+        self.0.merging.watchers.wake_all();
+        self.0.applied.moved.modify(|(_, count)| *count += 1);
+        changed
+    }
+}
+
+/// Adds about `most` bytes of entries after the key `after` to a chunk, as they are with the changes applied. Returns
+/// the last key, or `None` at the end, and the number of bytes read.
+fn read_repaired(
+    applied: &AppliedState,
+    changes: &EntryChanges,
+    chunk: &mut ChunkBuilder,
+    after: Option<&[u8]>,
+    most: usize,
+) -> (Option<Bytes>, u64) {
+    applied.settle();
+    let state = applied.read();
+    let stored = state.export(after, most);
+    let last = stored.last().map(|entry| entry.key.clone());
+    // Lost keys have no entry. Each belongs to the piece whose range contains it, and the final, empty piece takes those
+    // after the last entry.
+    let range = (
+        after.map_or(Bound::Unbounded, Bound::Excluded),
+        last.as_deref().map_or(Bound::Unbounded, Bound::Included),
+    );
+    let repaired = changes.range::<[u8], _>(range).filter_map(|(key, change)| change.resolve(key, &state));
+    let mut entries = BTreeMap::new();
+    for entry in stored.into_iter().chain(repaired) {
+        entries.insert(entry.key.clone(), entry);
+    }
+    drop(state);
+    let before = chunk.bytes();
+    for EntryImage { key, value, version, lsn, deadline_ms } in entries.into_values() {
+        chunk.push(&EntryView { key: &key, value: value.as_deref(), version, lsn, deadline_ms });
+    }
+    (last, (chunk.bytes() - before) as u64)
+}

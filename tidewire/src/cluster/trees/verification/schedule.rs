@@ -1,0 +1,220 @@
+//! Compares the trees that set `verify_every` with their peers, and reports the results in status, health and metrics.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidewire_core::id::TreeName;
+use tidewire_core::metrics::{Labels, Metrics};
+use tokio::time::{Instant, sleep};
+
+use crate::cluster::handle::Cluster;
+use crate::status::ComparisonStatus;
+
+/// How often to check whether a comparison is due.
+const TICK: Duration = Duration::from_secs(5);
+/// The delay of the first comparison, which lets the links connect and catch up. It is also the shortest retry delay.
+const FIRST_DELAY: Duration = Duration::from_secs(60);
+/// After a failure or a difference, the interval is divided by this number.
+const RETRY_DIVISOR: u32 = 10;
+
+/// The names and help texts of the gauges, in the order in which [`ScheduledComparisons::show`] sets them.
+const GAUGES: [(&str, &str); 3] = [
+    ("tidewire_differences", "Keys that differed from a peer in the last comparison"),
+    (
+        "tidewire_last_verified_seconds",
+        "Time since a tree was last compared with a peer, or since that was scheduled",
+    ),
+    ("tidewire_verify_interval_seconds", "The verify_every setting of a tree"),
+];
+
+/// The names of a tree and a peer.
+type TreeAndPeer = (String, String);
+
+/// The schedule and the last result of one tree and peer.
+struct Schedule {
+    interval: Duration,
+    scheduled_at: Instant,
+    attempted_at: Option<Instant>,
+    verified_at: Option<Instant>,
+    differences: usize,
+    /// Why the last attempt had no result.
+    error: Option<String>,
+}
+
+impl Schedule {
+    fn due_at(&self) -> Instant {
+        let Some(attempted_at) = self.attempted_at else {
+            return self.scheduled_at + FIRST_DELAY.min(self.interval);
+        };
+        let is_settled = self.error.is_none() && self.differences == 0;
+        let retry = (self.interval / RETRY_DIVISOR).max(FIRST_DELAY).min(self.interval);
+        attempted_at + if is_settled { self.interval } else { retry }
+    }
+}
+
+/// The scheduled comparisons of a site. The results are kept in memory.
+#[derive(Default)]
+pub(in crate::cluster) struct ScheduledComparisons(Mutex<BTreeMap<TreeAndPeer, Schedule>>);
+
+impl ScheduledComparisons {
+    /// Records the result of a comparison or a repair. Does nothing unless the tree and the peer are scheduled.
+    pub(super) fn record(&self, tree: &str, peer: &str, differences: usize, left_out: u64) {
+        if differences == 0 && left_out > 0 {
+            // The keys that differed last time may be among those that were left out.
+            return self.record_failure(tree, peer, format!("about {left_out} keys could not be compared"));
+        }
+        if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
+            let now = Some(Instant::now());
+            (schedule.attempted_at, schedule.verified_at) = (now, now);
+            (schedule.differences, schedule.error) = (differences, None);
+        }
+    }
+
+    fn record_failure(&self, tree: &str, peer: &str, error: String) {
+        if let Some(schedule) = self.0.lock().get_mut(&(tree.to_owned(), peer.to_owned())) {
+            (schedule.attempted_at, schedule.error) = (Some(Instant::now()), Some(error));
+        }
+    }
+
+    /// Adds, changes and removes schedules so that they match `intervals`.
+    fn update(&self, intervals: BTreeMap<TreeAndPeer, Duration>, metrics: &Metrics) {
+        let mut schedules = self.0.lock();
+        for (pair, _) in schedules.extract_if(.., |pair, _| !intervals.contains_key(pair)) {
+            for (name, help) in GAUGES {
+                metrics.gauges(name, help).remove(&labels(&pair));
+            }
+        }
+        for (pair, interval) in intervals {
+            let new = || Schedule {
+                interval,
+                scheduled_at: Instant::now(),
+                attempted_at: None,
+                verified_at: None,
+                differences: 0,
+                error: None,
+            };
+            schedules.entry(pair).or_insert_with(new).interval = interval;
+        }
+    }
+
+    /// Returns the comparison that has been due for the longest time.
+    fn next_due(&self) -> Option<TreeAndPeer> {
+        let schedules = self.0.lock();
+        let (pair, first) = schedules.iter().min_by_key(|(_, schedule)| schedule.due_at())?;
+        (first.due_at() <= Instant::now()).then(|| pair.clone())
+    }
+
+    fn show(&self, metrics: &Metrics) {
+        let gauges = GAUGES.map(|(name, help)| metrics.gauges(name, help));
+        for (pair, schedule) in &*self.0.lock() {
+            let age = schedule.verified_at.unwrap_or(schedule.scheduled_at).elapsed();
+            let values = [schedule.differences as u64, age.as_secs(), schedule.interval.as_secs()];
+            for (gauge, value) in gauges.iter().zip(values) {
+                gauge.get_or_create(&labels(pair)).set(i64::try_from(value).unwrap_or(i64::MAX));
+            }
+        }
+    }
+
+    /// Returns the last results for a tree, sorted by peer.
+    pub(in crate::cluster) fn status(&self, tree: &TreeName) -> Vec<ComparisonStatus> {
+        let schedules = self.0.lock();
+        let of_tree = schedules.iter().filter(|((name, _), _)| name == tree.as_str());
+        let statuses = of_tree.map(|((_, peer), schedule)| ComparisonStatus {
+            peer: peer.clone(),
+            every_seconds: schedule.interval.as_secs(),
+            age_seconds: schedule.verified_at.map(|at| at.elapsed().as_secs()),
+            differences: schedule.differences as u64,
+            error: schedule.error.clone(),
+        });
+        statuses.collect()
+    }
+}
+
+fn labels((tree, peer): &TreeAndPeer) -> Labels {
+    vec![("tree", tree.clone()), ("peer", peer.clone())]
+}
+
+impl Cluster {
+    /// Starts the task that runs the scheduled comparisons, one at a time.
+    pub(in crate::cluster) fn start_scheduled_comparisons(&self) {
+        let (inner, stop) = (Arc::downgrade(&self.0), self.stop_token());
+        let comparing = async move {
+            loop {
+                sleep(TICK).await;
+                while let Some(cluster) = inner.upgrade().map(Cluster) {
+                    cluster.update_schedules();
+                    let Some((name, peer)) = cluster.0.comparisons.next_due() else { break };
+                    let Some(tree) = cluster.find_tree(&name) else { break };
+                    // A comparison takes a while, and must not keep a dropped cluster alive.
+                    let comparisons = cluster.0.comparisons.clone();
+                    drop(cluster);
+                    match tree.verify(&peer).await {
+                        Ok(found) => {
+                            let differences = found.differences.len();
+                            if differences > 0 {
+                                tracing::warn!(
+                                    tree = name,
+                                    peer,
+                                    differences,
+                                    "a scheduled comparison found differences"
+                                );
+                            }
+                            comparisons.record(&name, &peer, differences, found.left_out);
+                        }
+                        Err(error) => comparisons.record_failure(&name, &peer, error.to_string()),
+                    }
+                }
+            }
+        };
+        self.0.tasks.spawn("scheduled comparisons", async move {
+            tokio::select! { biased;
+                () = stop.cancelled() => {}
+                () = comparing => {}
+            }
+        });
+    }
+
+    /// Schedules each open tree that sets `verify_every`, with each peer that exchanges it in both directions.
+    fn update_schedules(&self) {
+        let mut intervals = BTreeMap::new();
+        for settings in &self.0.config().trees {
+            let Some(interval) =
+                settings.verify_every.map(|every| every.get()).filter(|every| !every.is_zero())
+            else {
+                continue;
+            };
+            let Some(tree) = self.find_tree(&settings.name) else { continue };
+            let (name, state) = (&tree.identity().tree, self.0.links.state.lock());
+            let peers =
+                state.roll.peers().filter(|(id, peer)| state.roll.sends(id, name) && peer.brings(name));
+            intervals.extend(peers.map(|(id, _)| ((settings.name.clone(), id.to_string()), interval)));
+        }
+        self.0.comparisons.update(intervals, &self.0.metrics);
+    }
+
+    /// Updates the gauges of the scheduled comparisons.
+    pub(in crate::cluster) fn show_comparisons(&self) {
+        self.update_schedules();
+        self.0.comparisons.show(&self.0.metrics);
+    }
+
+    /// Returns a health reason for each tree and peer whose last comparison found differences.
+    pub(in crate::cluster) fn difference_reasons(&self) -> Vec<String> {
+        self.update_schedules();
+        let schedules = self.0.comparisons.0.lock();
+        let differing = schedules.iter().filter(|(_, schedule)| schedule.differences > 0);
+        let reasons = differing.map(|((tree, peer), schedule)| {
+            let keys = match schedule.differences {
+                1 => "1 key differs".to_owned(),
+                count => format!("{count} keys differ"),
+            };
+            format!(
+                "tree {tree}: {keys} from {peer}; see what a repair would do with `tidewire verify {tree} --peer {peer} \
+                 --repair --dry-run`"
+            )
+        });
+        reasons.collect()
+    }
+}
