@@ -3,7 +3,6 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use futures::future::join_all;
 use parking_lot::Mutex;
 use tidewire_core::error::Error;
 use tokio::sync::Notify;
@@ -12,9 +11,12 @@ use tokio::time::sleep;
 use super::checkpointer::NamedObjects;
 use crate::checkpoint::retry;
 use crate::protocol::{Folder, Place};
+use crate::store::Latency;
 
 /// The number of deletes that are sent at once.
 pub(super) const PARALLEL_DELETES: usize = 16;
+/// The number of objects that a database deletes at once. Each transaction costs a sync that writers have to share.
+const DELETES_PER_STATEMENT: usize = 128;
 /// The number of names that may wait, which take about 20 MiB. Others are left to the owner of a later epoch.
 const MAX_QUEUED: usize = 200_000;
 /// The pause after a delete has failed.
@@ -61,26 +63,29 @@ impl Sweeper {
 
     /// Deletes objects until the queue is empty.
     pub(super) async fn drain(&self) {
-        loop {
-            let batch: Vec<_> = {
-                let mut queue = self.queue.lock();
-                let count = queue.len().min(PARALLEL_DELETES);
-                queue.drain(..count).collect()
-            };
-            if batch.is_empty() {
-                return;
-            }
-            let deletes = batch.into_iter().map(|Garbage { place, name, failures }| async move {
-                let error = retry(|| place.store().delete(&name)).await.err()?;
-                tracing::debug!(name, %error, "cannot delete an unused object");
-                (failures < MAX_FAILURES).then_some(Garbage { place, name, failures: failures + 1 })
-            });
-            let failed: Vec<_> = join_all(deletes).await.into_iter().flatten().collect();
-            if !failed.is_empty() {
-                self.queue.lock().extend(failed);
-                sleep(RETRY_PAUSE).await;
-            }
+        while let Some((place, batch)) = self.take_batch() {
+            let names: Vec<String> = batch.iter().map(|garbage| garbage.name.clone()).collect();
+            let Err(error) = retry(|| place.store().delete_many(&names)).await else { continue };
+            tracing::debug!(?names, %error, "cannot delete unused objects");
+            let again = batch.into_iter().filter(|garbage| garbage.failures < MAX_FAILURES);
+            self.queue
+                .lock()
+                .extend(again.map(|garbage| Garbage { failures: garbage.failures + 1, ..garbage }));
+            sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Takes the next objects from the queue. They are all in the same store.
+    fn take_batch(&self) -> Option<(Place, Vec<Garbage>)> {
+        let mut queue = self.queue.lock();
+        let place = queue.front()?.place.clone();
+        let limit = match place.store().latency() {
+            Latency::Bucket => PARALLEL_DELETES,
+            Latency::Database => DELETES_PER_STATEMENT,
+        };
+        let count =
+            queue.iter().take(limit).take_while(|garbage| garbage.place.name() == place.name()).count();
+        Some((place, queue.drain(..count).collect()))
     }
 }
 

@@ -14,6 +14,7 @@ use super::error::StoreErrorKind;
 pub async fn store_conformance(store: &dyn Store) {
     assert!(list(store, "", "").await.is_empty(), "the store must be empty at the start");
     reads_and_writes(store).await;
+    deletes_of_several_objects(store).await;
     conditions(store).await;
     listings(store).await;
     invalid_names(store).await;
@@ -49,6 +50,16 @@ async fn reads_and_writes(store: &dyn Store) {
     store.delete(name).await.expect("a delete succeeds");
     assert_eq!(read(store, name).await, None, "a deleted object must read as None");
     store.delete(name).await.expect("deleting a missing object must succeed");
+}
+
+async fn deletes_of_several_objects(store: &dyn Store) {
+    for name in ["many/1", "many/10", "many/2"] {
+        store.put(name, "bytes".into()).await.expect("a put succeeds");
+    }
+    let names = ["many/1", "many/missing", "many/2"].map(String::from);
+    store.delete_many(&names).await.expect("deleting several objects must succeed if one is missing");
+    assert_eq!(list(store, "many/", "").await, ["many/10"], "exactly the named objects must be deleted");
+    store.delete("many/10").await.expect("a delete succeeds");
 }
 
 async fn conditions(store: &dyn Store) {

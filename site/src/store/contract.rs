@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::future::join_all;
 
 use super::error::StoreError;
 
@@ -64,6 +65,15 @@ pub trait Store: Send + Sync + 'static {
     /// # Errors
     /// After an error, the object may or may not have been deleted.
     async fn delete(&self, name: &str) -> Result<(), StoreError>;
+
+    /// Deletes several objects. Override this if the store can do so in one request.
+    ///
+    /// # Errors
+    /// After an error, any of the objects may or may not have been deleted.
+    async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
+        // Every delete runs to its end, so that one object that cannot be deleted does not keep the others.
+        join_all(names.iter().map(|name| self.delete(name))).await.into_iter().collect()
+    }
 
     /// Returns the sorted names that start with `prefix` and are greater than `after`. The prefix is empty or ends
     /// with `/`.

@@ -113,6 +113,12 @@ impl Store for MeteredStore {
         self.record(RequestKind::Delete, self.inner.delete(name)).await
     }
 
+    async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
+        // Each object counts as a request, which is what it costs on a bucket.
+        self.series[RequestKind::Delete as usize].requests.inc_by(names.len().saturating_sub(1) as u64);
+        self.record(RequestKind::Delete, self.inner.delete_many(names)).await
+    }
+
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
         self.record(RequestKind::List, self.inner.list(prefix, after)).await
     }

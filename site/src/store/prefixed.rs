@@ -52,6 +52,10 @@ impl Store for PrefixedStore {
         self.inner.delete(&self.full_name(name)).await
     }
 
+    async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
+        self.inner.delete_many(&names.iter().map(|name| self.full_name(name)).collect::<Vec<_>>()).await
+    }
+
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
         let after = if after.is_empty() { String::new() } else { self.full_name(after) };
         let names = self.inner.list(&self.full_name(prefix), &after).await?;

@@ -61,7 +61,7 @@ impl Query {
             Self::Get => format!(
                 "SELECT CASE WHEN length(bytes) <= $2 THEN bytes END, tag, length(bytes) FROM {table} WHERE name = $1"
             ),
-            Self::Delete => format!("DELETE FROM {table} WHERE name = $1"),
+            Self::Delete => format!("DELETE FROM {table} WHERE name = ANY($1)"),
             Self::List => format!("SELECT name FROM {table} WHERE name > $1 AND name < $2 ORDER BY name"),
         }
     }

@@ -81,8 +81,13 @@ impl Store for PostgresStore {
     }
 
     async fn delete(&self, name: &str) -> Result<(), StoreError> {
-        validate_name(name)?;
-        self.run(Query::Delete, name, &[&name], 0).await.map(drop)
+        self.delete_many(&[name.to_owned()]).await
+    }
+
+    async fn delete_many(&self, names: &[String]) -> Result<(), StoreError> {
+        names.iter().try_for_each(|name| validate_name(name))?;
+        let Some(first) = names.first() else { return Ok(()) };
+        self.run(Query::Delete, first, &[&names], 0).await.map(drop)
     }
 
     async fn list(&self, prefix: &str, after: &str) -> Result<Vec<String>, StoreError> {
